@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "storage/reserve.h"
-#include "storage/room.h"
 
 #include <stdlib.h>
 
@@ -18,63 +17,6 @@
 #define ROOM_RETRY_NS UINT64_C(20000000)       /* 20 ms: how often who waits looks again */
 #define REFUSAL_WAITS_NS UINT64_C(2000000000)  /* 2 s: a journal file is made within them */
 #define FULL_RETRY_NS UINT64_C(1000000000)     /* 1 s: the same while nobody waits for the answer */
-
-/* --- the ballast --- */
-
-static void grow_done(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, admission.grow_mail);
-    shard->admission.growing = false;
-    bool is_short =
-        shard->admission.grow_err == ESK_ERR_NO_SPACE || shard->admission.grow_err == ESK_ERR_LIMIT;
-    shard->admission.no_room_count += is_short;
-    if (shard->admission.grow_err == ESK_OK || is_short) {
-        eski_waiting_kick(shard);
-    } else if (shard->admission.grow_err !=
-               ESK_ERR_AGAIN) { /* AGAIN: at its largest, moves make room */
-        eski_shard_fail(shard, &shard->admission.grow_error);
-    }
-    eski_shard_step_stop(shard);
-}
-
-static void grow_run(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, admission.grow_mail);
-    const struct esk_storage *storage = shard->options.storage;
-    shard->admission.grow_err =
-        shard->admission.shrinking
-            ? esk_reserve_shrink(storage->reserve, &shard->admission.grow_error)
-            : esk_room_grow_reserve(storage, shard->admission.grow_bytes,
-                                    &shard->admission.grow_error);
-    shard->admission.grow_mail.run = grow_done;
-    esk_post(&shard->loop->executor, mail);
-}
-
-static void change_ballast(struct esk_shard *shard, bool shrink, uint64_t bytes) {
-    if (shard->admission.growing || shard->closing) {
-        return;
-    }
-    shard->admission.shrinking = shrink;
-    shard->admission.grow_bytes = bytes;
-    shard->admission.growing = true;
-    shard->admission.grow_mail.run = grow_run;
-    esk_post(shard->writer, &shard->admission.grow_mail);
-}
-
-void eski_ballast_begin(struct esk_shard *shard) {
-    if (!shard->admission.ballast_begun) {
-        shard->admission.ballast_begun = true;
-        change_ballast(shard, false, 0);
-    }
-}
-
-void eski_ballast_shrink_if_idle(struct esk_shard *shard) {
-    if (shard->admission.ballast_begun &&
-        shard->admission.admitted == shard->admission.admitted_before) {
-        change_ballast(shard, true, 0);
-    }
-    shard->admission.admitted_before = shard->admission.admitted;
-}
-
-/* --- the line --- */
 
 /* ESK_OK: admitted. ESK_ERR_AGAIN: it has to wait. */
 static enum esk_err try_to_admit(struct esk_shard *shard, const struct esk_submit *submit) {
@@ -102,11 +44,11 @@ static enum esk_err try_to_admit(struct esk_shard *shard, const struct esk_submi
         esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
         uint64_t ahead = esk_reserve_wanted(shard->options.storage->reserve);
         if (ahead > 0) {
-            change_ballast(shard, false, ahead);
+            eski_ballast_change(shard, false, ahead);
         }
         return ESK_OK;
     }
-    change_ballast(shard, false, size); /* also after NO_SPACE: there may be room by now */
+    eski_ballast_change(shard, false, size); /* also after NO_SPACE: there may be room by now */
     return err;
 }
 
@@ -146,7 +88,7 @@ void eski_room_look(struct esk_timer *timer) {
     uint64_t tries = no_room_count(shard);
     if (tries != shard->admission.no_room_seen || shard->admission.growing) {
         shard->admission.no_room_seen = tries;
-        change_ballast(shard, false, shard->admission.grow_bytes);
+        eski_ballast_change(shard, false, shard->admission.grow_bytes);
         watch_room(shard);
         return;
     }

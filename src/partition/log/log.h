@@ -68,6 +68,13 @@ int64_t eski_clock_of_record_ms(const struct esk_partition *partition, int64_t r
  * segment, and none is below that of the segment before. */
 void eski_clock_bound_segments(struct esk_partition *partition);
 
+/* --- in_journal.c --- */
+
+/* Hands an entry or a state to the journal; holds the partition until the caller lets go. */
+void eski_partition_append(struct esk_partition *partition, struct esk_journal_append *append);
+void eski_pending_answer(struct eski_pending *pending, enum esk_err err); /* once at most */
+void eski_stall_check(struct esk_timer *timer);
+
 /* --- submit.c --- */
 
 /* Appends an entry of our own without admission; block is taken; submit->done is told, if any. A
@@ -80,8 +87,6 @@ void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit
 void eski_submit_fail(struct esk_submit *submit, enum esk_err err);
 /* Takes an admitted submit. */
 void eski_submit_now(struct esk_submit *submit);
-void eski_stall_check(struct esk_timer *timer);
-void eski_stall_arm(struct esk_shard *shard);
 /* Begins the term: the group's first step of this life. */
 void eski_partition_begin(struct esk_partition *partition);
 
@@ -91,6 +96,11 @@ void eski_waiting_kick(struct esk_shard *shard);
 void eski_room_look(struct esk_timer *timer); /* after a refusal, until there is room again */
 /* Fails what waits for removed partitions. */
 void eski_waiting_drop_removed(struct esk_shard *shard);
+
+/* --- ballast.c --- */
+
+/* Shrinks it, or grows it so that `bytes` more fit; nothing while a change is under way. */
+void eski_ballast_change(struct esk_shard *shard, bool shrink, uint64_t bytes);
 /* Makes the ballast, behind the first answer. */
 void eski_ballast_begin(struct esk_shard *shard);
 /* Once a pass of retention: gives it back when nothing was admitted since the last one. */
@@ -142,13 +152,18 @@ void eski_awaits_end(struct esk_partition *partition, enum esk_err err);
 /* The partition is gone: nobody waits any more. */
 void eski_sequences_end(struct esk_partition *partition);
 
-/* --- stop.c --- */
+/* --- to the shard's supervisor --- */
 
-void eski_shard_fail(struct esk_shard *shard, const struct esk_error *error);
+static inline void eski_shard_fail(struct esk_shard *shard, const struct esk_error *error) {
+    shard->supervisor->fail(shard, error);
+}
 /* After anything completed: what waits for room, the next move, the end of a stop. */
-void eski_shard_settle(struct esk_shard *shard);
+static inline void eski_shard_settle(struct esk_shard *shard) {
+    shard->supervisor->settle(shard);
+}
 /* Closes the journal when a stop has nothing left to wait for. */
-void eski_shard_step_stop(struct esk_shard *shard);
-void eski_patience_over(struct esk_timer *timer);
+static inline void eski_shard_step_stop(struct esk_shard *shard) {
+    shard->supervisor->step_stop(shard);
+}
 
 #endif

@@ -85,11 +85,8 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.durable = checkpoint_durable;
     partition->checkpointing = true;
     partition->shard->mover.checkpoints_out++;
-    partition->shard->admission.in_journal++;
-    eski_stall_arm(partition->shard);
     esk_deadlines_remove(&partition->shard->mover.oldest, &partition->oldest);
-    eski_partition_hold(partition);
-    esk_journal_append(partition->shard->journal, &checkpoint->append);
+    eski_partition_append(partition, &checkpoint->append);
 }
 
 /* --- moves --- */

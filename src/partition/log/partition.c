@@ -274,3 +274,26 @@ void esk_partition_figures(const struct esk_partition *partition,
         figures->size_bytes += partition->segments[i]->bytes;
     }
 }
+
+/* --- look-ups in the shard --- */
+
+bool esk_shard_has_space(const struct esk_shard *shard) {
+    enum esk_err err;
+    return esk_journal_has_room(shard->journal, &err) || err != ESK_ERR_NO_SPACE;
+}
+
+bool esk_shard_is_open(const struct esk_shard *shard) {
+    return shard->journal != NULL;
+}
+
+struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {
+    return shard->loop;
+}
+
+struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id) {
+    return esk_u64_map_get(&shard->partitions, group_id);
+}
+
+const struct esk_shard_metrics *esk_shard_metrics(const struct esk_shard *shard) {
+    return &shard->metrics;
+}

@@ -132,8 +132,18 @@ struct eski_cleaner {
     bool (*runs)(const struct esk_shard *shard);
 };
 
+/* The parts of the log call downwards only: admission, submit, mover, ballast, reads. When one is
+ * done with something it tells the shard above them, which decides what runs next. */
+struct eski_supervisor {
+    void (*room)(struct esk_shard *shard); /* submits that wait may fit now */
+    void (*settle)(struct esk_shard *shard);
+    void (*step_stop)(struct esk_shard *shard);
+    void (*fail)(struct esk_shard *shard, const struct esk_error *error);
+};
+
 struct esk_shard {
     struct esk_shard_options options;
+    const struct eski_supervisor *supervisor;
     const struct eski_cleaner *cleaner;
     struct eski_cleaning *cleaning; /* the cleaner's */
     struct esk_loop *loop;

@@ -12,7 +12,6 @@
 
 #include <stdlib.h>
 
-#define STALL_NS UINT64_C(2000000000) /* 2 s without room or progress: then nobody waits longer */
 #define ACTIVE_STEP_NS UINT64_C(50000000) /* between two times that others hear of: 50 ms */
 
 static void fail_run(struct esk_mail *mail) {
@@ -31,15 +30,6 @@ void eski_submit_fail(struct esk_submit *submit, enum esk_err err) {
     esk_post(&submit->partition->shard->loop->executor, &submit->mail);
 }
 
-static void answer(struct eski_pending *pending, enum esk_err err) {
-    struct esk_submit *submit = pending->submit;
-    pending->submit = NULL;
-    if (submit != NULL) {
-        submit->base_offset = pending->entry.base_offset;
-        submit->done(submit, err);
-    }
-}
-
 static void settle(struct eski_pending *pending) {
     if (!pending->applied || !pending->durable) {
         return;
@@ -49,14 +39,6 @@ static void settle(struct eski_pending *pending) {
     esk_list_remove(&pending->link);
     free(pending);
     eski_partition_let_go(partition);
-}
-
-void eski_stall_arm(struct esk_shard *shard) {
-    if (!shard->admission.stall_armed) {
-        shard->admission.stall_armed = true;
-        esk_timer_start(shard->loop, &shard->admission.stall_timer,
-                        esk_loop_now_ns(shard->loop) + STALL_NS);
-    }
 }
 
 static void began_serving(struct esk_partition *partition) {
@@ -96,7 +78,7 @@ static void apply_committed(struct esk_partition *partition, uint64_t commit_ind
         esk_block_release(pending->entry.block);
         pending->entry.block = NULL;
         pending->applied = true;
-        answer(pending, err);
+        eski_pending_answer(pending, err);
         if (term && !partition->removed) {
             began_serving(partition);
         }
@@ -169,45 +151,6 @@ static struct eski_pending *pending_create(struct esk_partition *partition, uint
     return pending;
 }
 
-/* --- a disk that became full within a write --- */
-
-/* Nobody is to wait for room without bound. */
-static void tell_late(struct esk_partition *partition) {
-    for (struct esk_link *link = partition->unapplied; link != NULL && link != &partition->pending;
-         link = link->next) {
-        struct eski_pending *pending = ESK_CONTAINER(link, struct eski_pending, link);
-        struct esk_submit *submit = pending->submit;
-        if (submit != NULL && submit->late == NULL) {
-            answer(pending, ESK_ERR_AGAIN);
-        } else if (submit != NULL) {
-            void (*late)(struct esk_submit *) = submit->late;
-            submit->late = NULL;
-            late(submit);
-        }
-    }
-    eski_awaits_end(partition, ESK_ERR_AGAIN);
-}
-
-void eski_stall_check(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, admission.stall_timer);
-    enum esk_err err;
-    bool stalled = shard->admission.persisted == shard->admission.persisted_before &&
-                   !shard->failed && !esk_journal_has_room(shard->journal, &err) &&
-                   err == ESK_ERR_NO_SPACE;
-    size_t position = 0;
-    uint64_t group_id;
-    void *partition;
-    while (stalled && esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
-        tell_late(partition);
-    }
-    shard->admission.persisted_before = shard->admission.persisted;
-    shard->admission.stall_armed = false;
-    if (shard->admission.in_journal > 0) {
-        eski_stall_arm(shard);
-    }
-    eski_shard_step_stop(shard); /* which does not wait for room */
-}
-
 /* Hands the entry to the journal. */
 static void queue(struct eski_pending *pending) {
     struct esk_partition *partition = pending->partition;
@@ -219,10 +162,7 @@ static void queue(struct eski_pending *pending) {
     if (partition->unapplied == NULL) {
         partition->unapplied = &pending->link;
     }
-    partition->shard->admission.in_journal++;
-    eski_stall_arm(partition->shard);
-    eski_partition_hold(partition);
-    esk_journal_append(partition->shard->journal, &pending->append);
+    eski_partition_append(partition, &pending->append);
 }
 
 /* Gives the entry its index; trailer: bytes behind its batch. */

@@ -2,6 +2,7 @@
 /* The shard, from recovery to the loop. */
 #include "partition/cleaning/cleaning.h"
 #include "partition/recovery/recovery.h"
+#include "partition/shard/supervisor_private.h"
 
 #include "base/assert.h"
 
@@ -25,6 +26,7 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
     made->options = *options;
     made->loop = options->loop;
     made->platform = options->platform;
+    made->supervisor = &eski_supervisor;
     made->cleaner = &eski_cleaner;
     made->cleaning = eski_cleaning_create();
     made->options.journal.platform = options->platform;
@@ -36,7 +38,6 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
     made->admission.room_timer.run = room_timer;
     made->admission.full_timer.run = eski_room_look;
     made->admission.stall_timer.run = eski_stall_check;
-    made->patience_timer.run = eski_patience_over;
     esk_u64_map_init(&made->partitions);
     eski_producer_index_init(&made->producers, options->producer_bytes_max,
                              &made->metrics.producer_bytes);

@@ -1,30 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How a shard ends, and what others may ask of it. A stop is a chain of conditions that every event
- * examines again (eski_shard_step_stop): nothing waits, everything is checkpointed, files that go
- * are gone; then the journal closes. With many partitions that may take a minute, and whoever asks
- * for a stop soon kills. So after PATIENCE_NS the rest is left to the next start, which has it from
- * the journal, as after a crash. */
-#include "partition/log/log.h"
+/* What a shard does next when one of its parts is done or fails, and how it ends. A stop is a chain
+ * of conditions that every event examines again (step_stop): nothing waits, everything is
+ * checkpointed, files that go are gone; then the journal closes. With many partitions that may take
+ * a minute, and whoever asks for a stop soon kills. So after PATIENCE_NS the rest is left to the
+ * next start, which has it from the journal, as after a crash. */
+#include "partition/shard/supervisor_private.h"
 
 #include "base/mutation.h"
 
 #define PATIENCE_NS UINT64_C(1000000000) /* 1 s */
 
-void eski_shard_fail(struct esk_shard *shard, const struct esk_error *error) {
+static void fail_shard(struct esk_shard *shard, const struct esk_error *error) {
     if (!shard->failed) {
         shard->failed = true;
         shard->options.failed(shard->options.context, error);
         shard->cleaner->stop(shard);
         eski_waiting_kick(shard);
     }
-}
-
-void eski_patience_over(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, patience_timer);
-    ESK_REACHED(STOP_LEAVES_REST);
-    atomic_store(&shard->files_stay, true);
-    atomic_store(&shard->moves_end, shard->stopping); /* before that, requests may need the room */
-    eski_shard_step_stop(shard);
 }
 
 static void stopped(void *context) {
@@ -34,7 +26,7 @@ static void stopped(void *context) {
     shard->done(shard->done_context);
 }
 
-void eski_shard_step_stop(struct esk_shard *shard) {
+static void step_stop(struct esk_shard *shard) {
     if (!shard->stopping || shard->journal == NULL || shard->closing) {
         return;
     }
@@ -55,15 +47,31 @@ void eski_shard_step_stop(struct esk_shard *shard) {
     esk_journal_close(shard->journal, stopped, shard);
 }
 
-void eski_shard_settle(struct esk_shard *shard) {
+static void settle_shard(struct esk_shard *shard) {
     eski_waiting_kick(shard);
     eski_mover_kick(shard);
-    eski_shard_step_stop(shard);
+    step_stop(shard);
+}
+
+const struct eski_supervisor eski_supervisor = {
+    .room = eski_waiting_kick,
+    .settle = settle_shard,
+    .step_stop = step_stop,
+    .fail = fail_shard,
+};
+
+static void patience_over(struct esk_timer *timer) {
+    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, patience_timer);
+    ESK_REACHED(STOP_LEAVES_REST);
+    atomic_store(&shard->files_stay, true);
+    atomic_store(&shard->moves_end, shard->stopping); /* before that, requests may need the room */
+    step_stop(shard);
 }
 
 void esk_shard_end_waits(struct esk_shard *shard) {
     eski_assert_in_loop(shard);
     if (!shard->no_waits) {
+        shard->patience_timer.run = patience_over;
         esk_timer_start(shard->loop, &shard->patience_timer,
                         esk_loop_now_ns(shard->loop) + PATIENCE_NS);
     }
@@ -83,28 +91,5 @@ void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *
     shard->stopping = true;
     atomic_store(&shard->moves_end, atomic_load(&shard->files_stay));
     esk_shard_end_waits(shard);
-    eski_shard_step_stop(shard);
-}
-
-/* --- look-ups --- */
-
-bool esk_shard_has_space(const struct esk_shard *shard) {
-    enum esk_err err;
-    return esk_journal_has_room(shard->journal, &err) || err != ESK_ERR_NO_SPACE;
-}
-
-bool esk_shard_is_open(const struct esk_shard *shard) {
-    return shard->journal != NULL;
-}
-
-struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {
-    return shard->loop;
-}
-
-struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id) {
-    return esk_u64_map_get(&shard->partitions, group_id);
-}
-
-const struct esk_shard_metrics *esk_shard_metrics(const struct esk_shard *shard) {
-    return &shard->metrics;
+    step_stop(shard);
 }
