@@ -32,13 +32,18 @@ void esk_topic_cursor_release(struct esk_topic_cursor *cursor);
 struct esk_topic {
     uint64_t first_group; /* also the topic's id */
     uint32_t partition_count;
-    bool serving; /* false while its partitions are being made: not to be seen yet */
-    bool deleted; /* tombstone: files are still going */
-    struct esk_topic_config config;
+    bool serving;               /* false while its partitions are being made: not to be seen yet */
+    bool deleted;               /* tombstone: files are still going */
+    struct esk_block *settings; /* those that were set, in their stored form */
+    struct esk_topic_config config; /* follows from them */
     struct esk_topic_cursor *cursor;
     size_t name_size;
     char name[]; /* with a NUL */
 };
+
+static inline struct esk_slice esk_topic_stored_settings(const struct esk_topic *topic) {
+    return esk_slice(topic->settings->data, topic->settings->size);
+}
 
 struct esk_catalogue {
     struct esk_machine machine; /* for group 0's shard */
@@ -68,9 +73,6 @@ const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalo
 
 /* The change that makes this topic as it is. */
 struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic);
-/* Changes made by the broker. */
-struct esk_catalogue_change esk_catalogue_configuration(uint64_t first_group,
-                                                        const struct esk_topic_config *config);
 
 /* A change as the payload of an entry; owned by the caller. */
 struct esk_block *esk_catalogue_payload(const struct esk_catalogue_change *change);

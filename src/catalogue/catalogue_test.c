@@ -116,8 +116,9 @@ static void a_snapshot_makes_the_same_state(void **state) {
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST), ESK_OK);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 1), ESK_OK);
     assert_int_equal(create(catalogue, FIRST + 7, 2, "orders"), ESK_OK); /* beside its tombstone */
-    const struct esk_topic_config config = {-1, 1000000, 1, 4096, 7, 5, ESK_PARTITIONER_FNV1A};
-    const struct esk_catalogue_change configured = esk_catalogue_configuration(FIRST + 3, &config);
+    const struct esk_catalogue_change configured = {
+        .kind = ESK_CATALOGUE_TOPIC_CONFIGURED,
+        .topic_configured = {FIRST + 3, -1, 1000000, 1, 4096, 5, 7}};
     assert_int_equal(apply(catalogue, &configured), ESK_OK);
     assert_int_equal(create(catalogue, FIRST + 9, 5, "last"), ESK_OK);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 9), ESK_OK);
@@ -155,9 +156,8 @@ static void what_does_not_fit_is_refused_and_changes_nothing(void **state) {
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 1),
                      ESK_ERR_CORRUPT);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST), ESK_ERR_CORRUPT);
-    struct esk_topic_config config;
-    esk_topic_config_init(&config);
-    struct esk_catalogue_change configured = esk_catalogue_configuration(FIRST + 1, &config);
+    struct esk_catalogue_change configured = {.kind = ESK_CATALOGUE_TOPIC_SETTINGS,
+                                              .topic_settings.first_group = FIRST + 1};
     assert_int_equal(apply(catalogue, &configured), ESK_ERR_CORRUPT);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_OK);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_ERR_CORRUPT);
@@ -190,8 +190,9 @@ static void values_that_no_request_can_give_are_refused(void **state) {
     assert_int_equal(apply(catalogue, &change), ESK_ERR_CORRUPT);
     assert_int_equal(catalogue->by_id.count, 0);
     assert_int_equal(create(catalogue, FIRST, 1, "a"), ESK_OK);
-    const struct esk_topic_config config = {-2, 0, 1, 4096, 0, 0, ESK_PARTITIONER_FNV1A};
-    change = esk_catalogue_configuration(FIRST, &config);
+    change = (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
+        .topic_settings = {FIRST, esk_slice_text("retention_ms=-2\n")}};
     assert_int_equal(apply(catalogue, &change), ESK_ERR_CORRUPT);
 }
 

@@ -18,6 +18,10 @@ static void append_setting(struct esk_buffer *out, const struct esk_json_value *
         esk_buffer_append(out, value->string.data, value->string.size);
     } else if (value->type == ESK_JSON_INT64) {
         esk_buffer_format(out, "%lld", (long long)value->int64);
+    } else if (value->type == ESK_JSON_REAL) {
+        esk_buffer_format(out, "%g", value->real);
+    } else if (value->type == ESK_JSON_BOOL) {
+        esk_buffer_append_text(out, value->boolean ? "true" : "false");
     } else {
         esk_buffer_append_text(out, value->type == ESK_JSON_NULL ? "unlimited" : "?");
     }

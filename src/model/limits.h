@@ -10,12 +10,6 @@
 /* Topics. */
 #define ESK_TOPIC_NAME_BYTES_MAX 200
 #define ESK_TOPIC_PARTITIONS_MAX 10000
-#define ESK_SEGMENT_BYTES_DEFAULT (64 * ESK_MIB)
-#define ESK_SEGMENT_BYTES_MIN 4096
-#define ESK_SEGMENT_BYTES_MAX (1024 * ESK_MIB)
-#define ESK_SEGMENT_MS_DEFAULT 3600000              /* 1 hour */
-#define ESK_RETENTION_MS_DEFAULT 604800000          /* 7 days */
-#define ESK_TOMBSTONE_RETENTION_MS_DEFAULT 86400000 /* 1 day */
 
 /* Names. */
 #define ESK_ID_BYTES_MAX 200 /* groups and producers, from 1 */

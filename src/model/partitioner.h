@@ -15,8 +15,4 @@ enum esk_partitioner {
 int32_t esk_partition_for_key(enum esk_partitioner partitioner, struct esk_slice key,
                               int32_t partition_count);
 
-/* The configuration's word for it ("fnv1a", "murmur2"), and back: false for an unknown word. */
-const char *esk_partitioner_name(enum esk_partitioner partitioner);
-bool esk_partitioner_from_name(struct esk_slice name, enum esk_partitioner *partitioner);
-
 #endif

@@ -1,107 +1,146 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Defaults and ranges of a topic's configuration (docs/product.md, Config). */
+/* A topic's settings together: their stored form, what is in effect, changes. */
 #include "model/topic_config.h"
 
-#include "model/limits.h"
+#include "base/assert.h"
+#include "base/map.h"
 
-void esk_topic_config_init(struct esk_topic_config *config) {
-    *config = (struct esk_topic_config){
-        .retention_ms = ESK_RETENTION_MS_DEFAULT,
-        .retention_bytes = ESK_UNLIMITED,
-        .cleanup_policy = ESK_CLEANUP_DELETE,
-        .segment_bytes = ESK_SEGMENT_BYTES_DEFAULT,
-        .segment_ms = ESK_SEGMENT_MS_DEFAULT,
-        .tombstone_retention_ms = ESK_TOMBSTONE_RETENTION_MS_DEFAULT,
-        .partitioner = ESK_PARTITIONER_FNV1A,
-    };
-}
-
-static enum esk_err check(const struct esk_topic_config *config,
-                          const struct esk_topic_config_change *change, bool creating,
-                          struct esk_error *error) {
-    const struct esk_topic_config *values = &change->values;
-    if (change->retention_ms && values->retention_ms < ESK_UNLIMITED) {
-        return esk_fail(error, ESK_ERR_INVALID, "retention_ms must be 0 or more, -1 or null");
+enum esk_err esk_setting_values_read(struct esk_slice stored, struct esk_setting_values *values,
+                                     struct esk_error *error) {
+    struct esk_slice line, name;
+    enum esk_setting_id id;
+    values->given = 0;
+    for (id = 0; id < ESK_SETTING_COUNT; id++) {
+        values->of[id] = esk_topic_settings[id].preset;
     }
-    if (change->retention_bytes && values->retention_bytes < ESK_UNLIMITED) {
-        return esk_fail(error, ESK_ERR_INVALID, "retention_bytes must be 0 or more, -1 or null");
-    }
-    if (change->cleanup_policy &&
-        (values->cleanup_policy == 0 ||
-         values->cleanup_policy > (ESK_CLEANUP_DELETE | ESK_CLEANUP_COMPACT))) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "cleanup_policy must be delete, compact or compact,delete");
-    }
-    if (change->segment_bytes && (values->segment_bytes < ESK_SEGMENT_BYTES_MIN ||
-                                  values->segment_bytes > ESK_SEGMENT_BYTES_MAX)) {
-        return esk_fail(error, ESK_ERR_INVALID, "segment_bytes must be %d to %d",
-                        ESK_SEGMENT_BYTES_MIN, ESK_SEGMENT_BYTES_MAX);
-    }
-    if (change->segment_ms && values->segment_ms < 0) {
-        return esk_fail(error, ESK_ERR_INVALID, "segment_ms must be 0 or more");
-    }
-    if (change->tombstone_retention_ms && values->tombstone_retention_ms < 0) {
-        return esk_fail(error, ESK_ERR_INVALID, "tombstone_retention_ms must be 0 or more");
-    }
-    if (change->partitioner && !creating && values->partitioner != config->partitioner) {
-        return esk_fail(error, ESK_ERR_INVALID, "partitioner is fixed when the topic is created");
+    while (stored.size > 0 && esk_setting_split(&stored, '\n', &line)) {
+        if (stored.data == NULL || !esk_setting_split(&line, '=', &name) || line.data == NULL) {
+            return esk_fail(error, ESK_ERR_CORRUPT, "a topic's settings are not lines name=value");
+        }
+        if (!esk_setting_find(name, &id)) {
+            return esk_fail(error, ESK_ERR_VERSION, "a topic has the unknown setting %.*s",
+                            (int)name.size, (const char *)name.data);
+        }
+        if (!esk_setting_parse(id, line, &values->of[id])) {
+            return esk_fail(error, ESK_ERR_CORRUPT, "%s must be %s", esk_topic_settings[id].name,
+                            esk_topic_settings[id].allowed);
+        }
+        values->given |= ESK_SETTING_BIT(id);
     }
     return ESK_OK;
 }
 
-enum esk_err esk_topic_config_apply(struct esk_topic_config *config,
-                                    const struct esk_topic_config_change *change, bool creating,
-                                    struct esk_error *error) {
-    enum esk_err err = check(config, change, creating, error);
-    if (err) {
-        return err;
-    }
-    const struct esk_topic_config *values = &change->values;
-    if (change->retention_ms) {
-        config->retention_ms = values->retention_ms;
-    }
-    if (change->retention_bytes) {
-        config->retention_bytes = values->retention_bytes;
-    }
-    if (change->cleanup_policy) {
-        config->cleanup_policy = values->cleanup_policy;
-    }
-    if (change->segment_bytes) {
-        config->segment_bytes = values->segment_bytes;
-    }
-    if (change->segment_ms) {
-        config->segment_ms = values->segment_ms;
-    }
-    if (change->tombstone_retention_ms) {
-        config->tombstone_retention_ms = values->tombstone_retention_ms;
-    }
-    if (change->partitioner) {
-        config->partitioner = values->partitioner;
-    }
-    return ESK_OK;
+static void write_line(enum esk_setting_id id, union esk_setting_value value,
+                       struct esk_buffer *stored) {
+    esk_buffer_format(stored, "%s=", esk_topic_settings[id].name);
+    esk_setting_format(id, value, stored);
+    esk_buffer_u8(stored, '\n');
 }
 
-const char *esk_cleanup_policy_text(uint8_t policy) {
-    switch (policy) {
-    case ESK_CLEANUP_COMPACT:
-        return "compact";
-    case ESK_CLEANUP_COMPACT | ESK_CLEANUP_DELETE:
-        return "compact,delete";
-    default:
-        return "delete";
-    }
-}
-
-bool esk_cleanup_policy_parse(struct esk_slice text, uint8_t *policy) {
-    for (unsigned bits = 1; bits <= (ESK_CLEANUP_DELETE | ESK_CLEANUP_COMPACT); bits++) {
-        if (esk_slice_equal(text, esk_slice_text(esk_cleanup_policy_text((uint8_t)bits)))) {
-            *policy = (uint8_t)bits;
-            return true;
+void esk_setting_values_write(const struct esk_setting_values *values, struct esk_buffer *stored) {
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        if (values->given & ESK_SETTING_BIT(id)) {
+            write_line(id, values->of[id], stored);
         }
     }
-    if (esk_slice_equal(text, esk_slice_text("delete,compact"))) {
-        *policy = ESK_CLEANUP_DELETE | ESK_CLEANUP_COMPACT;
-        return true;
+}
+
+void esk_topic_config_init(struct esk_topic_config *config) {
+    *config = (struct esk_topic_config){0};
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        esk_topic_config_put(config, id, esk_topic_settings[id].preset);
     }
-    return false;
+}
+
+void esk_topic_config_overlay(struct esk_topic_config *config,
+                              const struct esk_setting_values *values) {
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        const struct esk_setting *setting = &esk_topic_settings[id];
+        if (!(values->given & ESK_SETTING_BIT(id)) || setting->is_kept_only) {
+            continue;
+        }
+        union esk_setting_value value = values->of[id];
+        if (setting->type != ESK_SETTING_TYPE_RATIO) {
+            value.number = value.number < setting->min ? setting->min : value.number;
+            value.number = value.number > setting->max ? setting->max : value.number;
+        }
+        esk_topic_config_put(config, id, value);
+        config->given |= ESK_SETTING_BIT(id);
+    }
+}
+
+/* --- changes --- */
+
+/* Appends the items of the list that are not among `seen`, which they join. out may be NULL. */
+static void append_unseen(struct esk_slice list, struct esk_map *seen, struct esk_buffer *out) {
+    struct esk_slice item;
+    while (list.size > 0 && esk_setting_split(&list, ',', &item)) {
+        if (out != NULL && esk_map_get(seen, item) == NULL) {
+            esk_buffer_format(out, "%s%.*s", out->size ? "," : "", (int)item.size,
+                              (const char *)item.data);
+        }
+        esk_map_put(seen, item, seen);
+    }
+}
+
+/* Writes a set or a list with items added or subtracted. */
+static void write_combined(enum esk_setting_id id, union esk_setting_value old,
+                           union esk_setting_value items, bool adds, struct esk_buffer *stored) {
+    if (esk_topic_settings[id].type == ESK_SETTING_TYPE_SET) {
+        old.number = adds ? old.number | items.number : old.number & ~items.number;
+        write_line(id, old, stored);
+        return;
+    }
+    ESK_ASSERT(esk_topic_settings[id].type == ESK_SETTING_TYPE_REPLICAS);
+    struct esk_map seen;
+    struct esk_buffer list;
+    esk_map_init(&seen);
+    esk_buffer_init(&list);
+    append_unseen(adds ? old.list : items.list, &seen, adds ? &list : NULL);
+    append_unseen(adds ? items.list : old.list, &seen, &list);
+    write_line(id, (union esk_setting_value){.list = esk_buffer_slice(&list)}, stored);
+    esk_buffer_fini(&list);
+    esk_map_fini(&seen);
+}
+
+/* Rules that are more than a range. old is NULL at creation. */
+static enum esk_err check_together(const struct esk_setting_values *old,
+                                   const struct esk_setting_values *values,
+                                   struct esk_error *error) {
+    for (enum esk_setting_id id = 0; old != NULL && id < ESK_SETTING_COUNT; id++) {
+        if (esk_topic_settings[id].is_fixed && values->of[id].number != old->of[id].number) {
+            return esk_fail(error, ESK_ERR_INVALID, "%s is fixed when the topic is created",
+                            esk_topic_settings[id].name);
+        }
+    }
+    return ESK_OK;
+}
+
+enum esk_err esk_topic_config_apply(const struct esk_slice *before,
+                                    const struct esk_topic_config_change *change,
+                                    struct esk_buffer *after, struct esk_topic_config *config,
+                                    struct esk_error *error) {
+    struct esk_setting_values old, values;
+    struct esk_error reason;
+    ESK_ASSERT(after->size == 0);
+    ESK_ASSERT(((change->added | change->subtracted) & ~change->values.given) == 0);
+    ESK_ASSERT(esk_setting_values_read(before ? *before : esk_slice(NULL, 0), &old, NULL) ==
+               ESK_OK);
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        uint64_t bit = ESK_SETTING_BIT(id);
+        if ((change->added | change->subtracted) & bit) {
+            write_combined(id, old.of[id], change->values.of[id], change->added & bit, after);
+        } else if (change->values.given & bit) {
+            write_line(id, change->values.of[id], after);
+        } else if (old.given & ~change->reset & bit) {
+            write_line(id, old.of[id], after);
+        }
+    }
+    /* Nothing is stored that the next start would refuse. */
+    if (esk_setting_values_read(esk_buffer_slice(after), &values, &reason) != ESK_OK) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s", reason.text);
+    }
+    esk_topic_config_init(config);
+    esk_topic_config_overlay(config, &values);
+    return check_together(before ? &old : NULL, &values, error);
 }

@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "consensus/consensus.h"
+#include "model/topic_config.h"
 #include "platform/executor.h"
 
 struct esk_partition;
@@ -31,19 +32,9 @@ struct esk_machine {
     uint8_t entry_kind; /* of the entries in its snapshots */
 };
 
-struct esk_partition_settings {
-    uint64_t segment_bytes;  /* used from the next roll on */
-    int64_t segment_ms;      /* a younger segment is not sealed for its age */
-    int64_t retention_ms;    /* -1: unlimited */
-    int64_t retention_bytes; /* -1: unlimited */
-    bool retention;          /* whether the cleanup policy deletes */
-    bool compaction;         /* whether it compacts */
-    int64_t tombstone_retention_ms;
-};
-
 struct esk_partition_spec {
     uint64_t group_id; /* never reused */
-    struct esk_partition_settings settings;
+    struct esk_topic_config settings;
     struct esk_machine *machine; /* NULL: records. Borrowed while the partition lives. */
 };
 
@@ -52,7 +43,7 @@ uint64_t esk_partition_group_id(const struct esk_partition *partition);
  * with the time that passes, whatever becomes of the machine's clock. */
 int64_t esk_partition_time_ms(const struct esk_partition *partition);
 void esk_partition_configure(struct esk_partition *partition,
-                             const struct esk_partition_settings *settings);
+                             const struct esk_topic_config *settings);
 
 /* --- submit --- */
 

@@ -244,7 +244,7 @@ static bool retains_all(const struct esk_topic_config *config) {
 }
 
 static void apply_change(struct bm_topic *topic, const struct esk_topic_config_change *change) {
-    esk_topic_config_apply(&topic->config, change, false, NULL);
+    esk_topic_config_overlay(&topic->config, &change->values);
     topic->retains &= retains_all(&topic->config);
 }
 
@@ -295,24 +295,24 @@ static struct admin *admin_create(struct bc_client *client, struct bm_topic *top
 
 static void draw_limits(struct bs *bs, struct esk_topic_config_change *change) {
     struct sim_random *random = &bs->run->random;
-    change->retention_bytes = change->retention_ms = true;
-    change->values.retention_bytes =
-        sim_one_in(random, 2) ? (int64_t)sim_between(random, 1, 20000) : ESK_UNLIMITED;
-    change->values.retention_ms = sim_one_in(random, 4)   ? (int64_t)sim_scaled(random, 1000)
-                                  : sim_one_in(random, 2) ? KEPT_MS
-                                                          : ESK_UNLIMITED;
-    change->segment_ms = true;
-    change->values.segment_ms = (int64_t)sim_scaled(random, 1000);
+    esk_setting_give(&change->values, ESK_SETTING_RETENTION_BYTES,
+                     sim_one_in(random, 2) ? (int64_t)sim_between(random, 1, 20000)
+                                           : ESK_UNLIMITED);
+    esk_setting_give(&change->values, ESK_SETTING_RETENTION_MS,
+                     sim_one_in(random, 4)   ? (int64_t)sim_scaled(random, 1000)
+                     : sim_one_in(random, 2) ? KEPT_MS
+                                             : ESK_UNLIMITED);
+    esk_setting_give(&change->values, ESK_SETTING_SEGMENT_MS, (int64_t)sim_scaled(random, 1000));
 }
 
 static void draw_policy(struct bs *bs, struct bm_topic *topic,
                         struct esk_topic_config_change *change) {
     struct sim_random *random = &bs->run->random;
-    change->cleanup_policy = change->tombstone_retention_ms = true;
-    change->values.cleanup_policy =
-        (uint8_t)(ESK_CLEANUP_COMPACT | (sim_one_in(random, 4) ? ESK_CLEANUP_DELETE : 0));
-    change->values.tombstone_retention_ms =
-        sim_one_in(random, 2) ? 0 : (int64_t)sim_scaled(random, 2000);
+    esk_setting_give(
+        &change->values, ESK_SETTING_CLEANUP_POLICY,
+        (uint8_t)(ESK_CLEANUP_COMPACT | (sim_one_in(random, 4) ? ESK_CLEANUP_DELETE : 0)));
+    esk_setting_give(&change->values, ESK_SETTING_TOMBSTONE_RETENTION_MS,
+                     sim_one_in(random, 2) ? 0 : (int64_t)sim_scaled(random, 2000));
     topic->compacts = true;
 }
 
@@ -324,12 +324,12 @@ static void do_create(struct bc_client *client, size_t index) {
     snprintf(topic->name, sizeof(topic->name), "topic-%zu", index);
     topic->partitions = (uint32_t)sim_between(random, 1, BM_PARTITIONS);
     struct admin *own = admin_create(client, topic);
-    own->change.segment_bytes = true;
-    own->change.values.segment_bytes = (uint32_t)sim_between(random, 4096, 16384);
-    own->change.retention_ms = true;
-    own->change.values.retention_ms = sim_one_in(random, 2) ? KEPT_MS : ESK_UNLIMITED;
-    own->change.segment_ms = true;
-    own->change.values.segment_ms = (int64_t)sim_scaled(random, 1000);
+    esk_setting_give(&own->change.values, ESK_SETTING_SEGMENT_BYTES,
+                     (uint32_t)sim_between(random, 4096, 16384));
+    esk_setting_give(&own->change.values, ESK_SETTING_RETENTION_MS,
+                     sim_one_in(random, 2) ? KEPT_MS : ESK_UNLIMITED);
+    esk_setting_give(&own->change.values, ESK_SETTING_SEGMENT_MS,
+                     (int64_t)sim_scaled(random, 1000));
     if (sim_one_in(random, 3)) {
         draw_limits(bs, &own->change);
     }
@@ -399,7 +399,9 @@ static void do_admin(struct bc_client *client) {
         }
         topic->config_pending = true;
         topic->change = own->change;
-        topic->retains &= retains_all(&own->change.values);
+        struct esk_topic_config changed = topic->config;
+        esk_topic_config_overlay(&changed, &own->change.values);
+        topic->retains &= retains_all(&changed);
         own->operation.config = &own->change;
         own->operation.done = configured;
         sim_trace(&bs->run->world, "configure", topic->name, 0, 0);

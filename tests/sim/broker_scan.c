@@ -188,7 +188,7 @@ static bool settle_topic(struct bs *bs, struct bm_topic *topic) {
     topic->deleting = false;
     struct esk_topic_config changed = topic->config;
     if (topic->config_pending) {
-        esk_topic_config_apply(&changed, &topic->change, false, NULL);
+        esk_topic_config_overlay(&changed, &topic->change.values);
         topic->config_pending = false;
     }
     const struct esk_topic_config *is = &view.config, *was = &topic->config;

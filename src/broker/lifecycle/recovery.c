@@ -4,7 +4,6 @@
  * new layout; the old ones count until the identity file names the new. */
 #include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/start_private.h"
-#include "broker/topics/topics_private.h"
 
 #include "base/mutation.h"
 #include "platform/descriptors.h"
@@ -131,7 +130,7 @@ static enum esk_err recover_topic(struct esk_broker *broker, const struct esk_to
     for (uint32_t i = 0; i < topic->partition_count && err == ESK_OK; i++) {
         const struct esk_partition_spec spec = {
             .group_id = topic->first_group + i,
-            .settings = eski_partition_settings(&topic->config),
+            .settings = topic->config,
         };
         err = recover_one(broker, &spec, carried, error);
         if (err != ESK_OK) {

@@ -51,48 +51,25 @@ void eski_shards_destroy(struct esk_broker *broker) {
     broker->shard_count = 0;
 }
 
-static void copy_change(struct esk_broker *broker, const struct esk_catalogue_change *change,
-                        struct esk_topic_cursor *cursor) {
-    struct esk_block *payload = esk_catalogue_payload(change);
-    for (uint32_t i = 1; i < broker->shard_count; i++) {
-        ESK_ASSERT(esk_catalogue_apply(&broker->shards[i].catalogue,
-                                       esk_slice(payload->data, payload->size), cursor,
-                                       NULL) == ESK_OK);
-    }
-    esk_block_release(payload);
-}
-
-/* What is not about topics goes to the copies as a snapshot has it. */
-static void copy_other(void *context, struct esk_slice payload) {
+static void copy_payload(void *context, struct esk_slice payload) {
     struct esk_broker *broker = context;
     struct esk_catalogue_change change;
     ESK_ASSERT(esk_catalogue_decode(payload, &change, NULL) == ESK_OK);
-    if (change.kind > ESK_CATALOGUE_NEXT_GROUP) {
-        copy_change(broker, &change, NULL);
+    const struct esk_topic *topic =
+        change.kind == ESK_CATALOGUE_TOPIC_DEFINED
+            ? esk_catalogue_topic(&broker->shards[0].catalogue, change.topic_defined.first_group)
+            : NULL;
+    for (uint32_t i = 1; i < broker->shard_count; i++) {
+        struct esk_catalogue *copy = &broker->shards[i].catalogue;
+        ESK_ASSERT(esk_catalogue_apply(copy, payload, topic ? topic->cursor : NULL, NULL) ==
+                   ESK_OK);
+        if (topic != NULL) {
+            esk_catalogue_topic(copy, topic->first_group)->serving = true;
+        }
     }
 }
 
 void eski_catalogue_copy(struct esk_broker *broker) {
-    const struct esk_catalogue *source = &broker->shards[0].catalogue;
-    size_t position = 0;
-    uint64_t id;
-    void *value;
-    while (esk_u64_map_next(&source->by_id, &position, &id, &value)) {
-        const struct esk_topic *topic = value;
-        struct esk_catalogue_change change = esk_catalogue_creation(topic);
-        if (topic->deleted) {
-            change.topic_created.name = esk_slice(NULL, 0); /* it may be taken again */
-        }
-        copy_change(broker, &change, topic->cursor);
-        for (uint32_t i = 1; i < broker->shard_count; i++) {
-            esk_catalogue_topic(&broker->shards[i].catalogue, id)->serving = true;
-        }
-        if (topic->deleted) {
-            change = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DELETED,
-                                                   .topic_deleted = {id}};
-            copy_change(broker, &change, NULL);
-        }
-    }
     struct esk_machine *machine = &broker->shards[0].catalogue.machine;
-    machine->ops->snapshot(machine, copy_other, broker);
+    machine->ops->snapshot(machine, copy_payload, broker);
 }

@@ -103,8 +103,8 @@ static void copies_done(struct eski_visits *visits) {
 }
 
 static void copy_to_all(struct esk_applied_change *applied) {
-    if (applied->entry.kind == ESK_CATALOGUE_TOPIC_CREATED) {
-        uint64_t id = applied->entry.topic_created.first_group;
+    if (applied->entry.kind == ESK_CATALOGUE_TOPIC_DEFINED) {
+        uint64_t id = applied->entry.topic_defined.first_group;
         applied->cursor = esk_catalogue_topic(&applied->zero->catalogue, id)->cursor;
     }
     tell_copy(applied, applied->zero);

@@ -20,22 +20,10 @@ struct creation {
     struct esk_applied_change *applied;
     uint64_t first_group;
     uint32_t partition_count;
-    struct esk_partition_settings settings;
+    struct esk_topic_config settings;
     struct eski_visits visits;
     struct share shares[];
 };
-
-struct esk_partition_settings eski_partition_settings(const struct esk_topic_config *config) {
-    return (struct esk_partition_settings){
-        .segment_bytes = config->segment_bytes,
-        .segment_ms = config->segment_ms,
-        .retention_ms = config->retention_ms,
-        .retention_bytes = config->retention_bytes,
-        .retention = (config->cleanup_policy & ESK_CLEANUP_DELETE) != 0,
-        .compaction = (config->cleanup_policy & ESK_CLEANUP_COMPACT) != 0,
-        .tombstone_retention_ms = config->tombstone_retention_ms,
-    };
-}
 
 static void turn_done(struct esk_partition_creation *turn) {
     struct share *share = ESK_CONTAINER(turn, struct share, turn);
@@ -86,13 +74,13 @@ static void all_made(struct eski_visits *visits) {
 void eski_topic_make_partitions(struct esk_applied_change *applied) {
     struct esk_broker_shard *zero = esk_applied_change_shard(applied);
     const struct esk_topic *topic = esk_catalogue_topic(
-        &zero->catalogue, esk_applied_change_entry(applied)->topic_created.first_group);
+        &zero->catalogue, esk_applied_change_entry(applied)->topic_defined.first_group);
     struct creation *creation =
         esk_alloc_zeroed(1, sizeof(*creation) + zero->broker->shard_count * sizeof(struct share));
     creation->applied = applied;
     creation->first_group = topic->first_group;
     creation->partition_count = topic->partition_count;
-    creation->settings = eski_partition_settings(&topic->config);
+    creation->settings = topic->config;
     creation->visits.home = zero;
     creation->visits.visit = make_some;
     creation->visits.done = all_made;

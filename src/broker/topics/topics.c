@@ -16,6 +16,7 @@ struct topic_job {
     struct esk_broker_shard *home;
     struct esk_topic_operation *operation;
     struct esk_topic_config resolved;
+    struct esk_buffer settings; /* its stored form */
 };
 
 static void answer_operation(struct topic_job *job, enum esk_err err) {
@@ -23,6 +24,7 @@ static void answer_operation(struct topic_job *job, enum esk_err err) {
     operation->resolved = job->resolved;
     operation->error = job->change.error;
     eski_operation_end(job->home);
+    esk_buffer_fini(&job->settings);
     free(job);
     operation->done(operation, err);
 }
@@ -39,18 +41,17 @@ static void refused(struct esk_mail *mail) {
 /* --- the entries, and what comes with them --- */
 
 static void serve_topic(struct esk_broker_shard *shard, const struct esk_catalogue_change *entry) {
-    esk_catalogue_topic(&shard->catalogue, entry->topic_created.first_group)->serving = true;
+    esk_catalogue_topic(&shard->catalogue, entry->topic_defined.first_group)->serving = true;
 }
 
 static void configure_partitions(struct esk_broker_shard *shard,
                                  const struct esk_catalogue_change *entry) {
     const struct esk_topic *topic =
-        esk_catalogue_topic(&shard->catalogue, entry->topic_configured.first_group);
-    const struct esk_partition_settings settings = eski_partition_settings(&topic->config);
+        esk_catalogue_topic(&shard->catalogue, entry->topic_settings.first_group);
     for (uint32_t i = 0; i < topic->partition_count; i++) {
         struct esk_partition *partition = esk_shard_find(shard->log, topic->first_group + i);
         if (partition != NULL) {
-            esk_partition_configure(partition, &settings);
+            esk_partition_configure(partition, &topic->config);
         }
     }
 }
@@ -66,23 +67,16 @@ static enum esk_err decide_creation(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct topic_job *job = ESK_CONTAINER(change, struct topic_job, change);
-    const struct esk_topic_config *config = &job->resolved;
     const struct esk_topic *topic = esk_catalogue_find(catalogue, job->operation->name);
     if (topic != NULL) {
         return esk_fail(error, ESK_ERR_CONFLICT, "topic '%s' exists", topic->name);
     }
-    entry->kind = ESK_CATALOGUE_TOPIC_CREATED;
-    entry->topic_created = (struct esk_catalogue_topic_created){
+    entry->kind = ESK_CATALOGUE_TOPIC_DEFINED;
+    entry->topic_defined = (struct esk_catalogue_topic_defined){
         .first_group = catalogue->next_group,
         .partition_count = job->operation->partition_count,
         .name = job->operation->name,
-        .retention_ms = config->retention_ms,
-        .retention_bytes = config->retention_bytes,
-        .cleanup_policy = config->cleanup_policy,
-        .segment_bytes = config->segment_bytes,
-        .tombstone_retention_ms = config->tombstone_retention_ms,
-        .partitioner = (uint8_t)config->partitioner,
-        .segment_ms = config->segment_ms,
+        .settings = esk_buffer_slice(&job->settings),
     };
     return ESK_OK;
 }
@@ -96,9 +90,12 @@ static enum esk_err decide_configuration(struct esk_change *change,
     if (topic == NULL || !topic->serving) {
         return eski_unknown_topic(job->operation->name, error);
     }
-    job->resolved = topic->config;
-    enum esk_err err = esk_topic_config_apply(&job->resolved, job->operation->config, false, error);
-    *entry = esk_catalogue_configuration(topic->first_group, &job->resolved);
+    const struct esk_slice before = esk_topic_stored_settings(topic);
+    enum esk_err err = esk_topic_config_apply(&before, job->operation->config, &job->settings,
+                                              &job->resolved, error);
+    *entry = (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
+        .topic_settings = {topic->first_group, esk_buffer_slice(&job->settings)}};
     return err;
 }
 
@@ -120,6 +117,7 @@ static enum esk_err decide_deletion(struct esk_change *change,
 static struct topic_job *make_job(struct esk_broker_shard *shard,
                                   struct esk_topic_operation *operation) {
     struct topic_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    esk_buffer_init(&job->settings);
     job->home = shard;
     job->operation = operation;
     job->change.done = change_done;
@@ -141,7 +139,8 @@ static enum esk_err check_creation(struct topic_job *job, struct esk_error *erro
     esk_topic_config_init(&job->resolved);
     return operation->config == NULL
                ? ESK_OK
-               : esk_topic_config_apply(&job->resolved, operation->config, true, error);
+               : esk_topic_config_apply(NULL, operation->config, &job->settings, &job->resolved,
+                                        error);
 }
 
 void esk_broker_topic_create(struct esk_broker_shard *shard,

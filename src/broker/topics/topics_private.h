@@ -16,8 +16,6 @@ void eski_topic_drop_partitions(struct esk_applied_change *applied);
 /* Goes on with a deletion that a crash cut off; in shard 0's loop. */
 void eski_topic_delete_again(struct esk_broker_shard *zero, uint64_t first_group);
 
-struct esk_partition_settings eski_partition_settings(const struct esk_topic_config *config);
-
 /* cleaning_timers.c: each shard's passes, from its start to its stop. */
 void eski_cleaning_start(struct esk_broker_shard *shard);
 void eski_cleaning_stop(struct esk_broker_shard *shard);

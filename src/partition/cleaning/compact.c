@@ -140,7 +140,8 @@ static void begin(struct eski_pass *pass) {
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
-    if (partition->machine != NULL || !partition->serving || !partition->settings.compaction ||
+    if (partition->machine != NULL || !partition->serving ||
+        !(partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) ||
         partition->segment_count == 1) {
         return true;
     }

@@ -180,7 +180,7 @@ static bool is_old(const struct esk_partition *partition, const struct eski_segm
  * *unsettled: they ask for more. */
 static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_ms,
                              bool *unsettled) {
-    const struct esk_partition_settings *settings = &partition->settings;
+    const struct esk_topic_config *settings = &partition->settings;
     uint64_t start = partition->log_start;
     uint64_t bytes = 0;
     for (size_t i = 0; i < partition->segment_count; i++) {
@@ -235,7 +235,8 @@ static bool is_to_be_sealed(const struct esk_partition *partition, int64_t now_m
 }
 
 static void look_at(struct eski_retention *retention, struct esk_partition *partition) {
-    if (partition->machine != NULL || !partition->settings.retention || !partition->serving) {
+    if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
+        !partition->serving) {
         return;
     }
     bool unsettled = false;

@@ -248,7 +248,7 @@ uint64_t esk_partition_group_id(const struct esk_partition *partition) {
 }
 
 void esk_partition_configure(struct esk_partition *partition,
-                             const struct esk_partition_settings *settings) {
+                             const struct esk_topic_config *settings) {
     eski_assert_in_loop(partition->shard);
     partition->settings = *settings;
 }

@@ -66,7 +66,7 @@ struct eski_pending {
 struct esk_partition {
     struct esk_shard *shard;
     uint64_t group_id;
-    struct esk_partition_settings settings;
+    struct esk_topic_config settings;
     struct esk_machine *machine;
     struct esk_group *group;
 

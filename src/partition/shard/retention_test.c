@@ -218,7 +218,7 @@ static void what_is_old_and_not_written_to_is_sealed_and_goes(void **state) {
 
 static void a_segment_is_sealed_at_most_once_in_segment_ms(void **state) {
     struct world *world = *state;
-    struct esk_partition_settings settings = world->partitions[0]->settings;
+    struct esk_topic_config settings = world->partitions[0]->settings;
     settings.retention_ms = 1000;
     settings.segment_ms = HOUR_MS;
     esk_partition_configure(world->partitions[0], &settings);

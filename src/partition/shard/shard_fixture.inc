@@ -249,12 +249,13 @@ static enum esk_err world_recover(struct world *world) {
     for (unsigned i = 0; err == ESK_OK && i < PARTITIONS_MAX; i++) {
         const struct esk_partition_spec spec = {
             .group_id = FIRST_GROUP + i,
-            .settings = {.segment_bytes = world->segment_bytes,
+            .settings = {.segment_bytes = (uint32_t)world->segment_bytes,
                          .segment_ms = world->segment_ms,
                          .retention_ms = world->retention_ms,
                          .retention_bytes = world->retention_bytes,
-                         .retention = true,
-                         .compaction = world->compaction,
+                         .cleanup_policy = world->compaction
+                                               ? ESK_CLEANUP_DELETE | ESK_CLEANUP_COMPACT
+                                               : ESK_CLEANUP_DELETE,
                          .tombstone_retention_ms = world->tombstone_retention_ms},
             .machine = i == 0 && world->machine ? &world->numbers.machine : NULL,
         };

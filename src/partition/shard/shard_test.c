@@ -262,8 +262,8 @@ static void files_go_only_behind_a_durable_log_start(void **state) {
 
 static void retention_settles_what_it_waits_for(void **state) {
     struct world *world = *state;
-    struct esk_partition_settings settings = world->partitions[0]->settings;
-    settings.retention = true;
+    struct esk_topic_config settings = world->partitions[0]->settings;
+    settings.cleanup_policy = ESK_CLEANUP_DELETE;
     settings.retention_bytes = 8000;
     esk_partition_configure(world->partitions[0], &settings);
     write_numbers(world, 0, 0, 60, 500); /* sealed segments, all still in the tail */

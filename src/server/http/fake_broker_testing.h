@@ -160,8 +160,10 @@ static inline void topic_operation(struct esk_broker_shard *shard,
     }
     esk_topic_config_init(&operation->resolved);
     if (err == ESK_OK && operation->config) {
-        err = esk_topic_config_apply(&operation->resolved, operation->config, creating,
-                                     &operation->error);
+        struct esk_buffer stored = {0};
+        err = esk_topic_config_apply(creating ? NULL : &(struct esk_slice){0}, operation->config,
+                                     &stored, &operation->resolved, &operation->error);
+        esk_buffer_fini(&stored);
     }
     answer_later(shard, operation, err, topic_done);
 }

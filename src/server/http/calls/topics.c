@@ -9,105 +9,79 @@
 
 /* --- config --- */
 
-static void write_limit(struct esk_json_writer *writer, int64_t value) {
-    if (value == ESK_UNLIMITED) {
-        esk_json_write_null(writer);
-    } else {
-        esk_json_write_int64(writer, value);
-    }
+static bool is_worded(const struct esk_setting *setting) {
+    return setting->type == ESK_SETTING_TYPE_CHOICE || setting->type == ESK_SETTING_TYPE_SET;
 }
 
 static void write_config(struct esk_json_writer *writer, const struct esk_topic_config *config) {
+    struct esk_buffer text;
+    esk_buffer_init(&text);
     esk_json_open_object(writer);
-    esk_json_write_key(writer, "retention_ms");
-    write_limit(writer, config->retention_ms);
-    esk_json_write_key(writer, "retention_bytes");
-    write_limit(writer, config->retention_bytes);
-    esk_json_write_key(writer, "cleanup_policy");
-    esk_json_write_text(writer, esk_cleanup_policy_text(config->cleanup_policy));
-    esk_json_write_key(writer, "segment_bytes");
-    esk_json_write_uint64(writer, config->segment_bytes);
-    esk_json_write_key(writer, "segment_ms");
-    esk_json_write_int64(writer, config->segment_ms);
-    esk_json_write_key(writer, "tombstone_retention_ms");
-    esk_json_write_int64(writer, config->tombstone_retention_ms);
-    esk_json_write_key(writer, "partitioner");
-    esk_json_write_text(writer, esk_partitioner_name(config->partitioner));
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        const struct esk_setting *setting = &esk_topic_settings[id];
+        if (!setting->is_shown && !(config->given & ESK_SETTING_BIT(id))) {
+            continue;
+        }
+        union esk_setting_value value = esk_topic_config_get(config, id);
+        text.size = 0;
+        esk_setting_format(id, value, &text);
+        esk_json_write_key(writer, setting->name);
+        if (setting->may_be_unlimited && value.number == ESK_UNLIMITED) {
+            esk_json_write_null(writer);
+        } else if (is_worded(setting)) {
+            esk_json_write_string(writer, esk_buffer_slice(&text));
+        } else {
+            esk_json_write_raw(writer, esk_buffer_slice(&text));
+        }
+    }
     esk_json_close_object(writer);
+    esk_buffer_fini(&text);
 }
 
-/* null and -1 are unlimited. */
-static enum esk_err read_limit(const char *name, const struct esk_json_value *value, int64_t *limit,
-                               struct esk_error *error) {
-    if (value->type == ESK_JSON_NULL) {
-        *limit = ESK_UNLIMITED;
-        return ESK_OK;
-    }
-    return esk_body_integer(name, value, ESK_UNLIMITED, INT64_MAX, limit, error);
-}
-
-static enum esk_err read_config_field(struct esk_slice key, const struct esk_json_value *value,
-                                      struct esk_topic_config_change *change,
-                                      struct esk_error *error) {
-    struct esk_topic_config *values = &change->values;
-    struct esk_slice text;
-    int64_t number;
-    enum esk_err err = ESK_OK;
-    if (esk_slice_equal(key, esk_slice_text("retention_ms"))) {
-        change->retention_ms = true;
-        err = read_limit("retention_ms", value, &values->retention_ms, error);
-    } else if (esk_slice_equal(key, esk_slice_text("retention_bytes"))) {
-        change->retention_bytes = true;
-        err = read_limit("retention_bytes", value, &values->retention_bytes, error);
-    } else if (esk_slice_equal(key, esk_slice_text("cleanup_policy"))) {
-        change->cleanup_policy = true;
-        err = esk_body_text("cleanup_policy", value, &text, error);
-        if (err == ESK_OK && !esk_cleanup_policy_parse(text, &values->cleanup_policy)) {
-            err = esk_fail(error, ESK_ERR_INVALID,
-                           "cleanup_policy must be delete, compact or compact,delete");
+static enum esk_err read_setting(enum esk_setting_id id, const struct esk_json_value *json,
+                                 union esk_setting_value *value, struct esk_error *error) {
+    const struct esk_setting *setting = &esk_topic_settings[id];
+    bool is_allowed = true;
+    if (is_worded(setting)) {
+        struct esk_slice text;
+        enum esk_err err = esk_body_text(setting->name, json, &text, error);
+        if (err) {
+            return err;
         }
-    } else if (esk_slice_equal(key, esk_slice_text("segment_bytes"))) {
-        change->segment_bytes = true;
-        err = esk_body_integer("segment_bytes", value, ESK_SEGMENT_BYTES_MIN, ESK_SEGMENT_BYTES_MAX,
-                               &number, error);
-        values->segment_bytes = err ? 0 : (uint32_t)number;
-    } else if (esk_slice_equal(key, esk_slice_text("segment_ms"))) {
-        change->segment_ms = true;
-        err = esk_body_integer("segment_ms", value, 0, INT64_MAX, &values->segment_ms, error);
-    } else if (esk_slice_equal(key, esk_slice_text("tombstone_retention_ms"))) {
-        change->tombstone_retention_ms = true;
-        err = esk_body_integer("tombstone_retention_ms", value, 0, INT64_MAX,
-                               &values->tombstone_retention_ms, error);
-    } else if (esk_slice_equal(key, esk_slice_text("partitioner"))) {
-        change->partitioner = true;
-        err = esk_body_text("partitioner", value, &text, error);
-        if (err == ESK_OK && !esk_partitioner_from_name(text, &values->partitioner)) {
-            err = esk_fail(error, ESK_ERR_INVALID, "partitioner must be fnv1a or murmur2");
-        }
+        is_allowed = text.size > 0 && esk_setting_parse(id, text, value);
+    } else if (setting->type == ESK_SETTING_TYPE_FLAG) {
+        is_allowed = json->type == ESK_JSON_BOOL;
+        value->number = is_allowed && json->boolean;
+    } else if (setting->type == ESK_SETTING_TYPE_RATIO) {
+        value->ratio = json->type == ESK_JSON_REAL    ? json->real
+                       : json->type == ESK_JSON_INT64 ? (double)json->int64
+                                                      : -1;
+        is_allowed = value->ratio >= 0 && value->ratio <= 1;
+    } else if (setting->may_be_unlimited && json->type == ESK_JSON_NULL) {
+        value->number = ESK_UNLIMITED;
+    } else {
+        return esk_body_integer(setting->name, json, setting->min, setting->max, &value->number,
+                                error);
     }
-    return err;
+    return is_allowed
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be %s", setting->name, setting->allowed);
 }
 
 /* `where` stands before a field's name in errors. */
 static enum esk_err read_config(const char *where, const struct esk_json_value *object,
                                 struct esk_topic_config_change *change, struct esk_error *error) {
-    static const char *const known[] = {
-        "retention_ms", "retention_bytes",        "cleanup_policy", "segment_bytes",
-        "segment_ms",   "tombstone_retention_ms", "partitioner",    NULL};
     struct esk_json_iterator iterator = esk_json_each(object);
     struct esk_slice key;
     struct esk_json_value value;
-    enum esk_err unknown = esk_body_check(where, object, known, error);
-    if (unknown) {
-        return unknown;
+    enum esk_setting_id id;
+    enum esk_err err = esk_body_check(where, object, esk_topic_config_names, error);
+    while (err == ESK_OK && esk_json_next_field(&iterator, &key, &value) &&
+           esk_setting_find(key, &id)) {
+        change->values.given |= ESK_SETTING_BIT(id);
+        err = read_setting(id, &value, &change->values.of[id], error);
     }
-    while (esk_json_next_field(&iterator, &key, &value)) {
-        enum esk_err err = read_config_field(key, &value, change, error);
-        if (err) {
-            return err;
-        }
-    }
-    return ESK_OK;
+    return err;
 }
 
 /* Of a topic that is made, configured or deleted. */

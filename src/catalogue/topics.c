@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The catalogue's topics. An entry is checked whole before anything of it is applied. */
+#include "catalogue/topics_private.h"
+
+#include "base/assert.h"
+#include "model/limits.h"
+#include "model/names.h"
+
+#include <stdlib.h>
+
+static int compare_ids(const void *a, const void *b) {
+    const struct esk_topic *const *left = a;
+    const struct esk_topic *const *right = b;
+    return (*left)->first_group < (*right)->first_group ? -1 : 1; /* ids differ */
+}
+
+static const struct esk_topic **all_by_id(const struct esk_catalogue *catalogue, size_t *count) {
+    const struct esk_topic **topics =
+        esk_alloc((catalogue->by_id.count + 1) * sizeof(struct esk_topic *));
+    size_t position = 0;
+    uint64_t id;
+    void *topic;
+    *count = 0;
+    while (esk_u64_map_next(&catalogue->by_id, &position, &id, &topic)) {
+        topics[(*count)++] = topic;
+    }
+    qsort(topics, *count, sizeof(topics[0]), compare_ids);
+    return topics;
+}
+
+void esk_topic_cursor_retain(struct esk_topic_cursor *cursor) {
+    atomic_fetch_add(&cursor->references, 1);
+}
+
+void esk_topic_cursor_release(struct esk_topic_cursor *cursor) {
+    if (atomic_fetch_sub(&cursor->references, 1) == 1) {
+        free(cursor);
+    }
+}
+
+static void topic_destroy(struct esk_topic *topic) {
+    esk_topic_cursor_release(topic->cursor);
+    esk_block_release(topic->settings);
+    free(topic);
+}
+
+void eski_topics_fini(struct esk_catalogue *catalogue) {
+    size_t position = 0;
+    uint64_t id;
+    void *topic;
+    while (esk_u64_map_next(&catalogue->by_id, &position, &id, &topic)) {
+        topic_destroy(topic);
+    }
+    esk_map_fini(&catalogue->by_name);
+    esk_u64_map_fini(&catalogue->by_id);
+}
+
+static struct esk_slice topic_name(const struct esk_topic *topic) {
+    return esk_slice(topic->name, topic->name_size);
+}
+
+static enum esk_err misfit(struct esk_error *error, const char *what, uint64_t id) {
+    return esk_fail(error, ESK_ERR_CORRUPT,
+                    "the catalogue's entry does not fit: %s (topic id %llu)", what,
+                    (unsigned long long)id);
+}
+
+static enum esk_err replace_settings(struct esk_topic *topic, struct esk_slice settings,
+                                     struct esk_error *error) {
+    struct esk_setting_values values;
+    enum esk_err err = esk_setting_values_read(settings, &values, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "the catalogue's entry of topic %s", topic->name);
+        return err;
+    }
+    esk_topic_config_init(&topic->config);
+    esk_topic_config_overlay(&topic->config, &values);
+    esk_block_release(topic->settings);
+    topic->settings = esk_block_copy(settings);
+    return ESK_OK;
+}
+
+/* A copy may learn of topics in another order than that of their ids. */
+static enum esk_err check_new_groups(const struct esk_catalogue *catalogue, uint64_t first,
+                                     uint32_t count, bool is_copy, struct esk_error *error) {
+    if (count == 0 || count > ESK_TOPIC_PARTITIONS_MAX) {
+        return misfit(error, "no partitions, or too many", first);
+    }
+    if ((first < catalogue->next_group && !is_copy) || first > UINT64_MAX - count) {
+        return misfit(error, "its group ids are taken", first);
+    }
+    return ESK_OK;
+}
+
+static enum esk_err apply_defined(struct esk_catalogue *catalogue,
+                                  const struct esk_catalogue_topic_defined *defined,
+                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
+    uint64_t id = defined->first_group;
+    if (esk_topic_name_check(defined->name, NULL) != ESK_OK) {
+        return misfit(error, "not a topic's name", id);
+    }
+    if (esk_catalogue_find(catalogue, defined->name) != NULL) {
+        return misfit(error, "the topic exists", id);
+    }
+    enum esk_err err =
+        check_new_groups(catalogue, id, defined->partition_count, cursor != NULL, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    struct esk_topic *topic = esk_alloc_zeroed(1, sizeof(*topic) + defined->name.size + 1);
+    topic->first_group = id;
+    topic->partition_count = defined->partition_count;
+    topic->name_size = defined->name.size;
+    memcpy(topic->name, defined->name.data, defined->name.size);
+    err = replace_settings(topic, defined->settings, error);
+    if (err != ESK_OK) {
+        free(topic);
+        return err;
+    }
+    topic->cursor = cursor != NULL ? cursor : esk_alloc_zeroed(1, sizeof(*cursor));
+    esk_topic_cursor_retain(topic->cursor);
+    esk_map_put(&catalogue->by_name, topic_name(topic), topic);
+    esk_u64_map_put(&catalogue->by_id, id, topic);
+    uint64_t end = id + topic->partition_count;
+    catalogue->next_group = end > catalogue->next_group ? end : catalogue->next_group;
+    return ESK_OK;
+}
+
+static enum esk_err apply_settings(struct esk_catalogue *catalogue,
+                                   const struct esk_catalogue_topic_settings *entry,
+                                   struct esk_error *error) {
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->first_group);
+    return topic != NULL ? replace_settings(topic, entry->settings, error)
+                         : misfit(error, "no such topic to configure", entry->first_group);
+}
+
+static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
+                                  struct esk_error *error) {
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
+    if (topic == NULL || topic->deleted) {
+        return misfit(error, "no such topic to delete", id);
+    }
+    topic->deleted = true;
+    esk_map_remove(&catalogue->by_name, topic_name(topic));
+    return ESK_OK;
+}
+
+static enum esk_err apply_gone(struct esk_catalogue *catalogue, uint64_t id,
+                               struct esk_error *error) {
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
+    if (topic == NULL || !topic->deleted) {
+        return misfit(error, "no such deleted topic", id);
+    }
+    esk_u64_map_remove(&catalogue->by_id, id);
+    topic_destroy(topic);
+    return ESK_OK;
+}
+
+static enum esk_err apply_next_group(struct esk_catalogue *catalogue, uint64_t next_group,
+                                     struct esk_error *error) {
+    if (next_group < catalogue->next_group) {
+        return misfit(error, "group ids would be used again", next_group);
+    }
+    catalogue->next_group = next_group;
+    return ESK_OK;
+}
+
+static enum esk_err apply_current(struct esk_catalogue *catalogue,
+                                  const struct esk_catalogue_change *change,
+                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
+    switch (change->kind) {
+    case ESK_CATALOGUE_TOPIC_DEFINED:
+        return apply_defined(catalogue, &change->topic_defined, cursor, error);
+    case ESK_CATALOGUE_TOPIC_SETTINGS:
+        return apply_settings(catalogue, &change->topic_settings, error);
+    case ESK_CATALOGUE_TOPIC_DELETED:
+        return apply_deleted(catalogue, change->topic_deleted.first_group, error);
+    case ESK_CATALOGUE_TOPIC_GONE:
+        return apply_gone(catalogue, change->topic_gone.first_group, error);
+    default:
+        ESK_ASSERT(change->kind == ESK_CATALOGUE_NEXT_GROUP);
+        return apply_next_group(catalogue, change->next_group.next_group, error);
+    }
+}
+
+enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,
+                               const struct esk_catalogue_change *change,
+                               struct esk_topic_cursor *cursor, struct esk_error *error) {
+    if (change->kind != ESK_CATALOGUE_TOPIC_CREATED &&
+        change->kind != ESK_CATALOGUE_TOPIC_CONFIGURED) {
+        return apply_current(catalogue, change, cursor, error);
+    }
+    struct esk_buffer settings;
+    esk_buffer_init(&settings);
+    const struct esk_catalogue_change current =
+        eski_topic_entry_upgrade(catalogue, change, &settings);
+    enum esk_err err = apply_current(catalogue, &current, cursor, error);
+    esk_buffer_fini(&settings);
+    return err;
+}
+
+/* --- snapshots --- */
+
+struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic) {
+    return (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_TOPIC_DEFINED,
+        .topic_defined = {.first_group = topic->first_group,
+                          .partition_count = topic->partition_count,
+                          .name = topic_name(topic),
+                          .settings = esk_topic_stored_settings(topic)}};
+}
+
+static void emit_change(const struct esk_catalogue_change *change,
+                        void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_block *payload = esk_catalogue_payload(change);
+    emit(context, esk_slice(payload->data, payload->size));
+    esk_block_release(payload);
+}
+
+void eski_topics_snapshot(const struct esk_catalogue *catalogue,
+                          void (*emit)(void *context, struct esk_slice payload), void *context) {
+    size_t count;
+    const struct esk_topic **topics = all_by_id(catalogue, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct esk_catalogue_change change = esk_catalogue_creation(topics[i]);
+        emit_change(&change, emit, context);
+        if (topics[i]->deleted) {
+            change.kind = ESK_CATALOGUE_TOPIC_DELETED;
+            change.topic_deleted.first_group = topics[i]->first_group;
+            emit_change(&change, emit, context);
+        }
+    }
+    const struct esk_catalogue_change next = {.kind = ESK_CATALOGUE_NEXT_GROUP,
+                                              .next_group = {catalogue->next_group}};
+    emit_change(&next, emit, context);
+    free(topics);
+}
+
+/* --- look-ups --- */
+
+struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name) {
+    return esk_map_get(&catalogue->by_name, name);
+}
+
+struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uint64_t id) {
+    return esk_u64_map_get(&catalogue->by_id, id);
+}
+
+static int compare_names(const void *a, const void *b) {
+    const struct esk_topic *const *left = a;
+    const struct esk_topic *const *right = b;
+    return strcmp((*left)->name, (*right)->name);
+}
+
+const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue,
+                                              size_t *count) {
+    size_t all;
+    const struct esk_topic **topics = all_by_id(catalogue, &all);
+    size_t kept = 0;
+    for (size_t i = 0; i < all; i++) {
+        if (topics[i]->serving && !topics[i]->deleted) {
+            topics[kept++] = topics[i];
+        }
+    }
+    qsort(topics, kept, sizeof(topics[0]), compare_names);
+    *count = kept;
+    return topics;
+}

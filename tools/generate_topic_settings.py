@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes model/topic_table.h and .c and docs/topic-settings.md from definitions/topic_settings.toml.
+
+usage: generate_topic_settings.py --out DIR definitions/topic_settings.toml
+"""
+import argparse
+import dataclasses
+import json
+import pathlib
+import re
+import tomllib
+
+LARGEST = 2**63 - 1
+NUMBERS = ("duration", "size", "integer")
+C_TYPES = {**dict.fromkeys(NUMBERS, "int64_t"), "choice": "uint8_t", "set": "uint8_t",
+           "flag": "bool", "ratio": "double", "replicas": ""}
+NOTE = """/* SPDX-License-Identifier: Apache-2.0 */
+/* Generated from definitions/topic_settings.toml; do not edit. */
+"""
+HEADER = NOTE + """#ifndef ESK_MODEL_TOPIC_TABLE_H
+#define ESK_MODEL_TOPIC_TABLE_H
+
+#include "model/partitioner.h"
+
+enum esk_setting_id {{
+{ids}    ESK_SETTING_COUNT,
+}};
+
+/* The settings that have an effect. Plain data. */
+struct esk_topic_config {{
+    uint64_t given; /* ESK_SETTING_BIT of those that were set; the others have their default */
+{fields}}};
+
+#endif
+"""
+SOURCE = NOTE + """#include "model/topic_config.h"
+
+const struct esk_setting esk_topic_settings[ESK_SETTING_COUNT] = {{
+{rows}}};
+
+const char *const esk_topic_config_names[] = {{{names}, NULL}};
+
+union esk_setting_value esk_topic_config_get(const struct esk_topic_config *config,
+                                             enum esk_setting_id id) {{
+    switch (id) {{
+{gets}    default:
+        return (union esk_setting_value){{0}}; /* only kept */
+    }}
+}}
+
+void esk_topic_config_put(struct esk_topic_config *config, enum esk_setting_id id,
+                          union esk_setting_value value) {{
+    switch (id) {{
+{puts}    default:
+        break;
+    }}
+}}
+"""
+PAGE = """<!-- Made from definitions/topic_settings.toml; do not edit. -->
+# The settings of a topic
+
+They are given when a topic is created, or later with `PUT /topics/:topic/config` or `esk topic
+config`. Times are milliseconds and sizes bytes; `esk` also takes `7d` and `1GiB`. No limit is
+`null` or -1, for `esk` also `unlimited`. HTTP answers have the first {shown} settings always,
+others once they were set.
+
+| setting | in Kafka | allowed | default | meaning |
+|---|---|---|---|---|
+"""
+KEPT = """
+## Kept for Kafka's clients
+
+These are checked, stored and given back through the Kafka door, and have no effect.
+
+| in Kafka | allowed | default | why it has no effect |
+|---|---|---|---|
+"""
+
+
+@dataclasses.dataclass
+class Setting:
+    """A row of the table, whose head explains the fields."""
+    name: str
+    type: str
+    default: int | float | str
+    about: str
+    min: int = 0
+    max: int = LARGEST
+    accepted: list[int] = dataclasses.field(default_factory=list)
+    choices: list[str] = dataclasses.field(default_factory=list)
+    c_type: str = ""
+    unlimited: bool = False
+    shown: bool = False
+    fixed: bool = False
+    kept: bool = False
+    kafka: str = ""
+    synonym: str = ""
+
+    def __post_init__(self) -> None:
+        if self.type not in C_TYPES or not re.fullmatch(r"[a-z][a-z0-9_]*", self.name):
+            raise ValueError(f"{self.name}: an unknown type, or no name for a field")
+        if self.type == "flag":
+            self.choices = ["false", "true"]
+        if self.choices:
+            self.max = (2**len(self.choices) if self.type == "set" else len(self.choices)) - 1
+        self.accepted = self.accepted or [self.min, self.max]
+        self.c_type = self.c_type or C_TYPES[self.type]
+        if not (self.kafka if self.kept else self.c_type):
+            raise ValueError(f"{self.name}: lists are only kept, and what is kept is Kafka's")
+        if self.type in NUMBERS and not (
+                self.accepted[0] <= self.min <= int(self.default) <= self.max <= self.accepted[1]):
+            raise ValueError(f"{self.name}: default and bounds are out of order")
+
+    @property
+    def code(self) -> str:
+        return "ESK_SETTING_" + self.name.upper()
+
+    @property
+    def member(self) -> str:
+        return {"ratio": "ratio", "replicas": "list"}.get(self.type, "number")
+
+    def preset(self) -> str:
+        if self.type in ("choice", "set"):
+            index = self.choices.index(str(self.default))
+            return str(1 << index if self.type == "set" else index)
+        return "{0}" if self.type == "replicas" else json.dumps(self.default)
+
+    def allowed(self, low: int, high: int) -> str:
+        if self.type in NUMBERS:
+            return f"{low} or more" if high == LARGEST else f"{low} to {high}"
+        if not self.choices:
+            return "0 to 1" if self.type == "ratio" else "a list of PARTITION:NODE, or *"
+        words = self.choices + ([",".join(reversed(self.choices))] if self.type == "set" else [])
+        return f"{', '.join(words[:-1])} or {words[-1]}"
+
+    def row(self) -> str:
+        plain = {
+            "name": self.name, "kafka_name": self.kafka, "kafka_synonym": self.synonym,
+            "about": self.about, "allowed": self.allowed(*self.accepted), "min": self.min,
+            "max": self.max, "accepted_min": self.accepted[0], "accepted_max": self.accepted[1],
+            "may_be_unlimited": self.unlimited, "is_shown": self.shown, "is_fixed": self.fixed,
+            "is_kept_only": self.kept}
+        fields = {name: json.dumps(value) for name, value in plain.items() if value}
+        fields["type"] = "ESK_SETTING_TYPE_" + self.type.upper()
+        fields["preset." + self.member] = self.preset()
+        if self.choices:
+            fields["choices"] = f"(const char *const[]){{{json.dumps(self.choices)[1:-1]}, NULL}}"
+        lines = "".join(f"        .{name} = {value},\n" for name, value in fields.items())
+        return f"    [{self.code}] = {{\n{lines}    }},\n"
+
+    def page_row(self) -> str:
+        default = {-1: "no limit" if self.unlimited else "-1", LARGEST: "2^63-1", "": "none"}.get(
+            self.default, json.dumps(self.default).strip('"'))
+        allowed = "0 or more, or no limit" if self.unlimited else self.allowed(self.min, self.max)
+        cells = [f"`{self.name}`", self.kafka and f"`{self.kafka}`", allowed, default, self.about]
+        return f"| {' | '.join(cells[1:] if self.kept else cells)} |\n"
+
+
+def load(text: str) -> list[Setting]:
+    """The rows; TypeError or ValueError says which rule the table breaks."""
+    settings = [Setting(**row) for row in tomllib.loads(text)["setting"]]
+    if len({setting.name for setting in settings}) != len(settings) or len(settings) > 64:
+        raise ValueError("a name is there twice, or there are more than 64")
+    return settings
+
+
+def render(settings: list[Setting]) -> dict[str, str]:
+    """{path below the output directory: text}"""
+    acting = [s for s in settings if not s.kept]
+    kept = "".join(s.page_row() for s in settings if s.kept)
+    return {
+        "model/topic_table.h": HEADER.format(
+            ids="".join(f"    {s.code},\n" for s in settings),
+            fields="".join(f"    {s.c_type} {s.name};\n" for s in acting)),
+        "model/topic_table.c": SOURCE.format(
+            rows="".join(s.row() for s in settings),
+            names=", ".join(f'"{s.name}"' for s in acting),
+            gets="".join(f"    case {s.code}:\n        return (union esk_setting_value)"
+                         f"{{.{s.member} = config->{s.name}}};\n" for s in acting),
+            puts="".join(f"    case {s.code}:\n        config->{s.name} = "
+                         f"({s.c_type})value.{s.member};\n        break;\n" for s in acting)),
+        "docs/topic-settings.md": PAGE.format(shown=sum(s.shown for s in settings))
+        + "".join(s.page_row() for s in acting) + (kept and KEPT + kept),
+    }
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--out", required=True, type=pathlib.Path)
+    parser.add_argument("table", type=pathlib.Path)
+    arguments = parser.parse_args()
+    try:
+        files = render(load(arguments.table.read_text(encoding="utf-8")))
+    except (TypeError, ValueError) as problem:
+        raise SystemExit(f"{arguments.table}: {problem}") from None
+    for path, text in files.items():
+        target = arguments.out / path
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(text, encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()
