@@ -61,6 +61,11 @@ struct esk_consensus_replica { /* for /raft */
 
 struct esk_group; /* at most 1.5 KB */
 
+/* The voters of a group that this node founds. */
+struct esk_configuration esk_consensus_founders(uint32_t node);
+/* Whether the engine can run a group of these voters on this node. */
+bool esk_consensus_can_serve(uint32_t node, const struct esk_configuration *voters);
+
 /* state is what recovery found (or a new group's: term 0), last_index/last_term the last entry
  * stored. The group does nothing before its START event. */
 struct esk_group *esk_group_create(uint32_t node, const struct esk_group_state *state,
@@ -72,6 +77,8 @@ enum esk_err esk_group_step(struct esk_group *group, const struct esk_event *eve
                             struct esk_update *update);
 
 enum esk_role esk_group_role(const struct esk_group *group);
+uint32_t esk_group_leader(const struct esk_group *group); /* node id, 0: unknown */
+struct esk_configuration esk_group_voters(const struct esk_group *group);
 uint64_t esk_group_term(const struct esk_group *group);
 uint64_t esk_group_last_index(const struct esk_group *group);
 uint64_t esk_group_commit_index(const struct esk_group *group);

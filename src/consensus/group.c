@@ -26,6 +26,14 @@ struct esk_group {
     bool stored; /* term and vote */
 };
 
+struct esk_configuration esk_consensus_founders(uint32_t node) {
+    return (struct esk_configuration){.count = 1, .nodes = {node}};
+}
+
+bool esk_consensus_can_serve(uint32_t node, const struct esk_configuration *voters) {
+    return voters->count == 1 && voters->nodes[0] == node;
+}
+
 struct esk_group *esk_group_create(uint32_t node, const struct esk_group_state *state,
                                    uint64_t last_index, uint64_t last_term) {
     ESK_ASSERT(node != 0);
@@ -35,7 +43,7 @@ struct esk_group *esk_group_create(uint32_t node, const struct esk_group_state *
     group->node = node;
     group->term = state->term;
     group->voted_for = state->voted_for;
-    group->configuration = (struct esk_configuration){.count = 1, .nodes = {node}};
+    group->configuration = esk_consensus_founders(node);
     group->last_index = last_index;
     group->persisted_index = last_index;
     group->commit_index = state->checkpoint.applied_index; /* what was applied was committed */
@@ -118,12 +126,20 @@ enum esk_err esk_group_step(struct esk_group *group, const struct esk_event *eve
     update->voted_for = group->voted_for;
     update->commit_index = group->commit_index;
     update->role = group->role;
-    update->leader = group->role == ESK_ROLE_LEADER ? group->node : 0;
+    update->leader = esk_group_leader(group);
     return err;
 }
 
 enum esk_role esk_group_role(const struct esk_group *group) {
     return group->role;
+}
+
+uint32_t esk_group_leader(const struct esk_group *group) {
+    return group->role == ESK_ROLE_LEADER ? group->node : 0;
+}
+
+struct esk_configuration esk_group_voters(const struct esk_group *group) {
+    return group->configuration;
 }
 
 uint64_t esk_group_term(const struct esk_group *group) {

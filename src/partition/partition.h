@@ -136,5 +136,7 @@ struct esk_partition_figures {
 };
 void esk_partition_figures(const struct esk_partition *partition,
                            struct esk_partition_figures *figures);
+/* Its consensus, to look at; borrowed for this turn of the loop. */
+const struct esk_group *esk_partition_consensus(const struct esk_partition *partition);
 
 #endif

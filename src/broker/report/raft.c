@@ -3,6 +3,7 @@
  * in for its own. */
 #include "broker/report/raft.h"
 
+#include "broker/shards/place.h"
 #include "broker/shards/visits_private.h"
 
 #include <stdlib.h>
@@ -14,13 +15,6 @@ struct job {
     size_t next; /* of its groups */
     struct eski_visits visits;
 };
-
-/* While partitions do not tell: each group has one voter, the node that it is on. */
-static void fill_configuration(uint32_t node, struct esk_raft_group *group) {
-    group->leader = group->role == ESK_ROLE_LEADER ? node : 0;
-    group->replicas[0] = (struct esk_consensus_replica){node, true, group->last_index};
-    group->replica_count = 1;
-}
 
 static void fill(struct esk_broker_shard *shard, struct esk_raft_group *group) {
     struct esk_partition *partition = esk_shard_find(shard->log, group->group_id);
@@ -35,7 +29,9 @@ static void fill(struct esk_broker_shard *shard, struct esk_raft_group *group) {
     group->last_index = figures.last_index;
     group->commit_index = figures.commit_index;
     group->applied_index = figures.applied_index;
-    fill_configuration(ESKI_NODE, group);
+    const struct esk_group *consensus = esk_partition_consensus(partition);
+    group->leader = esk_group_leader(consensus);
+    group->replica_count = (uint32_t)esk_group_replicas(consensus, group->replicas, ESK_VOTERS_MAX);
 }
 
 static enum eski_visited fill_some(struct eski_visits *visits, struct esk_broker_shard *shard) {
@@ -44,7 +40,7 @@ static enum eski_visited fill_some(struct eski_visits *visits, struct esk_broker
     size_t end = job->next + GROUPS_PER_TURN;
     for (; job->next < listing->count && job->next < end; job->next++) {
         struct esk_raft_group *group = &listing->groups[job->next];
-        if (eski_owner(shard->broker, group->group_id) == shard) {
+        if (esk_broker_place(shard, group->group_id).shard == shard->index) {
             fill(shard, group);
         }
     }
@@ -90,7 +86,7 @@ static void list_groups(const struct esk_broker_shard *home, struct esk_raft_lis
 
 void esk_broker_raft(struct esk_broker_shard *shard, struct esk_raft_listing *listing) {
     struct job *job = esk_alloc_zeroed(1, sizeof(*job));
-    listing->node = ESKI_NODE;
+    listing->node = esk_broker_node(shard);
     listing->count = 0;
     listing->name_count = 0;
     list_groups(shard, listing);

@@ -253,6 +253,11 @@ void esk_partition_configure(struct esk_partition *partition,
     partition->settings = *settings;
 }
 
+const struct esk_group *esk_partition_consensus(const struct esk_partition *partition) {
+    eski_assert_in_loop(partition->shard);
+    return partition->group;
+}
+
 void esk_partition_figures(const struct esk_partition *partition,
                            struct esk_partition_figures *figures) {
     eski_assert_in_loop(partition->shard);

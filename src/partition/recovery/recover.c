@@ -289,7 +289,7 @@ static enum esk_err recover_windows(struct esk_partition *partition, struct esk_
 static enum esk_err check_state(const struct esk_shard *shard, const struct esk_group_state *state,
                                 struct esk_error *error) {
     const struct esk_checkpoint *checkpoint = &state->checkpoint;
-    if (state->configuration.count != 1 || state->configuration.nodes[0] != shard->options.node) {
+    if (!esk_consensus_can_serve(shard->options.node, &state->configuration)) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "group %016llx has other voters than this node, which this program does "
                         "not know",
@@ -311,7 +311,7 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
                                          struct esk_error *error) {
     struct esk_group_state state = {
         .group_id = spec->group_id,
-        .configuration = {.count = 1, .nodes = {shard->options.node}},
+        .configuration = esk_consensus_founders(shard->options.node),
         .checkpoint = {.segment_timestamp_ms = -1,
                        .segment_limit_bytes = spec->settings.segment_bytes},
     };

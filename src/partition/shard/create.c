@@ -35,7 +35,7 @@ static void found(struct esk_shard *shard, const struct esk_partition_spec *spec
     struct esk_partition *partition = eski_partition_create(shard, spec);
     const struct esk_group_state nothing = {
         .group_id = spec->group_id,
-        .configuration = {.count = 1, .nodes = {shard->options.node}},
+        .configuration = esk_consensus_founders(shard->options.node),
         .checkpoint = {.segment_timestamp_ms = -1,
                        .segment_limit_bytes = spec->settings.segment_bytes},
     };

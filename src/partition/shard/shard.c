@@ -90,7 +90,7 @@ static void raise_term(struct esk_partition *partition, struct esk_group_state *
         .group_id = partition->group_id,
         .term = update.term,
         .voted_for = update.voted_for,
-        .configuration = {.count = 1, .nodes = {partition->shard->options.node}},
+        .configuration = esk_group_voters(partition->group),
         .checkpoint = partition->checkpoint,
         .clock = eski_clock_mark(partition, &partition->checkpoint),
     };
