@@ -188,40 +188,68 @@ char *esk_folder_of(const char *path) {
                      : esk_text_format("%.*s", (int)without_slashes(path, size), path);
 }
 
-static enum esk_err write_whole(struct esk_platform *platform, const char *path,
-                                struct esk_slice bytes, unsigned flags, struct esk_error *error) {
-    struct esk_file *file = NULL;
-    enum esk_err err =
-        esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE | flags, &file, error);
+static enum esk_err write_beside(struct esk_platform *platform, const char *beside,
+                                 const struct esk_replacement *replacement, struct esk_file **file,
+                                 struct esk_error *error) {
+    unsigned flags = ESK_FILE_WRITE | ESK_FILE_CREATE | replacement->flags;
+    enum esk_err err = esk_file_open(platform, beside, flags, file, error);
     if (err != ESK_OK) {
         return err;
     }
-    err = esk_file_truncate(file, 0, error);
+    err = esk_file_truncate(*file, 0, error);
     if (err == ESK_OK) {
-        err = esk_file_write(file, &bytes, 1, 0, error);
+        err = esk_file_write(*file, replacement->slices, replacement->count, 0, error);
+    }
+    if (err != ESK_OK) {
+        esk_file_close(*file);
+    }
+    return err;
+}
+
+static bool mend_failure(struct esk_replacement *replacement, unsigned *tries, enum esk_err *err,
+                         struct esk_error *error) {
+    return *err != ESK_OK && replacement->mend && replacement->mend(replacement, tries, err, error);
+}
+
+enum esk_err esk_file_replace(struct esk_platform *platform, struct esk_replacement *replacement,
+                              struct esk_error *error) {
+    char *beside = esk_text_format("%s" ESK_FILE_BESIDE_SUFFIX, replacement->path);
+    struct esk_file *file = NULL;
+    unsigned tries = 0;
+    enum esk_err err;
+    bool is_written;
+    do {
+        err = write_beside(platform, beside, replacement, &file, error);
+        is_written = err == ESK_OK;
+    } while (mend_failure(replacement, &tries, &err, error));
+    if (is_written) {
+        err =
+            replacement->sync ? replacement->sync(file, beside, error) : esk_file_sync(file, error);
+        esk_file_close(file);
     }
     if (err == ESK_OK) {
-        err = esk_file_sync(file, error);
+        tries = 0;
+        do {
+            err = esk_path_rename(platform, beside, replacement->path, error);
+        } while (mend_failure(replacement, &tries, &err, error));
     }
-    esk_file_close(file);
+    if (err != ESK_OK) {
+        esk_path_remove(platform, beside, NULL); /* else the next replacement overwrites it */
+    }
+    free(beside);
     return err;
 }
 
 static enum esk_err store(struct esk_platform *platform, const char *path, struct esk_slice bytes,
                           unsigned flags, struct esk_error *error) {
-    char *folder = esk_folder_of(path);
-    char *beside = esk_text_format("%s.new", path);
-    enum esk_err err = write_whole(platform, beside, bytes, flags, error);
+    struct esk_replacement replacement = {
+        .path = path, .slices = &bytes, .count = 1, .flags = flags};
+    enum esk_err err = esk_file_replace(platform, &replacement, error);
     if (err == ESK_OK) {
-        err = esk_path_rename(platform, beside, path, error);
-    }
-    if (err != ESK_OK) {
-        esk_path_remove(platform, beside, NULL); /* the next store would overwrite it as well */
-    } else {
+        char *folder = esk_folder_of(path);
         err = esk_folder_sync(platform, folder, error);
+        free(folder);
     }
-    free(beside);
-    free(folder);
     return err;
 }
 
@@ -232,7 +260,7 @@ enum esk_err esk_file_store(struct esk_platform *platform, const char *path, str
 
 enum esk_err esk_file_store_private(struct esk_platform *platform, const char *path,
                                     struct esk_slice bytes, struct esk_error *error) {
-    char *beside = esk_text_format("%s.new", path);
+    char *beside = esk_text_format("%s" ESK_FILE_BESIDE_SUFFIX, path);
     enum esk_err err = esk_path_remove(platform, beside, error); /* one that others may read */
     free(beside);
     return err == ESK_OK || err == ESK_ERR_NOT_FOUND

@@ -120,8 +120,26 @@ enum esk_err esk_file_lock(struct esk_file *file, struct esk_error *error);
 /* A whole small file, at most limit_bytes (ESK_ERR_TOO_LARGE above it). *bytes is owned, free(). */
 enum esk_err esk_file_load(struct esk_platform *platform, const char *path, size_t limit_bytes,
                            uint8_t **bytes, size_t *size, struct esk_error *error);
-/* Writes beside the path, syncs, renames over it, syncs the folder: all or nothing after a crash.
- */
+
+#define ESK_FILE_BESIDE_SUFFIX ".new" /* of what a crash may leave of a replacement */
+
+struct esk_replacement {
+    const char *path;
+    const struct esk_slice *slices;
+    size_t count;
+    unsigned flags; /* of the open, beside WRITE and CREATE */
+    /* The writing or the rename failed with *err. True: the cause is mended, and that step is tried
+     * again. *tries is the hook's, 0 at each step's first failure. NULL: never. */
+    bool (*mend)(struct esk_replacement *replacement, unsigned *tries, enum esk_err *err,
+                 struct esk_error *error);
+    /* NULL: esk_file_sync. */
+    enum esk_err (*sync)(struct esk_file *file, const char *path, struct esk_error *error);
+};
+/* Writes beside the path, syncs, and renames over it: all or nothing after a crash, and durable
+ * once the folder is synced. */
+enum esk_err esk_file_replace(struct esk_platform *platform, struct esk_replacement *replacement,
+                              struct esk_error *error);
+/* A replacement, and the folder's sync. */
 enum esk_err esk_file_store(struct esk_platform *platform, const char *path, struct esk_slice bytes,
                             struct esk_error *error);
 /* The same for a secret: nobody but the process's user may ever read the file. */

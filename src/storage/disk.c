@@ -148,57 +148,40 @@ enum esk_err eski_group_folder_make(const struct esk_storage *storage, uint64_t 
     return err;
 }
 
-static enum esk_err write_beside(const struct esk_storage *storage, uint64_t group_id,
-                                 const char *beside, const struct esk_slice *slices, size_t count,
-                                 struct esk_file **file, struct esk_error *error) {
-    unsigned flags = ESK_FILE_WRITE | ESK_FILE_CREATE;
-    enum esk_err err = esk_file_open(storage->platform, beside, flags, file, error);
-    if (err == ESK_ERR_NOT_FOUND) {
-        err = eski_group_folder_make(storage, group_id, error);
-        if (err == ESK_OK) {
-            err = esk_file_open(storage->platform, beside, flags, file, error);
-        }
+struct group_replacement {
+    struct esk_replacement file;
+    const struct esk_storage *storage;
+    uint64_t group_id;
+    bool has_folder;
+};
+
+static bool make_folder_or_room(struct esk_replacement *file, unsigned *tries, enum esk_err *err,
+                                struct esk_error *error) {
+    struct group_replacement *replacement = ESK_CONTAINER(file, struct group_replacement, file);
+    if (*err == ESK_ERR_NOT_FOUND && !replacement->has_folder) {
+        *err = eski_group_folder_make(replacement->storage, replacement->group_id, error);
+        replacement->has_folder = *err == ESK_OK;
     }
-    if (err == ESK_OK) {
-        err = esk_file_truncate(*file, 0, error);
-    }
-    if (err == ESK_OK) {
-        err = esk_file_write(*file, slices, count, 0, error);
-    }
-    if (err != ESK_OK) {
-        esk_file_close(*file);
-        *file = NULL;
-    }
-    return err;
+    return *err == ESK_OK || esk_room_again(replacement->storage, tries, err, error);
+}
+
+static enum esk_err sync_replacement(struct esk_file *file, const char *path,
+                                     struct esk_error *error) {
+    return ESK_MUTATED(CHECKPOINT_UNSYNCED_SNAPSHOT) ? ESK_OK : eski_file_sync(file, path, error);
 }
 
 enum esk_err eski_file_replace(const struct esk_storage *storage, uint64_t group_id,
                                const char *path, const struct esk_slice *slices, size_t count,
                                struct esk_error *error) {
-    struct esk_platform *platform = storage->platform;
-    char *beside = esk_text_format("%s%s", path, ESKI_TEMPORARY_SUFFIX);
-    struct esk_file *file = NULL;
-    unsigned tries = 0;
-    enum esk_err err;
-    do {
-        err = write_beside(storage, group_id, beside, slices, count, &file, error);
-    } while (esk_room_again(storage, &tries, &err, error));
-    if (err == ESK_OK) {
-        err = ESK_MUTATED(CHECKPOINT_UNSYNCED_SNAPSHOT) ? ESK_OK
-                                                        : eski_file_sync(file, beside, error);
-        esk_file_close(file);
-    }
-    if (err == ESK_OK) {
-        tries = 0;
-        do {
-            err = esk_path_rename(platform, beside, path, error);
-        } while (esk_room_again(storage, &tries, &err, error));
-    }
+    struct group_replacement replacement = {
+        .file = {path, slices, count, .mend = make_folder_or_room, .sync = sync_replacement},
+        .storage = storage,
+        .group_id = group_id,
+    };
+    enum esk_err err = esk_file_replace(storage->platform, &replacement.file, error);
     if (err != ESK_OK) {
-        esk_path_remove(platform, beside, NULL); /* else the next list or replace does it */
         esk_wrap(error, "write %s", path);
     }
-    free(beside);
     return err;
 }
 

@@ -93,7 +93,6 @@ char *eski_segment_path(const struct esk_storage *storage, uint64_t group_id, ui
 #define ESKI_INDEX_SUFFIX ".index"
 #define ESKI_SNAPSHOT_SUFFIX ".snapshot"
 #define ESKI_CLEANED_NAME "cleaned"
-#define ESKI_TEMPORARY_SUFFIX ".new"
 /* Whether name is `digits` digits of that base and the suffix; false above 2^64-1 too. */
 bool eski_name_parse(const char *name, unsigned base, const char *suffix, uint64_t *number);
 /* Whether name is that of a rewritten segment: 20 digits, a point, 8 hex digits, the suffix. */
