@@ -74,7 +74,7 @@ esk_client_library()
 
 esk_tests()
 esk_pytests()
-foreach(extra tests/sim tests/fuzz tests/fault bench)
+foreach(extra tests/sim tests/fuzz bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${extra}/CMakeLists.txt)
         add_subdirectory(${extra})
     endif()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes esker/option_table.h, .c and docs/options.md from definitions/options.toml.
+"""Makes esker/option_table.h, .c, model/option_defaults.h and docs/options.md.
 
 usage: generate_options.py --out DIR definitions/options.toml
 """
@@ -69,6 +69,15 @@ SOURCE = """/* SPDX-License-Identifier: Apache-2.0 */
 
 const struct esk_option_description esk_option_table[ESK_OPTION_COUNT] = {{
 {rows}}};
+"""
+
+DEFAULTS = """/* SPDX-License-Identifier: Apache-2.0 */
+/* Generated from definitions/options.toml; do not edit. In bytes and milliseconds. */
+#ifndef ESK_MODEL_OPTION_DEFAULTS_H
+#define ESK_MODEL_OPTION_DEFAULTS_H
+
+{lines}
+#endif
 """
 
 DOCUMENT = """<!-- Made from definitions/options.toml by tools/generate_options.py; do not edit. -->
@@ -236,12 +245,21 @@ def page(options):
     return text
 
 
+def defaults(options):
+    """ESK_DEFAULT_X and ESK_LARGEST_X of each option that is a number."""
+    return DEFAULTS.format(lines="".join(
+        f"#define {code(entry).replace('OPTION', word, 1)} {number(entry, field)}\n"
+        for entry in options if entry["type"] in UNITS
+        for field, word in (("default", "DEFAULT"), ("max", "LARGEST")) if field in entry))
+
+
 def render(options):
     """Returns {path below the output directory: text}."""
     codes = "".join(f"    {code(entry)},\n" for entry in options)
     return {
         "esker/option_table.h": HEADER.format(codes=codes, count=len(options)),
         "esker/option_table.c": SOURCE.format(rows="".join(row(entry) for entry in options)),
+        "model/option_defaults.h": defaults(options),
         "docs/options.md": page(options),
     }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every limit that more than one folder knows. Where it says "default", an option or a topic's
- * setting changes it; the others are fixed. */
+/* Every limit that more than one folder knows. What an option sets is in
+ * definitions/options.toml; limits.c has the relations between them. */
 #ifndef ESK_MODEL_LIMITS_H
 #define ESK_MODEL_LIMITS_H
 
@@ -15,8 +15,7 @@
 #define ESK_ID_BYTES_MAX 200 /* groups and producers, from 1 */
 
 /* Requests. */
-#define ESK_BODY_BYTES_MAX_DEFAULT (10 * ESK_MIB) /* also after inflating */
-#define ESK_FRAME_BYTES_OVER_BODY (64 * ESK_KIB)  /* a frame beyond a body */
+#define ESK_FRAME_BYTES_OVER_BODY (64 * ESK_KIB) /* a frame beyond a body */
 #define ESK_TOKEN_BYTES_MAX 1024
 #define ESK_JSON_DEPTH_MAX 64
 /* Larger documents go to a helper: 64 KiB of {"value":""} already hold a loop for 0.8 ms. */
@@ -24,10 +23,8 @@
 #define ESK_CONNECTION_REQUESTS_MAX 32 /* at once */
 
 /* Reads. */
-#define ESK_FETCH_RECORDS_DEFAULT 100 /* when nothing is asked */
-#define ESK_FETCH_RECORDS_MAX_DEFAULT 10000
+#define ESK_FETCH_RECORDS_DEFAULT 100   /* when nothing is asked */
 #define ESK_FETCH_BYTES_DEFAULT ESK_MIB /* when nothing is asked */
-#define ESK_FETCH_BYTES_MAX_DEFAULT (8 * ESK_MIB)
 #define ESK_FETCH_WAIT_MS_MAX 30000
 
 /* Groups and producers. */

@@ -9,8 +9,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define DEFAULT_BYTES_MAX (1u << 30) /* architecture, "What was measured" */
-#define DEFAULT_DISK_PERCENT 2       /* likewise */
+#define DEFAULT_BYTES_MAX (1u << 30) /* of files kept for reuse */
+#define DEFAULT_DISK_PERCENT 2       /* or this much of the disk, if less */
 #define FILES_MAX 1024               /* a file is kept from this part of the limit on: 1 MiB */
 #define BUCKETS 1024                 /* of open segments: 10,000 are 10 in each */
 #define CLOSED_AT_ONCE 8             /* files, where descriptors lack: some for other threads */

@@ -24,8 +24,7 @@ struct esk_pool;
 struct esk_reserve;
 
 #define ESK_SEGMENT_HEADER_BYTES 4096
-#define ESK_SEGMENT_WRITE_BYTES                                                                    \
-    (128 * 1024) /* one paced write; see architecture, "What was measured" */
+#define ESK_SEGMENT_WRITE_BYTES (128 * 1024) /* one paced write */
 
 /* What all segment work of one broker shares; read-only after start, safe in any worker. */
 struct esk_storage {

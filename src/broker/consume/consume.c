@@ -33,6 +33,7 @@ static void job_destroy_if_done(struct job *job) {
 static void job_back(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_consume *consume = job->consume;
+    ESK_ASSERT(esk_executor_is_current(&job->home->loop->executor));
     const struct esk_read *read = &job->read;
     enum esk_err err = job->err;
     consume->parts = NULL;

@@ -115,6 +115,7 @@ static void copy_to_all(struct esk_applied_change *applied) {
 }
 
 void esk_applied_change_continue(struct esk_applied_change *applied) {
+    ESK_ASSERT(esk_executor_is_current(&applied->zero->loop->executor));
     if (applied->copies.home == NULL) {
         copy_to_all(applied);
     } else {
@@ -198,6 +199,7 @@ static void arrive(struct esk_mail *mail) {
 }
 
 void esk_change_submit(struct esk_broker_shard *shard, struct esk_change *change) {
+    ESK_ASSERT(esk_executor_is_current(&shard->loop->executor));
     struct esk_applied_change *applied = esk_alloc_zeroed(1, sizeof(*applied));
     applied->home = shard;
     applied->zero = &shard->broker->shards[0];

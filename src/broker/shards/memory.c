@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard's share of the request memory: one counter that any thread may change, and, for its loop,
- * a line of waiting claims of each kind. Who gives something back while others wait posts a mail to
- * the loop, which looks along the lines. */
+ * a line of waiting claims of each kind. Releasing memory while claims wait posts a message; the
+ * loop then retries the queues. */
 #include "broker/shards/memory.h"
 
 #include "base/assert.h"

@@ -3,22 +3,23 @@
 #include "broker/shards/broker_private.h"
 
 #include "model/limits.h"
+#include "model/option_defaults.h"
 
 void esk_broker_options_init(struct esk_broker_options *options) {
     *options = (struct esk_broker_options){
         .shard_count = 1,
         .helper_threads = 2,
-        .flush_every_records = 1,
-        .flush_interval_ms = 1000,
+        .flush_every_records = ESK_DEFAULT_FLUSH_EVERY_RECORDS,
+        .flush_interval_ms = ESK_DEFAULT_FLUSH_INTERVAL,
         .memory_bytes = UINT64_C(1) << 30,
-        .record_bytes_max = 8u << 20,
-        .fetch_records_max = 10000,
-        .fetch_bytes_max = 8u << 20,
-        .retention_interval_ms = 60000,
-        .compaction_interval_ms = 300000,
+        .record_bytes_max = ESK_DEFAULT_MAX_RECORD_BYTES,
+        .fetch_records_max = ESK_DEFAULT_MAX_FETCH_RECORDS,
+        .fetch_bytes_max = ESK_DEFAULT_MAX_FETCH_BYTES,
+        .retention_interval_ms = ESK_DEFAULT_RETENTION_INTERVAL,
+        .compaction_interval_ms = ESK_DEFAULT_COMPACTION_INTERVAL,
         .producer_interval_ms = 600000,
         .producer_idle_ms = 7 * 86400000u,
-        .member_timeout_ms = 10000,
+        .member_timeout_ms = ESK_DEFAULT_COORD_MEMBER_TIMEOUT,
         .journal_file_bytes = 64u << 20,
         .journal_held_bytes_max = 512u << 20,
         .journal_frame_bytes_max = 1u << 20,

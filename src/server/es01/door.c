@@ -7,11 +7,10 @@
 
 #include "base/assert.h"
 #include "model/limits.h"
+#include "model/option_defaults.h"
 
 #include <stdlib.h>
 
-#define CONNECTIONS_PER_ADDRESS_DEFAULT 256 /* product: --binary-max-connections-per-ip */
-#define IDLE_MS_DEFAULT 600000              /* spec, Binary protocol: 10 minutes */
 #define HELLO_MS_DEFAULT 10000
 #define FRAME_MS_DEFAULT 30000
 #define REFUSALS_TOLD_NS 60000000000 /* a minute */
@@ -268,9 +267,9 @@ static const struct esk_door_ops ops = {on_opened, on_serve, on_expired, on_clos
 
 void esk_es01_options_init(struct esk_es01_options *options) {
     *options = (struct esk_es01_options){
-        .body_bytes_max = ESK_BODY_BYTES_MAX_DEFAULT,
-        .connections_per_address_max = CONNECTIONS_PER_ADDRESS_DEFAULT,
-        .idle_ms = IDLE_MS_DEFAULT,
+        .body_bytes_max = ESK_DEFAULT_MAX_REQUEST_BODY_BYTES,
+        .connections_per_address_max = ESK_DEFAULT_BINARY_MAX_CONNECTIONS_PER_IP,
+        .idle_ms = ESK_DEFAULT_BINARY_IDLE_TIMEOUT,
         .hello_ms = HELLO_MS_DEFAULT,
         .frame_ms = FRAME_MS_DEFAULT,
     };

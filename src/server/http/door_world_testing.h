@@ -4,6 +4,7 @@
 #ifndef ESK_SERVER_HTTP_DOOR_WORLD_TESTING_H
 #define ESK_SERVER_HTTP_DOOR_WORLD_TESTING_H
 
+#include "model/option_defaults.h"
 #include "runtime/loop.h"
 #include "runtime/platform.h"
 #include "server/connection/server.h"
@@ -50,8 +51,8 @@ static inline void start(uint32_t deadline_ms) {
     memset(&fake, 0, sizeof fake);
     pthread_mutex_init(&fake.mutex, NULL);
     pthread_cond_init(&fake.changed, NULL);
-    fake.options.fetch_records_max = ESK_FETCH_RECORDS_MAX_DEFAULT;
-    fake.options.fetch_bytes_max = ESK_FETCH_BYTES_MAX_DEFAULT;
+    fake.options.fetch_records_max = ESK_DEFAULT_MAX_FETCH_RECORDS;
+    fake.options.fetch_bytes_max = ESK_DEFAULT_MAX_FETCH_BYTES;
     world.platform = esk_runtime_platform_create();
     for (uint32_t i = 0; i < SHARDS; i++) {
         world.loops[i] = esk_loop_create("loop");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gzip of a frame's payload (spec, Handshake): one member of RFC 1952, nothing behind it. An empty
+/* gzip of a frame's payload: one member of RFC 1952, nothing behind it. An empty
  * payload may stay empty.
  *
  * Inflating is done in steps, so that a broker sees the topic first, authorises, goes on later or

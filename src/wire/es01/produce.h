@@ -10,10 +10,10 @@
 
 #include "wire/es01/protocol.h"
 
-#define ESK_ES01_KEY_NONE (-1)           /* key_len: no key (spec, Produce) */
-#define ESK_ES01_PRODUCER_NONE (-1)      /* producer_id: none (spec, Produce) */
-#define ESK_ES01_PARTITION_ANY (-1)      /* route by key (spec, Produce) */
-#define ESK_ES01_SEQUENCE_NONE INT64_MIN /* spec, Produce */
+#define ESK_ES01_KEY_NONE (-1)      /* key_len: no key */
+#define ESK_ES01_PRODUCER_NONE (-1) /* producer_id: none */
+#define ESK_ES01_PARTITION_ANY (-1) /* route by key */
+#define ESK_ES01_SEQUENCE_NONE INT64_MIN
 
 #define ESK_ES01_RECORD_BYTES_MIN 20 /* key_len, value_len, partition, sequence */
 #define ESK_ES01_RESULT_BYTES 13     /* partition, offset, duplicate */

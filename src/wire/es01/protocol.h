@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "model/limits.h"
 
-/* --- constants (spec, Handshake and Frames, where nothing else is said) --- */
+/* --- constants --- */
 
 #define ESK_ES01_MAGIC "ES01"
 #define ESK_ES01_MAGIC_BYTES 4
@@ -42,9 +42,9 @@ enum esk_es01_opcode {
 #define ESK_ES01_MESSAGE_BYTES_MAX (64 * ESK_KIB) /* ours: what a client takes of a message */
 #define ESK_ES01_FRAME_HEAD_BYTES 9               /* length, request id, opcode */
 #define ESK_ES01_LENGTH_BYTES 4                   /* what `length` does not count: itself */
-#define ESK_ES01_LENGTH_MIN 5                     /* product: request id and opcode */
+#define ESK_ES01_LENGTH_MIN 5                     /* request id and opcode */
 
-/* The longest `length` of a frame, for a limit of request bodies (product, binary page). Answers of
+/* The longest `length` of a frame, for a limit of request bodies. Answers of
  * a broker may be longer: the fetch limit and one record. */
 static inline uint64_t esk_es01_length_max(uint64_t body_bytes_max) {
     return body_bytes_max + ESK_FRAME_BYTES_OVER_BODY;

@@ -9,6 +9,7 @@
 #include "server/http/protocol/room_private.h"
 
 #include "model/limits.h"
+#include "model/option_defaults.h"
 
 #include <stdlib.h>
 
@@ -253,7 +254,7 @@ static const struct esk_door_ops ops = {on_opened, on_serve, on_expired, on_clos
 /* --- life --- */
 
 void esk_http_options_init(struct esk_http_options *options) {
-    *options = (struct esk_http_options){.body_bytes_max = ESK_BODY_BYTES_MAX_DEFAULT,
+    *options = (struct esk_http_options){.body_bytes_max = ESK_DEFAULT_MAX_REQUEST_BODY_BYTES,
                                          .head_ms = HEAD_MS_DEFAULT,
                                          .body_ms = BODY_MS_DEFAULT,
                                          .idle_ms = IDLE_MS_DEFAULT,

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What limits and the ranges of options must be to each other. */
+#include "model/limits.h"
+
+#include "model/option_defaults.h"
+
+_Static_assert(ESK_LARGEST_MAX_RECORD_BYTES < ESK_ENTRY_BYTES_MAX, "a record fits an entry");
+_Static_assert(ESK_LARGEST_MAX_REQUEST_BODY_BYTES + ESK_FRAME_BYTES_OVER_BODY < ESK_ENTRY_BYTES_MAX,
+               "a frame fits an entry");
+_Static_assert(ESK_ENTRY_BYTES_MAX <= ESK_BATCH_BYTES_MAX, "an entry's batch can say its length");
+_Static_assert(ESK_DEFAULT_MAX_RECORD_BYTES <= ESK_DEFAULT_MAX_REQUEST_BODY_BYTES,
+               "the largest record can be sent");
+_Static_assert(ESK_FETCH_RECORDS_DEFAULT <= ESK_DEFAULT_MAX_FETCH_RECORDS &&
+                   ESK_FETCH_BYTES_DEFAULT <= ESK_DEFAULT_MAX_FETCH_BYTES,
+               "a consume that names no bounds is within the broker's");
+_Static_assert(ESK_MEMBER_TOPICS_MAX *ESK_TOPIC_PARTITIONS_MAX <= ESK_GROUP_PARTITIONS_MAX,
+               "one member alone never overfills a group");
+_Static_assert(ESK_FETCH_WAIT_MS_MAX < ESK_DEFAULT_BINARY_IDLE_TIMEOUT,
+               "a long poll ends before its connection is idle");
