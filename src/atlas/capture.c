@@ -41,8 +41,8 @@ bool eski_request_named(const uint8_t *frame, struct esk_atlas_input *input) {
 
 /* --- messages --- */
 
-static void show(struct eski_capture *c, struct eski_stream *stream, const struct eski_frame *frame,
-                 struct esk_atlas_input *input) {
+static void show(struct eski_capture *c, struct eski_stream *stream,
+                 const struct eski_captured_frame *frame, struct esk_atlas_input *input) {
     char title[80];
     if (frame->captured < frame->size) {
         esk_atlas_input_title(input, title, sizeof(title));
@@ -77,7 +77,7 @@ static void note_token(const struct eski_capture *c, const char *who, uint32_t f
 
 static void show_pair(struct eski_capture *c, struct eski_stream *client,
                       struct eski_stream *server, const struct eski_pair *pair) {
-    const struct eski_frame *request = &pair->request;
+    const struct eski_captured_frame *request = &pair->request;
     struct esk_atlas_input input = {.version = request->version};
     if (request->is_token) {
         note_token(c, "client", request->size);
@@ -157,7 +157,7 @@ struct packets {
     const uint8_t *at;       /* what was read of the file */
 };
 
-static void on_segment(void *context, const struct eski_segment *segment) {
+static void on_segment(void *context, const struct eski_tcp_segment *segment) {
     struct packets *packets = context;
     eski_connections_add(&packets->connections, segment);
     eski_capture_read(packets->capture, (uint64_t)(segment->payload.data - packets->at));
@@ -200,7 +200,7 @@ void esk_capture_walk(struct esk_slice bytes, const struct esk_capture_visitor *
     esk_buffer_fini(&c.frame);
 }
 
-static void append_payload(void *context, const struct eski_segment *segment) {
+static void append_payload(void *context, const struct eski_tcp_segment *segment) {
     esk_buffer_append(context, segment->payload.data, segment->payload.size);
 }
 

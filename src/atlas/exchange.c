@@ -30,7 +30,7 @@ struct exchange {
     struct side client;
     struct side server;
     bool has_next; /* request, read ahead */
-    struct eski_frame next;
+    struct eski_captured_frame next;
     void (*show)(struct eski_capture *c, struct eski_stream *client, struct eski_stream *server,
                  const struct eski_pair *pair);
 };
@@ -98,7 +98,7 @@ static bool proves_request(struct eski_capture *c, const struct side *side, uint
 
 static void read_requests(struct exchange *e, uint64_t place);
 
-static struct esk_atlas_input answer_to(const struct eski_frame *request) {
+static struct esk_atlas_input answer_to(const struct eski_captured_frame *request) {
     struct esk_atlas_input input = {.version = request->version};
     input.message = esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->api_key, request->version);
     return input; /* without a message: a version newer than the definitions */
@@ -230,8 +230,8 @@ static bool has_known_head(struct exchange *e, const struct side *side, uint64_t
 }
 
 /* Whether a frame with such a size lies at side->at; if not, goes on behind it. */
-static bool has_frame(struct exchange *e, struct side *side, uint64_t left, size_t head,
-                      const uint8_t *start) {
+static bool accept_or_skip_frame(struct exchange *e, struct side *side, uint64_t left, size_t head,
+                                 const uint8_t *start) {
     int32_t size = (int32_t)esk_load_u32(start);
     unsigned long long at = side->at - side->stream->begin;
     if (left >= ESKI_FRAME_SIZE_BYTES + head && size >= (int32_t)head &&
@@ -259,7 +259,7 @@ static bool has_frame(struct exchange *e, struct side *side, uint64_t left, size
 
 /* After SaslHandshake v0 come tokens, until something is a request to its last byte. */
 static void name_request(struct exchange *e, struct side *side, const uint8_t *start,
-                         struct eski_frame *frame) {
+                         struct eski_captured_frame *frame) {
     struct esk_atlas_input input;
     if (side->has_tokens) {
         frame->is_token =
@@ -278,12 +278,12 @@ static void name_request(struct exchange *e, struct side *side, const uint8_t *s
 
 /* Takes the frame at side->at, of which `left` bytes or all were captured. */
 static void take_frame(struct exchange *e, struct side *side, uint64_t left, const uint8_t *start,
-                       struct eski_frame *frame) {
+                       struct eski_captured_frame *frame) {
     uint32_t size = esk_load_u32(start) + ESKI_FRAME_SIZE_BYTES;
-    *frame = (struct eski_frame){.position = side->at,
-                                 .size = size,
-                                 .captured = left < size ? (uint32_t)left : size,
-                                 .correlation_id = (int32_t)esk_load_u32(start + 4)};
+    *frame = (struct eski_captured_frame){.position = side->at,
+                                          .size = size,
+                                          .captured = left < size ? (uint32_t)left : size,
+                                          .correlation_id = (int32_t)esk_load_u32(start + 4)};
     if (side->is_client)
         name_request(e, side, start, frame);
     else
@@ -293,7 +293,7 @@ static void take_frame(struct exchange *e, struct side *side, uint64_t left, con
         side->is_sure = has_known_head(e, side, side->at);
 }
 
-static bool next_frame(struct exchange *e, struct side *side, struct eski_frame *frame) {
+static bool next_frame(struct exchange *e, struct side *side, struct eski_captured_frame *frame) {
     struct eski_stream *stream = side->stream;
     for (;;) {
         uint8_t start[REQUEST_BYTES_MIN] = {0};
@@ -312,7 +312,7 @@ static bool next_frame(struct exchange *e, struct side *side, struct eski_frame 
         size_t head = tokens            ? 0
                       : side->is_client ? ESKI_REQUEST_HEAD_BYTES
                                         : ESKI_RESPONSE_HEAD_BYTES;
-        if (has_frame(e, side, left, head, start)) {
+        if (accept_or_skip_frame(e, side, left, head, start)) {
             take_frame(e, side, left, start, frame);
             return true;
         }
@@ -322,7 +322,7 @@ static bool next_frame(struct exchange *e, struct side *side, struct eski_frame 
 /* --- requests and answers --- */
 
 /* Of the last byte of a frame that was captured. */
-static uint64_t place_of(struct eski_stream *stream, const struct eski_frame *frame) {
+static uint64_t place_of(struct eski_stream *stream, const struct eski_captured_frame *frame) {
     return eski_stream_place(stream, frame->position + frame->captured - 1);
 }
 
@@ -346,7 +346,7 @@ static void read_requests(struct exchange *e, uint64_t place) {
     }
 }
 
-static void on_response(struct exchange *e, const struct eski_frame *response) {
+static void on_response(struct exchange *e, const struct eski_captured_frame *response) {
     struct eski_pairs *pairs = &e->capture->pairs;
     uint64_t place = place_of(e->server.stream, response);
     read_requests(e, place);
@@ -386,7 +386,7 @@ void eski_exchange_each(struct eski_capture *c, struct eski_stream *client,
                                     .is_sure = server->has_begin,
                                     .at = server->begin},
                          .show = show};
-    struct eski_frame response;
+    struct eski_captured_frame response;
     while (next_frame(&e, &e.server, &response))
         on_response(&e, &response);
     read_requests(&e, UINT64_MAX);

@@ -37,8 +37,8 @@ static bool report(const struct esk_atlas_input *input, const struct esk_kafka_s
     return false;
 }
 
-static bool refuse(struct esk_kafka_scan *scan, size_t position, const char *what, long long wanted,
-                   long long found) {
+static bool fail_scan(struct esk_kafka_scan *scan, size_t position, const char *what,
+                      long long wanted, long long found) {
     scan->failed = true;
     scan->problem_position = position;
     snprintf(scan->problem, sizeof(scan->problem), "%s: expected %lld, found %lld", what, wanted,
@@ -101,7 +101,7 @@ static bool walk_frame(struct esk_kafka_scan *scan, const struct esk_kafka_node 
     value(scan, &size, FRAME_SIZE_BYTES);
     close_node(scan, &frame);
     if (size.integer != scan->end - scan->at)
-        return refuse(scan, 0, "frame size", scan->end - scan->at, size.integer);
+        return fail_scan(scan, 0, "frame size", scan->end - scan->at, size.integer);
     return true;
 }
 
@@ -110,12 +110,13 @@ static bool check_request(struct esk_kafka_scan *scan, const struct esk_atlas_in
     if (input->bytes.size >= REQUEST_KEY_AT + 2) {
         int16_t key = (int16_t)esk_load_u16(scan->start + REQUEST_KEY_AT);
         if (key != input->message->api_key)
-            return refuse(scan, REQUEST_KEY_AT, "RequestApiKey", input->message->api_key, key);
+            return fail_scan(scan, REQUEST_KEY_AT, "RequestApiKey", input->message->api_key, key);
     }
     if (input->bytes.size >= REQUEST_VERSION_AT + 2) {
         int16_t version = (int16_t)esk_load_u16(scan->start + REQUEST_VERSION_AT);
         if (version != input->version)
-            return refuse(scan, REQUEST_VERSION_AT, "RequestApiVersion", input->version, version);
+            return fail_scan(scan, REQUEST_VERSION_AT, "RequestApiVersion", input->version,
+                             version);
     }
     return true;
 }
@@ -179,7 +180,7 @@ static bool walk_prefix(struct esk_kafka_scan *scan, const struct esk_atlas_inpu
         return false;
     prefix.integer = (int16_t)esk_load_u16(scan->at);
     if (prefix.integer != wanted)
-        return refuse(scan, 0, what, wanted, prefix.integer);
+        return fail_scan(scan, 0, what, wanted, prefix.integer);
     value(scan, &prefix, PREFIX_BYTES);
     return true;
 }

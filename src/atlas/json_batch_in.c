@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-static enum esk_err refuse(struct esk_error *error, const char *key, const char *wanted) {
+static enum esk_err refuse_member(struct esk_error *error, const char *key, const char *wanted) {
     return esk_fail(error, ESK_ERR_INVALID, "%s: expected %s", key, wanted);
 }
 
@@ -79,25 +79,25 @@ static enum esk_err put_record(const struct esk_json_value *record, struct recor
     int64_t following =
         (int64_t)((uint64_t)r->base_offset + (uint64_t)((int64_t)r->last_delta + 1));
     if (!integer(record, "attributes", INT8_MIN, INT8_MAX, 0, &attributes))
-        return refuse(error, "attributes", "an int8");
+        return refuse_member(error, "attributes", "an int8");
     bool good = integer(record, "offset", INT64_MIN, INT64_MAX, following, &offset);
     int64_t offset_delta = (int64_t)((uint64_t)offset - (uint64_t)r->base_offset);
     if (!good || offset_delta != (int32_t)offset_delta)
-        return refuse(error, "offset", "an int64 within 2^31 of baseOffset");
+        return refuse_member(error, "offset", "an int64 within 2^31 of baseOffset");
     if (!integer(record, "timestamp", INT64_MIN, INT64_MAX, r->base_timestamp, &timestamp) ||
         !integer(record, "timestampDelta", INT64_MIN, INT64_MAX,
                  (int64_t)((uint64_t)timestamp - (uint64_t)r->base_timestamp), &delta))
-        return refuse(error, "timestamp", "an int64");
+        return refuse_member(error, "timestamp", "an int64");
     r->scratch.size = 0;
     esk_buffer_u8(&r->scratch, (uint8_t)attributes);
     esk_buffer_varint(&r->scratch, delta);
     esk_buffer_varint(&r->scratch, offset_delta);
     if (!put_varint_bytes(record, "key", r->arena, &r->scratch))
-        return refuse(error, "key", "base64 or null");
+        return refuse_member(error, "key", "base64 or null");
     if (!put_varint_bytes(record, "value", r->arena, &r->scratch))
-        return refuse(error, "value", "base64 or null");
+        return refuse_member(error, "value", "base64 or null");
     if (!put_headers(record, r->arena, &r->scratch))
-        return refuse(error, "headers", "objects with key and value");
+        return refuse_member(error, "headers", "objects with key and value");
     esk_buffer_varint(&r->bytes, (int64_t)r->scratch.size);
     esk_buffer_append(&r->bytes, r->scratch.data, r->scratch.size);
     r->last_delta = (int32_t)offset_delta;
@@ -142,7 +142,7 @@ static enum esk_err put_numbers(const struct esk_json_value *batch, uint8_t *hea
         int64_t high = INT64_MAX >> (64 - numbers[i].bits);
         int64_t number;
         if (!integer(batch, numbers[i].key, -high - 1, high, numbers[i].missing, &number))
-            return refuse(error, numbers[i].key, "an integer that fits");
+            return refuse_member(error, numbers[i].key, "an integer that fits");
         if (numbers[i].bits == 64)
             esk_store_u64(head + numbers[i].at, (uint64_t)number);
         else if (numbers[i].bits == 32)
@@ -157,12 +157,12 @@ static enum esk_err put_batch(const struct esk_json_value *batch, struct esk_are
                               struct esk_buffer *output, struct esk_error *error) {
     int64_t magic;
     if (!integer(batch, "magic", ESK_BATCH_MAGIC, ESK_BATCH_MAGIC, ESK_BATCH_MAGIC, &magic))
-        return refuse(error, "magic", "2; older ones are only read");
+        return refuse_member(error, "magic", "2; older ones are only read");
     uint8_t head[ESK_BATCH_HEADER_BYTES] = {0};
     enum esk_err err = put_numbers(batch, head, error);
     unsigned codec = esk_load_u16(head + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK;
     if (err == ESK_OK && codec > ESK_CODEC_ZSTD)
-        err = refuse(error, "attributes", "a codec from 0 to 4");
+        err = refuse_member(error, "attributes", "a codec from 0 to 4");
     if (err != ESK_OK)
         return err;
     struct esk_json_value given;
@@ -199,7 +199,7 @@ enum esk_err eski_batches_from_json(const struct esk_json_value *body, struct es
     struct esk_json_value batches;
     struct esk_json_value batch;
     if (!esk_json_find(body, "batches", &batches) || batches.type != ESK_JSON_ARRAY)
-        return refuse(error, "batches", "an array");
+        return refuse_member(error, "batches", "an array");
     enum esk_err err = ESK_OK;
     struct esk_json_iterator each = esk_json_each(&batches);
     for (unsigned i = 0; err == ESK_OK && esk_json_next_element(&each, &batch); i++) {

@@ -16,7 +16,7 @@ struct reader {
 static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
                         const struct esk_json_value *object, uint8_t *out);
 
-static bool refuse(struct reader *r, const char *what, const char *wanted) {
+static bool refuse_value(struct reader *r, const char *what, const char *wanted) {
     esk_fail(r->error, ESK_ERR_INVALID, "%s: expected %s", what, wanted);
     return false;
 }
@@ -37,7 +37,7 @@ static bool read_integer(struct reader *r, unsigned kind, const char *name,
     };
     int64_t number;
     if (!esk_json_int64(value, &number) || number < ranges[kind].low || number > ranges[kind].high)
-        return refuse(r, name, ranges[kind].name);
+        return refuse_value(r, name, ranges[kind].name);
     switch (kind) {
     case ESK_KAFKA_INT8:
         *(int8_t *)out = (int8_t)number;
@@ -82,7 +82,7 @@ static bool read_real(struct reader *r, const char *name, const struct esk_json_
     default:
         break;
     }
-    return refuse(r, name, "a number, \"NaN\", \"Infinity\" or \"-Infinity\"");
+    return refuse_value(r, name, "a number, \"NaN\", \"Infinity\" or \"-Infinity\"");
 }
 
 bool eski_json_bytes(const struct esk_json_value *value, struct esk_arena *arena,
@@ -104,14 +104,14 @@ static bool read_scalar(struct reader *r, unsigned kind, const char *name,
     switch (kind) {
     case ESK_KAFKA_BOOL:
         if (value->type != ESK_JSON_BOOL)
-            return refuse(r, name, "true or false");
+            return refuse_value(r, name, "true or false");
         *(bool *)out = value->boolean;
         return true;
     case ESK_KAFKA_FLOAT64:
         return read_real(r, name, value, out);
     case ESK_KAFKA_UUID:
         if (value->type != ESK_JSON_STRING || !esk_atlas_uuid_parse(value->string, out))
-            return refuse(r, name, "a uuid of 22 characters");
+            return refuse_value(r, name, "a uuid of 22 characters");
         return true;
     case ESK_KAFKA_STRING:
     case ESK_KAFKA_COMPACT_STRING:
@@ -120,14 +120,14 @@ static bool read_scalar(struct reader *r, unsigned kind, const char *name,
             return true;
         }
         if (value->type != ESK_JSON_STRING)
-            return refuse(r, name, "a string");
+            return refuse_value(r, name, "a string");
         memcpy(out, &value->string, sizeof(struct esk_slice));
         return true;
     case ESK_KAFKA_BYTES:
     case ESK_KAFKA_COMPACT_BYTES:
     case ESK_KAFKA_RECORDS:
     case ESK_KAFKA_COMPACT_RECORDS:
-        return eski_json_bytes(value, r->arena, out) || refuse(r, name, "base64");
+        return eski_json_bytes(value, r->arena, out) || refuse_value(r, name, "base64");
     default:
         return read_integer(r, kind, name, value, out);
     }
@@ -142,7 +142,7 @@ static bool read_array(struct reader *r, const struct esk_kafka_op *op,
         return true;
     }
     if (value->type != ESK_JSON_ARRAY)
-        return refuse(r, name, "an array");
+        return refuse_value(r, name, "an array");
     struct esk_json_value element;
     size_t count = 0;
     struct esk_json_iterator each = esk_json_each(value);
@@ -194,7 +194,7 @@ static bool read_unknown(struct reader *r, const struct esk_kafka_layout *layout
     struct esk_json_iterator each = esk_json_each(list);
     struct esk_json_value entry;
     if (!layout->flexible)
-        return refuse(r, "unknownTaggedFields", "a flexible version");
+        return refuse_value(r, "unknownTaggedFields", "a flexible version");
     while (esk_json_next_element(&each, &entry)) {
         struct esk_json_value tag;
         struct esk_json_value data;
@@ -203,7 +203,7 @@ static bool read_unknown(struct reader *r, const struct esk_kafka_layout *layout
         if (!esk_json_find(&entry, "tag", &tag) || !esk_json_find(&entry, "data", &data) ||
             !esk_json_int64(&tag, &number) || number < 0 || number > UINT32_MAX ||
             !eski_json_bytes(&data, r->arena, &unknown->data) || unknown->data.data == NULL)
-            return refuse(r, "unknownTaggedFields", "objects with tag and data");
+            return refuse_value(r, "unknownTaggedFields", "objects with tag and data");
         unknown->tag = (uint32_t)number;
         unknown->next = NULL;
         if (last != NULL)
@@ -226,7 +226,7 @@ static const struct esk_kafka_op *op_named(const struct esk_kafka_layout *layout
 static bool read_struct(struct reader *r, const struct esk_kafka_layout *layout,
                         const struct esk_json_value *object, uint8_t *out) {
     if (object->type != ESK_JSON_OBJECT)
-        return refuse(r, layout->name, "an object");
+        return refuse_value(r, layout->name, "an object");
     memcpy(out, layout->defaults, layout->struct_bytes);
     struct esk_json_iterator each = esk_json_each(object);
     struct esk_slice key;

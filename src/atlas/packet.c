@@ -135,7 +135,7 @@ static void name_unread(const struct walk *walk) {
         walk->visitor->note(walk->visitor->context, "the capture has no TCP packets");
 }
 
-static void on_tcp(struct walk *walk, struct eski_segment *segment, struct esk_reader *r) {
+static void on_tcp(struct walk *walk, struct eski_tcp_segment *segment, struct esk_reader *r) {
     const uint8_t *start = r->at;
     uint16_t source = esk_read_u16(r);
     uint16_t target = esk_read_u16(r);
@@ -176,7 +176,7 @@ static void on_ipv4(struct walk *walk, struct esk_slice packet) {
         pass_over(walk, UNREAD_FRAGMENT, 0);
         return;
     }
-    struct eski_segment segment = {.key = {4}};
+    struct eski_tcp_segment segment = {.key = {4}};
     memcpy(segment.key + 1, packet.data + 12, 4);
     memcpy(segment.key + 17, packet.data + 16, 4);
     struct esk_reader r = esk_reader(esk_slice(packet.data + head, total - head));
@@ -198,7 +198,7 @@ static void on_ipv6(struct walk *walk, struct esk_slice packet) {
         pass_over(walk, UNREAD_FRAGMENT, 0);
     if (next != PROTOCOL_TCP || at > end)
         return;
-    struct eski_segment segment = {.key = {6}};
+    struct eski_tcp_segment segment = {.key = {6}};
     memcpy(segment.key + 1, packet.data + 8, 32);
     struct esk_reader r = esk_reader(esk_slice(packet.data + at, end - at));
     on_tcp(walk, &segment, &r);

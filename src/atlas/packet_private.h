@@ -7,7 +7,7 @@
 
 #define ESKI_KEY_BYTES 37 /* 4 or 6, both addresses (16 bytes each), both ports */
 
-struct eski_segment {
+struct eski_tcp_segment {
     uint8_t key[ESKI_KEY_BYTES]; /* this direction */
     uint8_t reverse[ESKI_KEY_BYTES];
     uint32_t sequence;
@@ -19,7 +19,7 @@ struct eski_segment {
 
 struct eski_packet_visitor {
     void *context;
-    void (*segment)(void *context, const struct eski_segment *segment);
+    void (*segment)(void *context, const struct eski_tcp_segment *segment);
     /* What of the file could not be read, and why. */
     void (*note)(void *context, const char *text);
 };

@@ -42,7 +42,7 @@ static void grow(struct eski_pairs *pairs) {
     eski_pairs_fini(&old);
 }
 
-void eski_pairs_add(struct eski_pairs *pairs, const struct eski_frame *request) {
+void eski_pairs_add(struct eski_pairs *pairs, const struct eski_captured_frame *request) {
     struct eski_pair pair = {.request = *request};
     ESK_ASSERT(pairs->count < ESKI_PAIRS_MAX);
     if (pairs->count == pairs->capacity)
@@ -74,7 +74,7 @@ struct eski_pair *eski_pairs_find_token(struct eski_pairs *pairs) {
 }
 
 void eski_pairs_answer(struct eski_pairs *pairs, struct eski_pair *pair,
-                       const struct eski_frame *response) {
+                       const struct eski_captured_frame *response) {
     pair->response = *response;
     pair->is_answered = true;
     pairs->answered++;

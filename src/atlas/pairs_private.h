@@ -9,7 +9,7 @@
 
 #define ESKI_PAIRS_MAX 65536 /* that wait at a time */
 
-struct eski_frame {
+struct eski_captured_frame {
     uint64_t position; /* of its size, in the stream */
     uint32_t size;     /* with its size */
     uint32_t captured; /* bytes of it from its beginning on; the size when it is whole */
@@ -20,8 +20,8 @@ struct eski_frame {
 };
 
 struct eski_pair {
-    struct eski_frame request;
-    struct eski_frame response;
+    struct eski_captured_frame request;
+    struct eski_captured_frame response;
     bool is_answered;
     uint32_t next; /* pair of the same bucket, as slot + 1 */
 };
@@ -39,12 +39,12 @@ struct eski_pairs {
 
 void eski_pairs_fini(struct eski_pairs *pairs);
 /* There is room for fewer than ESKI_PAIRS_MAX only. */
-void eski_pairs_add(struct eski_pairs *pairs, const struct eski_frame *request);
+void eski_pairs_add(struct eski_pairs *pairs, const struct eski_captured_frame *request);
 /* The oldest that waits for this correlation id, or (token) for a token; NULL: none. */
 struct eski_pair *eski_pairs_find(struct eski_pairs *pairs, int32_t correlation_id);
 struct eski_pair *eski_pairs_find_token(struct eski_pairs *pairs);
 void eski_pairs_answer(struct eski_pairs *pairs, struct eski_pair *pair,
-                       const struct eski_frame *response);
+                       const struct eski_captured_frame *response);
 /* Takes the oldest out; there is one. */
 struct eski_pair eski_pairs_take(struct eski_pairs *pairs);
 

@@ -50,7 +50,7 @@ void eski_connections_fini(struct eski_connections *connections) {
 }
 
 static struct eski_connection *begin_connection(struct eski_connections *connections,
-                                                const struct eski_segment *segment) {
+                                                const struct eski_tcp_segment *segment) {
     struct eski_connection *connection = esk_alloc_zeroed(1, sizeof(*connection));
     memcpy(connection->key, segment->key, ESKI_KEY_BYTES);
     connection->client = -1;
@@ -68,7 +68,7 @@ static uint64_t position_of(const struct eski_stream *stream, uint32_t sequence)
 }
 
 static bool begins_another(const struct eski_connection *old, unsigned side,
-                           const struct eski_segment *segment) {
+                           const struct eski_tcp_segment *segment) {
     const struct eski_stream *stream = &old->streams[side];
     bool has_other = old->streams[!side].pieces.size > 0;
     uint64_t position = position_of(stream, segment->sequence + (segment->syn ? 1 : 0));
@@ -106,7 +106,7 @@ static void add_piece(struct eski_stream *stream, uint64_t position, uint64_t pl
 }
 
 void eski_connections_add(struct eski_connections *connections,
-                          const struct eski_segment *segment) {
+                          const struct eski_tcp_segment *segment) {
     unsigned side = 0;
     struct eski_connection *connection =
         esk_map_get(&connections->by_key, esk_slice(segment->key, ESKI_KEY_BYTES));

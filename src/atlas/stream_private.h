@@ -44,7 +44,8 @@ struct eski_connections {
 
 void eski_connections_init(struct eski_connections *connections, const uint8_t *file);
 void eski_connections_fini(struct eski_connections *connections);
-void eski_connections_add(struct eski_connections *connections, const struct eski_segment *segment);
+void eski_connections_add(struct eski_connections *connections,
+                          const struct eski_tcp_segment *segment);
 void eski_connection_destroy(struct eski_connection *connection);
 
 /* Puts the segments in order; before anything is read. */

@@ -84,7 +84,7 @@ static void a_key_is_found_by_its_hash_until_it_is_revoked(void **state) {
     assert_null(esk_keys_find_hash(&catalogue->keys, near));
     assert_true(esk_keys_hash_taken(&catalogue->keys, near));
 
-    esk_key_hold(key); /* a request in flight */
+    esk_key_retain(key); /* a request in flight */
     assert_int_equal(catalogue->keys.generation, 0);
     assert_int_equal(revoke(catalogue, 2), ESK_OK);
     assert_int_equal(catalogue->keys.generation, 1);

@@ -57,7 +57,7 @@ static enum esk_client_code finish(struct esk_client *client, enum esk_client_co
     return code == ESK_CLIENT_OK ? client->code : code;
 }
 
-static void begin(struct esk_client *client, struct esk_client_error *error) {
+static void begin_call(struct esk_client *client, struct esk_client_error *error) {
     client->is_done = false;
     client->error = error;
     client->written = NULL;
@@ -68,7 +68,7 @@ enum esk_client_code esk_client_produce(struct esk_client *client, const char *t
                                         const struct esk_client_record *records, size_t count,
                                         struct esk_client_written *written,
                                         struct esk_client_error *error) {
-    begin(client, error);
+    begin_call(client, error);
     client->written = written;
     return finish(
         client, esk_pipeline_produce(client->pipeline, topic, records, count, take, client, error));
@@ -78,7 +78,7 @@ enum esk_client_code esk_client_consume(struct esk_client *client, const char *t
                                         uint32_t partition, uint64_t offset, uint32_t max_records,
                                         uint32_t max_bytes, struct esk_client_batch *batch,
                                         struct esk_client_error *error) {
-    begin(client, error);
+    begin_call(client, error);
     client->batch = batch;
     return finish(client, esk_pipeline_consume(client->pipeline, topic, partition, offset,
                                                max_records, max_bytes, take, client, error));
@@ -86,7 +86,7 @@ enum esk_client_code esk_client_consume(struct esk_client *client, const char *t
 
 enum esk_client_code esk_client_ping(struct esk_client *client, struct esk_client_error *error) {
     static const char payload[] = "ping";
-    begin(client, error);
+    begin_call(client, error);
     return finish(client, esk_pipeline_ping(client->pipeline, payload, sizeof(payload) - 1, take,
                                             client, error));
 }

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-static bool refuse(struct esk_pipeline *pipeline, const char *text) {
+static bool refuse_answer(struct esk_pipeline *pipeline, const char *text) {
     eski_client_fail(&pipeline->error, ESK_CLIENT_PROTOCOL, "the broker's answer: %s", text);
     return false;
 }
@@ -30,7 +30,7 @@ static struct esk_client_message *grow_messages(struct esk_pipeline *pipeline, s
 static bool acknowledge(struct esk_pipeline *pipeline, struct eski_slot *slot, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         if (!eski_topic_acknowledge(slot->topic, pipeline->written[i].partition)) {
-            return refuse(pipeline, "a partition that the request did not name");
+            return refuse_answer(pipeline, "a partition that the request did not name");
         }
     }
     pipeline->holds = 0;
@@ -43,10 +43,10 @@ static bool take_produced(struct esk_pipeline *pipeline, struct eski_slot *slot,
     struct esk_reader r;
     struct esk_error error;
     if (esk_es01_results_parse(payload, &count, &r, &error) != ESK_OK) {
-        return refuse(pipeline, error.text);
+        return refuse_answer(pipeline, error.text);
     }
     if (count != slot->record_count) {
-        return refuse(pipeline, "not one result for each record");
+        return refuse_answer(pipeline, "not one result for each record");
     }
     struct esk_client_written *written = eski_written_grow(pipeline, count);
     for (uint32_t i = 0; i < count; i++) {
@@ -68,10 +68,10 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
     struct esk_reader r;
     struct esk_error error;
     if (esk_es01_fetched_parse(payload, &fetched, &r, &error) != ESK_OK) {
-        return refuse(pipeline, error.text);
+        return refuse_answer(pipeline, error.text);
     }
     if (fetched.record_count > slot->record_count) {
-        return refuse(pipeline, "more records than were asked for");
+        return refuse_answer(pipeline, "more records than were asked for");
     }
     struct esk_client_message *messages = grow_messages(pipeline, fetched.record_count);
     for (uint32_t i = 0; i < fetched.record_count; i++) {
@@ -90,7 +90,7 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
         };
     }
     if (r.failed || esk_reader_left(&r)) {
-        return refuse(pipeline, "the records of a consume do not fit its length");
+        return refuse_answer(pipeline, "the records of a consume do not fit its length");
     }
     struct esk_pipeline_answer answer = {
         .text = "",
@@ -105,7 +105,7 @@ static bool take_pong(struct esk_pipeline *pipeline, struct eski_slot *slot,
     struct esk_slice asked = esk_slice(slot->frame.data + ESK_ES01_FRAME_HEAD_BYTES,
                                        slot->frame.size - ESK_ES01_FRAME_HEAD_BYTES);
     if (!esk_slice_equal(asked, payload)) {
-        return refuse(pipeline, "a ping's echo is another");
+        return refuse_answer(pipeline, "a ping's echo is another");
     }
     struct esk_pipeline_answer answer = {
         .text = "",
@@ -146,18 +146,18 @@ static bool inflate_payload(struct esk_pipeline *pipeline, struct esk_slice *pay
     enum esk_err err = esk_es01_inflate(pipeline->inflater, payload, pipeline->answer_bytes_max,
                                         &pipeline->plain, &error);
     if (err == ESK_ERR_AGAIN) {
-        return refuse(pipeline, payload->size ? "it inflates to more than answer_bytes_max"
-                                              : "its gzip is cut short");
+        return refuse_answer(pipeline, payload->size ? "it inflates to more than answer_bytes_max"
+                                                     : "its gzip is cut short");
     }
     *payload = esk_buffer_slice(&pipeline->plain);
-    return err == ESK_OK || refuse(pipeline, error.text);
+    return err == ESK_OK || refuse_answer(pipeline, error.text);
 }
 
 static bool take_frame(struct esk_pipeline *pipeline, const struct esk_es01_frame *frame,
                        struct esk_slice payload) {
     struct eski_slot *slot = find_slot(pipeline, frame->request_id);
     if (!slot && frame->opcode != ESK_ES01_ERROR) {
-        return refuse(pipeline, "no request has its id");
+        return refuse_answer(pipeline, "no request has its id");
     }
     if (pipeline->has_gzip && payload.size && !inflate_payload(pipeline, &payload)) {
         return false;
@@ -167,7 +167,7 @@ static bool take_frame(struct esk_pipeline *pipeline, const struct esk_es01_fram
         return true;
     }
     if (frame->opcode != (slot->opcode | 0x80)) {
-        return refuse(pipeline, "its opcode is not that of its request");
+        return refuse_answer(pipeline, "its opcode is not that of its request");
     }
     pipeline->attempts = 0;
     switch (slot->opcode) {
@@ -189,7 +189,7 @@ static bool take_welcome(struct esk_pipeline *pipeline, struct esk_slice bytes) 
         return true;
     }
     if (err != ESK_OK) {
-        return refuse(pipeline, error.text);
+        return refuse_answer(pipeline, error.text);
     }
     if (welcome.status != ESK_ES01_STATUS_OK) {
         bool is_key = welcome.status == ESK_ES01_STATUS_AUTH_FAILED ||
@@ -204,7 +204,7 @@ static bool take_welcome(struct esk_pipeline *pipeline, struct esk_slice bytes) 
     }
     uint32_t wanted = pipeline->wants_gzip ? ESK_ES01_FEATURE_GZIP : 0;
     if (welcome.features & ~wanted) {
-        return refuse(pipeline, "it accepts features that were not asked for");
+        return refuse_answer(pipeline, "it accepts features that were not asked for");
     }
     pipeline->has_gzip = (welcome.features & ESK_ES01_FEATURE_GZIP) != 0;
     pipeline->input_begin += size;
@@ -230,8 +230,8 @@ bool eski_pipeline_take(struct esk_pipeline *pipeline) {
         struct esk_es01_frame frame;
         enum esk_err err = esk_es01_frame_parse(bytes, pipeline->answer_bytes_max, &frame, &error);
         if (err != ESK_OK && err != ESK_ERR_AGAIN) {
-            return refuse(pipeline, err == ESK_ERR_TOO_LARGE ? "it is over answer_bytes_max"
-                                                             : "its length is too short");
+            return refuse_answer(pipeline, err == ESK_ERR_TOO_LARGE ? "it is over answer_bytes_max"
+                                                                    : "its length is too short");
         }
         size_t size = err == ESK_OK ? ESK_ES01_LENGTH_BYTES + (size_t)frame.length : SIZE_MAX;
         if (bytes.size < size) {

@@ -77,8 +77,8 @@ static const char *find_cause(const char *path) {
     return number ? strerror(number) : is_pem ? NULL : "it is no PEM text in ASCII or UTF-8";
 }
 
-static enum esk_client_code refuse(struct esk_client_error *error, const char *what,
-                                   const char *file, int result) {
+static enum esk_client_code refuse_tls_file(struct esk_client_error *error, const char *what,
+                                            const char *file, int result) {
     const char *cause = find_cause(file);
     return eski_client_fail(error, ESK_CLIENT_INVALID, "%s %s: %s", what, file,
                             cause ? cause : gnutls_strerror(result));
@@ -95,8 +95,8 @@ static enum esk_client_code load_certificates(struct eski_target *target,
         result = gnutls_certificate_set_x509_trust_file(target->credentials, options->tls_ca_file,
                                                         GNUTLS_X509_FMT_PEM);
         if (result <= 0) {
-            return refuse(error, "tls_ca_file", options->tls_ca_file,
-                          result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
+            return refuse_tls_file(error, "tls_ca_file", options->tls_ca_file,
+                                   result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
         }
     } else if (!options->tls_insecure) {
         /* Without any, the handshake tells that nothing is trusted. */
@@ -107,8 +107,8 @@ static enum esk_client_code load_certificates(struct eski_target *target,
                                                       options->tls_key_file, GNUTLS_X509_FMT_PEM);
         if (result < 0) {
             return find_cause(options->tls_cert_file)
-                       ? refuse(error, "tls_cert_file", options->tls_cert_file, result)
-                       : refuse(error, "tls_key_file", options->tls_key_file, result);
+                       ? refuse_tls_file(error, "tls_cert_file", options->tls_cert_file, result)
+                       : refuse_tls_file(error, "tls_key_file", options->tls_key_file, result);
         }
     }
     return ESK_CLIENT_OK;

@@ -110,7 +110,7 @@ static int turn(struct following *following) {
     }
     int code = ESK_EXIT_DONE;
     for (size_t i = 0; i < count && code == ESK_EXIT_DONE && following->consuming->left; i++) {
-        if (pollers[i].revents && esk_http_client_is_ready(&following->followers[i].client)) {
+        if (pollers[i].revents && esk_http_client_read_ahead(&following->followers[i].client)) {
             code = take(following, &following->followers[i]);
         }
     }
@@ -118,7 +118,7 @@ static int turn(struct following *following) {
 }
 
 /* Connects all followers anew and asks for what each was reading. */
-static int begin(struct following *following) {
+static int connect_followers(struct following *following) {
     struct esk_session *session = following->consuming->session;
     int code = ESK_EXIT_DONE;
     for (size_t i = 0; i < following->count && code == ESK_EXIT_DONE; i++) {
@@ -155,7 +155,7 @@ static int come_back(struct following *following) {
             return code;
         }
         pause_ms = pause_ms * 2 < PAUSE_MS_MAX ? pause_ms * 2 : PAUSE_MS_MAX;
-        code = begin(following);
+        code = connect_followers(following);
         if (code == ESK_EXIT_DONE) {
             code = catch_up(following);
         }
@@ -188,7 +188,7 @@ int eski_consume_follow(struct eski_consuming *consuming) {
         esk_http_client_init(&follower->client, &consuming->session->server,
                              consuming->session->client.timeout_ms);
     }
-    int code = begin(&following);
+    int code = connect_followers(&following);
     while (following.is_lost || (code == ESK_EXIT_DONE && is_any_left(&following))) {
         code = following.is_lost ? come_back(&following) : turn(&following);
     }

@@ -25,7 +25,7 @@ void esk_http_answer_begin(struct esk_http_answer *answer) {
     answer->text.size = answer->body.size = answer->tail_size = 0;
 }
 
-static enum esk_err refuse(struct esk_error *error, const char *reason) {
+static enum esk_err refuse_as_no_http(struct esk_error *error, const char *reason) {
     return esk_fail(error, ESK_ERR_CORRUPT, "the server's answer is no HTTP/1.1: %s", reason);
 }
 
@@ -78,18 +78,18 @@ static enum esk_err read_header(struct esk_http_answer *answer, struct esk_slice
     struct esk_slice value;
     if (is_named(line, "content-length", &value)) {
         if (answer->has_length || !read_number(value, 10, &answer->left)) {
-            return refuse(error, "its Content-Length");
+            return refuse_as_no_http(error, "its Content-Length");
         }
         answer->has_length = true;
     } else if (is_named(line, "transfer-encoding", &value)) {
         if (answer->is_chunked || !is_text(value, "chunked")) {
-            return refuse(error, "its Transfer-Encoding");
+            return refuse_as_no_http(error, "its Transfer-Encoding");
         }
         answer->is_chunked = true;
     } else if (is_named(line, "connection", &value)) {
         answer->keeps_alive = !is_text(value, "close");
     } else if (!memchr(line.data, ':', line.size) || line.data[0] == ' ' || line.data[0] == '\t') {
-        return refuse(error, "a header line");
+        return refuse_as_no_http(error, "a header line");
     }
     return ESK_OK;
 }
@@ -100,7 +100,7 @@ static enum esk_err read_status(struct esk_http_answer *answer, struct esk_slice
     if (line.size < 12 || memcmp(line.data, "HTTP/1.", 7) != 0 || line.data[8] != ' ' ||
         !read_number(esk_slice(line.data + 9, 3), 10, &status) || status < 100 ||
         (line.size > 12 && line.data[12] != ' ')) {
-        return refuse(error, "its first line");
+        return refuse_as_no_http(error, "its first line");
     }
     answer->status = (int)status;
     answer->keeps_alive = line.data[7] != '0';
@@ -112,10 +112,10 @@ static enum esk_err read_status(struct esk_http_answer *answer, struct esk_slice
 /* The head is whole: what comes now? */
 static enum esk_err begin_body(struct esk_http_answer *answer, struct esk_error *error) {
     if (answer->is_chunked && answer->has_length) {
-        return refuse(error, "both Content-Length and Transfer-Encoding");
+        return refuse_as_no_http(error, "both Content-Length and Transfer-Encoding");
     }
     if (answer->left > ESK_HTTP_ANSWER_BODY_BYTES_MAX) {
-        return refuse(error, "its body is too large");
+        return refuse_as_no_http(error, "its body is too large");
     }
     if (answer->status < 200) {
         answer->state = ESK_HTTP_ANSWER_HEAD; /* an interim answer */
@@ -140,14 +140,14 @@ static enum esk_err read_head(struct esk_http_answer *answer, struct esk_slice h
     for (bool is_first = true; err == ESK_OK && at < end; is_first = false) {
         const uint8_t *line_end = memmem(at, (size_t)(end - at), "\r\n", 2);
         if (!line_end) {
-            return refuse(error, "a header line");
+            return refuse_as_no_http(error, "a header line");
         }
         struct esk_slice line = esk_slice(at, (size_t)(line_end - at));
         err = is_first ? read_status(answer, line, error) : read_header(answer, line, error);
         at = line_end + 2;
     }
     return err != ESK_OK         ? err
-           : answer->status == 0 ? refuse(error, "its first line")
+           : answer->status == 0 ? refuse_as_no_http(error, "its first line")
                                  : begin_body(answer, error);
 }
 
@@ -178,7 +178,7 @@ static enum esk_err take_body(struct esk_http_answer *answer, struct esk_slice i
     }
     answer->body_bytes += size;
     if (answer->body_bytes > ESK_HTTP_ANSWER_BODY_BYTES_MAX) {
-        return refuse(error, "its body is too large");
+        return refuse_as_no_http(error, "its body is too large");
     }
     if (answer->keeps_body) {
         esk_buffer_append(&answer->body, input.data, size);
@@ -202,7 +202,7 @@ static enum esk_err read_chunk_line(struct esk_http_answer *answer, struct esk_s
     line.size -= 2;
     if (answer->state == ESK_HTTP_ANSWER_CHUNK_END) {
         answer->state = ESK_HTTP_ANSWER_CHUNK_HEAD;
-        return line.size ? refuse(error, "a chunk's end") : ESK_OK;
+        return line.size ? refuse_as_no_http(error, "a chunk's end") : ESK_OK;
     }
     if (answer->state == ESK_HTTP_ANSWER_TRAILER) {
         answer->state = line.size ? ESK_HTTP_ANSWER_TRAILER : ESK_HTTP_ANSWER_DONE;
@@ -213,7 +213,7 @@ static enum esk_err read_chunk_line(struct esk_http_answer *answer, struct esk_s
         line.size = (size_t)(extension - line.data);
     }
     if (!read_number(line, 16, &answer->left)) {
-        return refuse(error, "a chunk's size");
+        return refuse_as_no_http(error, "a chunk's size");
     }
     answer->state = answer->left ? ESK_HTTP_ANSWER_CHUNK : ESK_HTTP_ANSWER_TRAILER;
     return ESK_OK;
@@ -235,7 +235,7 @@ static enum esk_err take_text(struct esk_http_answer *answer, struct esk_slice i
     const uint8_t *end = memmem(text.data + from, text.size - from, mark, mark_size);
     size_t size = end ? (size_t)(end - text.data) + mark_size : text.size;
     if (size > ESK_HTTP_ANSWER_HEAD_BYTES_MAX) {
-        return refuse(error, "its head is too large");
+        return refuse_as_no_http(error, "its head is too large");
     }
     if (!end) {
         if (!before) {

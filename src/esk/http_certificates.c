@@ -40,8 +40,8 @@ static const char *find_cause(const char *path, const char *kind) {
     return cause;
 }
 
-static enum esk_err refuse(struct esk_error *error, const char *option, const char *path,
-                           const char *kind, int result) {
+static enum esk_err refuse_certificate(struct esk_error *error, const char *option,
+                                       const char *path, const char *kind, int result) {
     const char *cause = find_cause(path, kind);
     return esk_fail(error, ESK_ERR_INVALID, "%s %s: %s", option, path,
                     cause ? cause : gnutls_strerror(result));
@@ -92,7 +92,7 @@ static enum esk_err refuse_pair(struct esk_error *error, const char *cert, const
     }
     const char *cause = find_cause(cert, "CERTIFICATE");
     return cause ? esk_fail(error, ESK_ERR_INVALID, "--cert %s: %s", cert, cause)
-                 : refuse(error, "--cert-key", cert_key, "PRIVATE KEY", result);
+                 : refuse_certificate(error, "--cert-key", cert_key, "PRIVATE KEY", result);
 }
 
 enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const char *cert,
@@ -106,8 +106,8 @@ enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const c
     if (ca) {
         result = gnutls_certificate_set_x509_trust_file(tls->credentials, ca, GNUTLS_X509_FMT_PEM);
         if (result <= 0) {
-            return refuse(error, "--ca", ca, "CERTIFICATE",
-                          result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
+            return refuse_certificate(error, "--ca", ca, "CERTIFICATE",
+                                      result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
         }
     } else if (!is_insecure) {
         /* Without any, the handshake tells that nothing is trusted. */

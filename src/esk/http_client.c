@@ -116,7 +116,7 @@ static enum esk_err send_all(struct esk_http_client *client, struct esk_error *e
             enum esk_err err = wait_ready(client, POLLOUT | POLLIN, deadline, error);
             struct pollfd poller = {.fd = client->stream.fd, .events = POLLIN};
             client->is_cut =
-                err == ESK_OK && poll(&poller, 1, 0) > 0 && esk_http_client_is_ready(client);
+                err == ESK_OK && poll(&poller, 1, 0) > 0 && esk_http_client_read_ahead(client);
             if (err != ESK_OK || client->is_cut) {
                 return err;
             }
@@ -134,7 +134,7 @@ enum esk_err esk_http_client_send(struct esk_http_client *client, const char *me
                                   struct esk_error *error) {
     struct pollfd poller = {.fd = client->stream.fd, .events = POLLIN};
     bool is_open = client->stream.fd >= 0;
-    if (is_open && poll(&poller, 1, 0) != 0 && esk_http_client_is_ready(client)) {
+    if (is_open && poll(&poller, 1, 0) != 0 && esk_http_client_read_ahead(client)) {
         disconnect(client); /* closed while it was idle */
     }
     if (client->stream.fd < 0) {
@@ -154,7 +154,7 @@ enum esk_err esk_http_client_send(struct esk_http_client *client, const char *me
     return err;
 }
 
-bool esk_http_client_is_ready(struct esk_http_client *client) {
+bool esk_http_client_read_ahead(struct esk_http_client *client) {
     if (!client->stream.session || client->parsed < client->input.size) {
         return true;
     }

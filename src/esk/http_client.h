@@ -57,7 +57,7 @@ enum esk_err esk_http_client_send(struct esk_http_client *client, const char *me
                                   const char *path, struct esk_slice body, struct esk_error *error);
 /* After the socket became readable: whether bytes of an answer are there (of TLS it may have been
  * something else), or the connection ended. Does not block. */
-bool esk_http_client_is_ready(struct esk_http_client *client);
+bool esk_http_client_read_ahead(struct esk_http_client *client);
 /* Receives its answer, which may take extra_ms longer than usual. Behind the body there are at
  * least ESK_JSON_PADDING readable bytes. */
 enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t extra_ms,

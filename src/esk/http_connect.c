@@ -14,7 +14,7 @@
 
 #define DEFAULT_PORT "9000"
 
-static enum esk_err refuse(struct esk_error *error, const char *url) {
+static enum esk_err refuse_url(struct esk_error *error, const char *url) {
     return esk_fail(error, ESK_ERR_INVALID,
                     "'%s' is no server; allowed is http://HOST:PORT or https://HOST:PORT, such as "
                     "http://127.0.0.1:9000 or https://[::1]:9000",
@@ -37,14 +37,14 @@ enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *u
     bool is_secure = strncmp(url, "https://", 8) == 0;
     const char *at = is_secure ? url + 8 : strncmp(url, "http://", 7) == 0 ? url + 7 : url;
     if (strstr(at, "://")) {
-        return refuse(error, url);
+        return refuse_url(error, url);
     }
     bool is_bracketed = *at == '[';
     const char *host = at + is_bracketed;
     size_t host_size = strcspn(host, is_bracketed ? "]" : ":/");
     at = host + host_size;
     if (is_bracketed && *at++ != ']') {
-        return refuse(error, url);
+        return refuse_url(error, url);
     }
     const char *port = DEFAULT_PORT;
     size_t port_size = strlen(port);
@@ -59,7 +59,7 @@ enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *u
         is_odd = host[i] <= ' ' || host[i] >= 0x7f || host[i] == '@' || host[i] == '?';
     }
     if (is_odd || !is_port(port, port_size)) {
-        return refuse(error, url);
+        return refuse_url(error, url);
     }
     memset(server, 0, sizeof(*server));
     server->is_secure = is_secure;

@@ -54,8 +54,8 @@ static bool flush(struct esk_http_stream *stream) {
     return true;
 }
 
-static enum esk_err begin(struct esk_http_stream *stream, const struct esk_http_tls *tls,
-                          const char *host, struct esk_error *error) {
+static enum esk_err begin_tls(struct esk_http_stream *stream, const struct esk_http_tls *tls,
+                              const char *host, struct esk_error *error) {
     struct in6_addr number;
     bool is_numeric =
         inet_pton(AF_INET, host, &number) == 1 || inet_pton(AF_INET6, host, &number) == 1;
@@ -127,7 +127,7 @@ enum esk_err esk_http_stream_secure(struct esk_http_stream *stream, const struct
                                     const char *host, uint32_t timeout_ms,
                                     struct esk_error *error) {
     uint64_t deadline = now_ms() + timeout_ms;
-    enum esk_err err = begin(stream, tls, host, error);
+    enum esk_err err = begin_tls(stream, tls, host, error);
     while (err == ESK_OK) {
         int result = gnutls_handshake(stream->session);
         bool is_sent = flush(stream);

@@ -43,7 +43,7 @@ void esk_produce_request_add(struct esk_produce_request *request, struct esk_sli
         request->records =
             esk_realloc(request->records, request->record_capacity * sizeof(*request->records));
     }
-    request->records[request->record_count++] = (struct esk_produce_record){
+    request->records[request->record_count++] = (struct esk_input_record){
         .begin = request->bytes.size,
         .key_size = key.size,
         .value_size = value.size,
@@ -113,7 +113,7 @@ static void write_headers(const struct esk_produce_request *request,
 
 static void write_record(const struct esk_produce_request *request, size_t index,
                          struct esk_json_writer *writer) {
-    const struct esk_produce_record *record = &request->records[index];
+    const struct esk_input_record *record = &request->records[index];
     const uint8_t *key = (request->bytes.data ? request->bytes.data : (const uint8_t *)"");
     key += record->begin;
     esk_json_open_object(writer);

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 
-struct esk_produce_record {
+struct esk_input_record {
     size_t begin; /* of the key in bytes, with the value right behind it */
     size_t key_size;
     size_t value_size;
@@ -18,7 +18,7 @@ struct esk_produce_request {
     uint32_t header_count;
     int64_t partition; /* -1: none is named */
     struct esk_buffer bytes;
-    struct esk_produce_record *records; /* owned */
+    struct esk_input_record *records; /* owned */
     size_t record_count;
     size_t record_capacity;
     bool is_text;

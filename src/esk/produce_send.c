@@ -109,7 +109,7 @@ static int send_binary(struct eski_producing *producing) {
     struct esk_client_written *written = esk_alloc_zeroed(count, sizeof(*written));
     struct esk_client_error error;
     for (size_t i = 0; i < count; i++) {
-        const struct esk_produce_record *record = &request->records[i];
+        const struct esk_input_record *record = &request->records[i];
         const uint8_t *bytes = request->bytes.size ? request->bytes.data : (const uint8_t *)"";
         const uint8_t *at = bytes + record->begin;
         records[i] = (struct esk_client_record){

@@ -36,7 +36,8 @@ struct reading {
     struct esk_error *error;
 };
 
-static enum esk_err refuse(const struct reading *reading, const char *problem, const char *what) {
+static enum esk_err refuse_line(const struct reading *reading, const char *problem,
+                                const char *what) {
     return esk_fail(reading->error, ESK_ERR_INVALID, "%s, line %u: %s%s", reading->path,
                     reading->line, problem, what);
 }
@@ -71,7 +72,7 @@ static enum esk_err check_value(const struct reading *reading, enum esk_setting 
     if (!**value) {
         *value = NULL;
         return setting <= ESK_SETTING_BINARY_SERVER
-                   ? refuse(reading, esk_setting_names[setting], " has no value")
+                   ? refuse_line(reading, esk_setting_names[setting], " has no value")
                    : ESK_OK;
     }
     switch (setting) {
@@ -84,24 +85,24 @@ static enum esk_err check_value(const struct reading *reading, enum esk_setting 
     case ESK_SETTING_BINARY_SERVER:
         return esk_binary_server_valid(*value)
                    ? ESK_OK
-                   : refuse(reading, "binary-server: allowed is HOST:PORT, not ", *value);
+                   : refuse_line(reading, "binary-server: allowed is HOST:PORT, not ", *value);
     case ESK_SETTING_KEY: /* which is not shown */
         for (const char *at = *value; *at; at++) {
             if (*at <= ' ' || *at >= 0x7f) {
-                return refuse(reading, "key: it has a character that no key has", "");
+                return refuse_line(reading, "key: it has a character that no key has", "");
             }
         }
         return ESK_OK;
     case ESK_SETTING_INSECURE:
         if (!is_one_of(*value, yes) && !is_one_of(*value, no)) {
-            return refuse(reading, "insecure: allowed is true or false, not ", *value);
+            return refuse_line(reading, "insecure: allowed is true or false, not ", *value);
         }
         *value = is_one_of(*value, yes) ? "true" : NULL;
         return ESK_OK;
     case ESK_SETTING_TIMEOUT:
         return esk_timeout_read(*value, &timeout_ms)
                    ? ESK_OK
-                   : refuse(reading, "timeout: allowed is 1ms to 1h, not ", *value);
+                   : refuse_line(reading, "timeout: allowed is 1ms to 1h, not ", *value);
     default:
         return ESK_OK;
     }
@@ -145,7 +146,8 @@ static enum esk_err unquote(const struct reading *reading, char **value) {
     char *end = strchr(text + 1, quote);
     const char *behind = end ? trim(end + 1) : NULL;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
-        return refuse(reading, end ? "there is more behind the quotes" : "a quote has no end", "");
+        return refuse_line(reading, end ? "there is more behind the quotes" : "a quote has no end",
+                           "");
     }
     *end = '\0';
     *value = text + 1;
@@ -163,11 +165,11 @@ static bool is_name(const char *text, const char *name) {
 static enum esk_err read_pair(struct reading *reading, char *text) {
     char *equals = strchr(text, '=');
     if (!equals) {
-        return refuse(reading, "allowed are [SECTION] and NAME = VALUE", "");
+        return refuse_line(reading, "allowed are [SECTION] and NAME = VALUE", "");
     }
     if (!reading->here) {
-        return refuse(reading, "no [SECTION] is above it; [default] is the one that always counts",
-                      "");
+        return refuse_line(reading,
+                           "no [SECTION] is above it; [default] is the one that always counts", "");
     }
     *equals = '\0';
     char *value = equals + 1;
@@ -177,7 +179,7 @@ static enum esk_err read_pair(struct reading *reading, char *text) {
         setting++;
     }
     if (setting == ESK_SETTING_COUNT) {
-        return refuse(reading, "allowed are " NAMES ", not ", name);
+        return refuse_line(reading, "allowed are " NAMES ", not ", name);
     }
     enum esk_err err = unquote(reading, &value);
     const char *checked = value;
@@ -185,7 +187,7 @@ static enum esk_err read_pair(struct reading *reading, char *text) {
         err = check_value(reading, (enum esk_setting)setting, &checked);
     }
     if (err == ESK_OK && reading->here->lines[setting]) {
-        return refuse(reading, "it sets a second time: ", esk_setting_names[setting]);
+        return refuse_line(reading, "it sets a second time: ", esk_setting_names[setting]);
     }
     reading->here->values[setting] = checked;
     reading->here->lines[setting] = reading->line;
@@ -196,7 +198,7 @@ static enum esk_err begin_section(struct reading *reading, char *text) {
     char *end = strchr(text, ']');
     const char *behind = end ? trim(end + 1) : NULL;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
-        return refuse(reading, end ? "there is more behind the ]" : "a [ has no ]", "");
+        return refuse_line(reading, end ? "there is more behind the ]" : "a [ has no ]", "");
     }
     *end = '\0';
     const char *name = trim(text + 1);
@@ -205,7 +207,8 @@ static enum esk_err begin_section(struct reading *reading, char *text) {
     } else if (strcasecmp(name, reading->wanted) == 0) {
         reading->here = &reading->alike;
         if (reading->alike.name && strcmp(reading->alike.name, name) != 0) {
-            return refuse(reading, "a section of that name, but for its case, is above: ", name);
+            return refuse_line(reading,
+                               "a section of that name, but for its case, is above: ", name);
         }
     } else {
         reading->other = (struct section){0};
@@ -240,12 +243,12 @@ static enum esk_err check_text(struct reading *reading, struct esk_slice text) {
     const uint8_t *zero = text.size ? memchr(text.data, 0, text.size) : NULL;
     reading->line = 1;
     if (foreign) {
-        return refuse(reading, foreign, " is not taken; " ESK_TEXT_SAVE_AS);
+        return refuse_line(reading, foreign, " is not taken; " ESK_TEXT_SAVE_AS);
     }
     for (const uint8_t *at = text.data; zero && at < zero; at++) {
         reading->line += *at == '\n';
     }
-    return zero ? refuse(reading, "it has a zero byte, so it is no text", "") : ESK_OK;
+    return zero ? refuse_line(reading, "it has a zero byte, so it is no text", "") : ESK_OK;
 }
 
 /* The file's bytes with a NUL behind them, owned; NULL: there is none, or *err says why not. */

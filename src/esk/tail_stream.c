@@ -182,7 +182,7 @@ static int take_end(struct eski_tailing *tailing, struct eski_tail_stream *strea
 int eski_tail_take(struct eski_tailing *tailing, struct eski_tail_stream *stream) {
     struct esk_http_client *client = &stream->client;
     int code = ESK_EXIT_DONE;
-    if (!esk_http_client_is_ready(client)) {
+    if (!esk_http_client_read_ahead(client)) {
         return code;
     }
     bool has_more = true; /* TLS may hold bytes for which the socket does not become readable */

@@ -21,7 +21,7 @@ static int print(void text(struct esk_buffer *out)) {
 }
 
 /* Says what is wrong, where there is no log yet. */
-static int refuse(const struct esk_error *error, int code) {
+static int print_failure(const struct esk_error *error, int code) {
     char line[ESK_ERROR_TEXT_BYTES + 16];
     int size = snprintf(line, sizeof(line), "esker: %s\n", error->text);
     esk_log_output_write(line, (size_t)size);
@@ -49,7 +49,7 @@ static int run(int argc, char **argv) {
         err = esk_tls_check(&options, &error);
     }
     if (err != ESK_OK) {
-        code = refuse(&error, ESK_EXIT_USAGE);
+        code = print_failure(&error, ESK_EXIT_USAGE);
     } else if (options.values[ESK_OPTION_HELP].number) {
         code = print(esk_options_help);
     } else if (asks) {

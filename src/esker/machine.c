@@ -167,7 +167,7 @@ static uint64_t cpu_limit(const char *root) {
     return limit;
 }
 
-void esk_machine_read(const char *root, struct esk_machine *machine) {
+void esk_machine_read(const char *root, struct esk_hardware *machine) {
     cpu_set_t processors;
     int count = sched_getaffinity(0, sizeof(processors), &processors) == 0
                     ? CPU_COUNT(&processors)

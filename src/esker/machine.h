@@ -6,14 +6,14 @@
 
 #include "observe/log.h"
 
-struct esk_machine {
+struct esk_hardware {
     unsigned cores; /* at least 1: the processors it may run on, or the CPU time it may use */
     uint64_t memory_bytes; /* of the machine, or of the tightest limit on the process */
 };
 
 /* root: put before the paths that are read, "" outside tests. What cannot be read limits nothing.
  */
-void esk_machine_read(const char *root, struct esk_machine *machine);
+void esk_machine_read(const char *root, struct esk_hardware *machine);
 
 /* Raises the limit of open files as far as it may, and tells the allocator to keep what a loaded
  * broker allocates and frees all the time. Before there are threads. */

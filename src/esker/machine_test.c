@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 static char root[64];
-static struct esk_machine whole; /* without limits */
+static struct esk_hardware whole; /* without limits */
 
 /* Writes a file below root, making its folders. */
 static void put(const char *path, const char *text) {
@@ -50,8 +50,8 @@ static int tear_down(void **state) {
     return failed;
 }
 
-static struct esk_machine read_machine(void) {
-    struct esk_machine machine;
+static struct esk_hardware read_machine(void) {
+    struct esk_hardware machine;
     esk_machine_read(root, &machine);
     return machine;
 }

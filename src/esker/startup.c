@@ -50,7 +50,7 @@ static uint64_t number(const struct startup *startup, enum esk_option option) {
 
 /* What --shards and --memory leave to the machine. */
 static void settle_resources(struct startup *startup) {
-    struct esk_machine machine;
+    struct esk_hardware machine;
     esk_machine_read("", &machine);
     startup->shard_count = (uint32_t)number(startup, ESK_OPTION_SHARDS);
     if (startup->shard_count == 0) {

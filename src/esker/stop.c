@@ -87,7 +87,7 @@ static const char *signal_name(int number) {
 
 /* Whether the signal is the first one once more: GNU timeout, for one, signals its child and then
  * the child's group. Sets what the first one was. */
-static bool is_echo(int number, struct timespec *first_at, int *first) {
+static bool note_and_match_signal(int number, struct timespec *first_at, int *first) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     if (*first == 0) {
@@ -119,7 +119,7 @@ static void *wait_for_signals(void *context) {
             failed = has_failed(); /* others may send it, too */
         } else if (number == SIGHUP) {
             hang_up();
-        } else if (number > 0 && is_echo(number, &first_at, &first)) {
+        } else if (number > 0 && note_and_match_signal(number, &first_at, &first)) {
             continue;
         } else if (number > 0 && ask(false)) {
             ESK_LOG(stop.log, ESK_LOG_WARN, "exit", "a second signal, ending at once",

@@ -154,7 +154,7 @@ static int compare_orders(const void *a, const void *b) {
 }
 
 /* Each keeps what it has; the rest goes to who has least, topics of few readers first. */
-static void begin(struct plan *plan) {
+static void deal_unowned(struct plan *plan) {
     const struct esk_membership *membership = plan->membership;
     uint32_t *unowned = esk_alloc_zeroed(membership->topic_count + 1, sizeof(uint32_t));
     struct order *order = esk_alloc((membership->topic_count + 1) * sizeof(*order));
@@ -370,7 +370,7 @@ static void place(struct plan *plan, uint32_t position) {
 void esk_membership_assign(struct esk_membership *membership) {
     struct plan plan;
     plan_init(&plan, membership);
-    begin(&plan);
+    deal_unowned(&plan);
     even_out(&plan);
     take_moves_back(&plan);
     for (uint32_t t = 0; t < membership->topic_count; t++) {

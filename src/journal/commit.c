@@ -18,10 +18,10 @@
 /* --- in the flusher --- */
 
 static void flushed_in_loop(struct esk_mail *mail) {
-    eski_flushed(ESK_CONTAINER(mail, struct eski_slot, mail));
+    eski_flushed(ESK_CONTAINER(mail, struct eski_write_slot, mail));
 }
 
-static enum esk_err flush_write(struct eski_slot *slot, struct esk_file *file) {
+static enum esk_err flush_write(struct eski_write_slot *slot, struct esk_file *file) {
     for (size_t i = 0; i < slot->copy_count; i++) {
         memcpy(slot->copies[i].to, slot->copies[i].from.data, slot->copies[i].from.size);
     }
@@ -39,7 +39,7 @@ static enum esk_err flush_write(struct eski_slot *slot, struct esk_file *file) {
 }
 
 static void flush_in_worker(struct esk_mail *mail) {
-    struct eski_slot *slot = ESK_CONTAINER(mail, struct eski_slot, mail);
+    struct eski_write_slot *slot = ESK_CONTAINER(mail, struct eski_write_slot, mail);
     struct esk_journal *journal = slot->journal;
     unsigned own = ESK_MUTATED(FAILED_SYNC_TOLD_ONCE) ? 0 : slot->number;
     enum esk_err err = ESK_OK;
@@ -60,7 +60,7 @@ static void flush_in_worker(struct esk_mail *mail) {
     esk_post(&journal->options.loop->executor, mail);
 }
 
-static void post_to_worker(struct eski_slot *slot) {
+static void post_to_worker(struct eski_write_slot *slot) {
     slot->mail.run = flush_in_worker;
     esk_post(slot->worker, &slot->mail);
 }
@@ -68,7 +68,7 @@ static void post_to_worker(struct eski_slot *slot) {
 /* --- without a flusher --- */
 
 static void write_ended(struct esk_mail *mail) {
-    struct eski_slot *slot = ESK_CONTAINER(mail, struct eski_slot, write.mail);
+    struct eski_write_slot *slot = ESK_CONTAINER(mail, struct eski_write_slot, write.mail);
     if (slot->write.result == ESK_ERR_AGAIN || slot->write.result == ESK_ERR_NO_SPACE) {
         ESK_REACHED(JOURNAL_WRITE_AGAIN);
         post_to_worker(slot);
@@ -83,7 +83,7 @@ static void write_ended(struct esk_mail *mail) {
 
 /* False: it is the flusher's. Beyond the blocks that were written when the file was prepared, a
  * write may wait for the file system. */
-static bool begin_write(struct eski_slot *slot) {
+static bool begin_write(struct eski_write_slot *slot) {
     struct esk_journal *journal = slot->journal;
     const struct eski_file *file = slot->files[0];
     if (slot->syncing || journal->mode != ESKI_MODE_DIRECT || slot->copy_count > 0 ||
@@ -101,14 +101,14 @@ static bool begin_write(struct eski_slot *slot) {
     return esk_file_write_begin(file->descriptors[slot->number], &slot->write);
 }
 
-void eski_slot_post(struct eski_slot *slot) {
+void eski_slot_post(struct eski_write_slot *slot) {
     slot->busy = true;
     if (!begin_write(slot)) {
         post_to_worker(slot);
     }
 }
 
-struct eski_slot *eski_slot_free(struct esk_journal *journal) {
+struct eski_write_slot *eski_slot_free(struct esk_journal *journal) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
         if (!journal->slots[i].busy && !journal->slots[i].stalled) {
             return &journal->slots[i];
@@ -143,7 +143,7 @@ static size_t gather(const struct esk_journal *journal, size_t *count) {
     return bytes;
 }
 
-static void reserve(struct eski_slot *slot, size_t size) {
+static void reserve(struct eski_write_slot *slot, size_t size) {
     if (slot->capacity < size) {
         size_t capacity = 4 * (size_t)ESKI_BLOCK_BYTES;
         while (capacity < size) {
@@ -155,7 +155,7 @@ static void reserve(struct eski_slot *slot, size_t size) {
     }
 }
 
-static uint8_t *put_entry(struct esk_journal *journal, struct eski_slot *slot, uint8_t *at,
+static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
                           const struct esk_journal_append *append) {
     const struct esk_slice *payload = &append->entry.payload;
     at = eski_entry_encode(at, append->group_id, &append->entry);
@@ -164,22 +164,22 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_slot *slot, u
     } else if (payload->size > 0) {
         memcpy(at, payload->data, payload->size);
     }
-    struct eski_group *group = eski_group_obtain(&journal->groups, append->group_id);
+    struct eski_journal_group *group = eski_group_obtain(&journal->groups, append->group_id);
     (void)eski_group_enter(&journal->groups, group, append->entry.index, journal->current);
     return at + payload->size;
 }
 
-static uint8_t *put_append(struct esk_journal *journal, struct eski_slot *slot, uint8_t *at,
+static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
                            const struct esk_journal_append *append) {
     if (eski_is_forget(append)) {
-        struct eski_group *group = eski_group_find(&journal->groups, append->group_id);
+        struct eski_journal_group *group = eski_group_find(&journal->groups, append->group_id);
         if (group) {
             eski_group_remove(&journal->groups, group);
         }
         return eski_forget_encode(at, append->group_id);
     }
     if (append->state) {
-        struct eski_group *group = eski_group_obtain(&journal->groups, append->group_id);
+        struct eski_journal_group *group = eski_group_obtain(&journal->groups, append->group_id);
         at = eski_state_encode(at, append->state);
         eski_group_store(&journal->groups, group, append->state, journal->current);
         return at;
@@ -193,7 +193,8 @@ static uint8_t *put_carried(struct esk_journal *journal, uint8_t *at, size_t byt
     const uint8_t *end = at + bytes;
     struct eski_file *file;
     while ((size_t)(end - at) >= ESKI_STATE_BYTES_MAX && (file = eski_carry_file(journal))) {
-        struct eski_group *group = ESK_CONTAINER(file->states.next, struct eski_group, link);
+        struct eski_journal_group *group =
+            ESK_CONTAINER(file->states.next, struct eski_journal_group, link);
         struct esk_group_state state = group->state;
         at = eski_state_encode(at, &state);
         eski_group_store(&journal->groups, group, &state, journal->current);
@@ -227,7 +228,7 @@ static struct eski_frame *frame_push(struct esk_journal *journal) {
 }
 
 /* Moves `count` appends from the queue into the frame. */
-static uint8_t *put_queue(struct esk_journal *journal, struct eski_slot *slot, uint8_t *at,
+static uint8_t *put_queue(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
                           size_t count) {
     struct eski_frame *frame = slot->frame;
     for (size_t i = 0; i < count; i++) {
@@ -246,7 +247,7 @@ static uint8_t *put_queue(struct esk_journal *journal, struct eski_slot *slot, u
     return at;
 }
 
-static void frame_finish(struct esk_journal *journal, struct eski_slot *slot, uint8_t *end,
+static void frame_finish(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *end,
                          uint32_t records) {
     struct eski_frame *frame = slot->frame;
     struct eski_file *file = journal->current;
@@ -282,7 +283,7 @@ static void frame_finish(struct esk_journal *journal, struct eski_slot *slot, ui
     }
 }
 
-static void build_frame(struct esk_journal *journal, struct eski_slot *slot) {
+static void build_frame(struct esk_journal *journal, struct eski_write_slot *slot) {
     size_t count;
     size_t bytes = ESKI_FRAME_HEADER_BYTES + gather(journal, &count);
     size_t least = bytes + (count == 0 ? ESKI_STATE_BYTES_MAX : 0);
@@ -318,7 +319,7 @@ static bool is_due(const struct esk_journal *journal) {
 static void build_run(struct esk_mail *mail) {
     struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, build_mail);
     journal->build_posted = false;
-    struct eski_slot *slot;
+    struct eski_write_slot *slot;
     bool built = false;
     while (!journal->failed && journal->stalled == 0 && !journal->cutting &&
            journal->frame_count < ESKI_FRAMES_MAX - 1 && is_due(journal) &&

@@ -29,7 +29,7 @@ static void frames_advance(struct esk_journal *journal) {
     }
 }
 
-static void write_done(struct esk_journal *journal, struct eski_slot *slot) {
+static void write_done(struct esk_journal *journal, struct eski_write_slot *slot) {
     if (slot->stalled) {
         slot->stalled = false;
         journal->stalled--;
@@ -47,7 +47,7 @@ static void write_done(struct esk_journal *journal, struct eski_slot *slot) {
 
 /* No room: the frame stays in its slot and is written again, to the same place: nothing of it was
  * acknowledged, nor of those behind it. */
-static void write_stalled(struct esk_journal *journal, struct eski_slot *slot) {
+static void write_stalled(struct esk_journal *journal, struct eski_write_slot *slot) {
     ESK_REACHED(JOURNAL_NO_SPACE);
     if (journal->closing) {
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_no_space",
@@ -67,7 +67,7 @@ static void write_stalled(struct esk_journal *journal, struct eski_slot *slot) {
     slot->stalled = true;
 }
 
-void eski_flushed(struct eski_slot *slot) {
+void eski_flushed(struct eski_write_slot *slot) {
     struct esk_journal *journal = slot->journal;
     slot->busy = false;
     if (slot->syncing || journal->mode != ESKI_MODE_RELAXED) {
@@ -168,7 +168,7 @@ uint64_t eski_sync_due_ns(const struct esk_journal *journal) {
 }
 
 void eski_sync_start(struct esk_journal *journal) {
-    struct eski_slot *slot = eski_slot_free(journal);
+    struct eski_write_slot *slot = eski_slot_free(journal);
     if (!slot || journal->failed ||
         eski_sync_due_ns(journal) > esk_loop_now_ns(journal->options.loop)) {
         return;

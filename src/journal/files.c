@@ -90,10 +90,9 @@ static void note_pace(struct esk_journal *journal, uint64_t now) {
 }
 
 /* Whether the current file will be full sooner than another is made with pauses. */
-static bool is_rushed(struct esk_journal *journal) {
+static bool is_rushed(const struct esk_journal *journal) {
     const struct eski_file *current = journal->current;
     uint64_t now = esk_loop_now_ns(journal->options.loop);
-    note_pace(journal, now);
     uint64_t end = current->prepared_bytes ? current->prepared_bytes : journal->options.file_bytes;
     uint64_t left = current->position < end ? end - current->position : 0;
     uint64_t since = now - journal->pace_since_ns;
@@ -144,6 +143,7 @@ static void prepare_in_helper(struct esk_mail *mail) {
 
 void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->current;
+    note_pace(journal, esk_loop_now_ns(journal->options.loop));
     bool rushed = is_rushed(journal);
     bool wanted = current->prepared_bytes == 0
                       ? journal->durable_position > 0

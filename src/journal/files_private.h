@@ -108,7 +108,7 @@ struct eski_hold {
     uint64_t index_max;
 };
 
-struct eski_group {
+struct eski_journal_group {
     struct esk_group_state state;
     struct esk_link link; /* in state_file->states */
     struct eski_file *state_file;
@@ -124,14 +124,14 @@ struct eski_groups {
 
 void eski_groups_init(struct eski_groups *groups);
 void eski_groups_fini(struct eski_groups *groups);
-struct eski_group *eski_group_find(const struct eski_groups *groups, uint64_t id);
-struct eski_group *eski_group_obtain(struct eski_groups *groups, uint64_t id);
-void eski_group_remove(struct eski_groups *groups, struct eski_group *group);
+struct eski_journal_group *eski_group_find(const struct eski_groups *groups, uint64_t id);
+struct eski_journal_group *eski_group_obtain(struct eski_groups *groups, uint64_t id);
+void eski_group_remove(struct eski_groups *groups, struct eski_journal_group *group);
 /* The newest state, lying in file; entries up to its checkpoint no longer hold files. */
-void eski_group_store(struct eski_groups *groups, struct eski_group *group,
+void eski_group_store(struct eski_groups *groups, struct eski_journal_group *group,
                       const struct esk_group_state *state, struct eski_file *file);
 /* An entry in file. True when it cuts off earlier ones of its group. */
-bool eski_group_enter(struct eski_groups *groups, struct eski_group *group, uint64_t index,
+bool eski_group_enter(struct eski_groups *groups, struct eski_journal_group *group, uint64_t index,
                       struct eski_file *file);
 
 /* --- reading (scan.c) ----------------------------------------------------------------------*/

@@ -195,7 +195,7 @@ static void fixture_reopen(struct fixture *f) {
     void *value;
     while (esk_u64_map_next(&f->recovery->groups.map, &position, NULL, &value)) {
         assert_true(count < 64);
-        states[count++] = ((struct eski_group *)value)->state;
+        states[count++] = ((struct eski_journal_group *)value)->state;
     }
     fixture_open_recovered(f, states, count);
 }

@@ -18,8 +18,8 @@ struct place {
     uint64_t sequence; /* 0: any */
 };
 
-static enum esk_err damage(const struct eski_scan *scan, const struct place *place, const char *why,
-                           struct esk_error *error) {
+static enum esk_err damage(const struct eski_journal_scan *scan, const struct place *place,
+                           const char *why, struct esk_error *error) {
     char *path =
         eski_path(scan->recovery->folder, scan->files[place->index].header.file, "journal");
     ESK_REACHED(JOURNAL_DAMAGE);
@@ -30,7 +30,7 @@ static enum esk_err damage(const struct eski_scan *scan, const struct place *pla
 }
 
 /* Accepts frames of one file from place on; place is then behind them. */
-static enum esk_err accept_frames(struct eski_scan *scan, struct eski_window *window,
+static enum esk_err accept_frames(struct eski_journal_scan *scan, struct eski_window *window,
                                   struct place *place, struct eski_file *file,
                                   struct esk_error *error) {
     const struct eski_scan_file *at = &scan->files[place->index];
@@ -62,8 +62,8 @@ static enum esk_err accept_frames(struct eski_scan *scan, struct eski_window *wi
 }
 
 /* Whether the first frame of the file is the one expected. */
-static enum esk_err continues(struct eski_scan *scan, size_t index, uint64_t sequence, bool *yes,
-                              struct esk_error *error) {
+static enum esk_err continues(struct eski_journal_scan *scan, size_t index, uint64_t sequence,
+                              bool *yes, struct esk_error *error) {
     struct esk_journal_recovery *recovery = scan->recovery;
     const struct eski_file_header *file = &scan->files[index].header;
     struct eski_window window;
@@ -83,8 +83,8 @@ static enum esk_err continues(struct eski_scan *scan, size_t index, uint64_t seq
 
 /* Looks at all of the generation behind place for intact frames: *vouched when one knew the frame
  * expected at place durable, *later is the first one found (index SIZE_MAX: none). */
-static enum esk_err look_behind(struct eski_scan *scan, const struct place *place, bool *vouched,
-                                struct place *later, struct esk_error *error) {
+static enum esk_err look_behind(struct eski_journal_scan *scan, const struct place *place,
+                                bool *vouched, struct place *later, struct esk_error *error) {
     struct esk_journal_recovery *recovery = scan->recovery;
     *vouched = false;
     later->index = SIZE_MAX;
@@ -124,7 +124,7 @@ static enum esk_err look_behind(struct eski_scan *scan, const struct place *plac
 
 /* Where the frame is that was expected at place, at a file's end: there, or at the next one's head
  * when what comes behind it is in that file. */
-static struct place missing_place(const struct eski_scan *scan, const struct place *place,
+static struct place missing_place(const struct eski_journal_scan *scan, const struct place *place,
                                   const struct place *later) {
     size_t next = place->index + 1;
     bool in_next = later->index != SIZE_MAX
@@ -134,7 +134,7 @@ static struct place missing_place(const struct eski_scan *scan, const struct pla
 }
 
 /* The newest generation may end at place, an older one may not: torn or damaged? */
-static enum esk_err judge_tail(struct eski_scan *scan, struct place *place, bool *done,
+static enum esk_err judge_tail(struct eski_journal_scan *scan, struct place *place, bool *done,
                                struct esk_error *error) {
     bool newest = scan->files[place->index].header.generation == scan->recovery->generation;
     bool vouched;
@@ -162,7 +162,7 @@ static enum esk_err judge_tail(struct eski_scan *scan, struct place *place, bool
 }
 
 /* No intact frame at place. *done when the journal ends there; else place is moved on. */
-static enum esk_err judge_end(struct eski_scan *scan, struct place *place, bool *done,
+static enum esk_err judge_end(struct eski_journal_scan *scan, struct place *place, bool *done,
                               struct esk_error *error) {
     const struct eski_scan_file *at = &scan->files[place->index];
     const struct place next = {place->index + 1, ESKI_BLOCK_BYTES, place->sequence};
@@ -203,7 +203,7 @@ static struct eski_file *file_of(struct esk_journal_recovery *recovery,
     return file;
 }
 
-enum esk_err eski_scan_frames(struct eski_scan *scan, struct esk_error *error) {
+enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *error) {
     struct esk_journal_recovery *recovery = scan->recovery;
     struct place place = {0, ESKI_BLOCK_BYTES, 0};
     bool done = scan->count == 0;

@@ -24,7 +24,7 @@ void eski_groups_fini(struct eski_groups *groups) {
     size_t position = 0;
     void *value;
     while (esk_u64_map_next(&groups->map, &position, NULL, &value)) {
-        struct eski_group *group = value;
+        struct eski_journal_group *group = value;
         while (group->first) {
             struct eski_hold *hold = group->first;
             group->first = hold->next;
@@ -40,12 +40,12 @@ void eski_groups_fini(struct eski_groups *groups) {
     esk_u64_map_fini(&groups->map);
 }
 
-struct eski_group *eski_group_find(const struct eski_groups *groups, uint64_t id) {
+struct eski_journal_group *eski_group_find(const struct eski_groups *groups, uint64_t id) {
     return esk_u64_map_get(&groups->map, id);
 }
 
-struct eski_group *eski_group_obtain(struct eski_groups *groups, uint64_t id) {
-    struct eski_group *group = eski_group_find(groups, id);
+struct eski_journal_group *eski_group_obtain(struct eski_groups *groups, uint64_t id) {
+    struct eski_journal_group *group = eski_group_find(groups, id);
     if (!group) {
         group = esk_alloc_zeroed(1, sizeof(*group));
         group->state.group_id = id;
@@ -55,7 +55,8 @@ struct eski_group *eski_group_obtain(struct eski_groups *groups, uint64_t id) {
     return group;
 }
 
-static void release_upto(struct eski_groups *groups, struct eski_group *group, uint64_t index) {
+static void release_upto(struct eski_groups *groups, struct eski_journal_group *group,
+                         uint64_t index) {
     while (group->first && group->first->index_max <= index) {
         struct eski_hold *hold = group->first;
         group->first = hold->next;
@@ -68,14 +69,14 @@ static void release_upto(struct eski_groups *groups, struct eski_group *group, u
     }
 }
 
-void eski_group_remove(struct eski_groups *groups, struct eski_group *group) {
+void eski_group_remove(struct eski_groups *groups, struct eski_journal_group *group) {
     release_upto(groups, group, UINT64_MAX);
     esk_list_remove(&group->link);
     esk_u64_map_remove(&groups->map, group->state.group_id);
     free(group);
 }
 
-void eski_group_store(struct eski_groups *groups, struct eski_group *group,
+void eski_group_store(struct eski_groups *groups, struct eski_journal_group *group,
                       const struct esk_group_state *state, struct eski_file *file) {
     ESK_ASSERT(state->group_id == group->state.group_id);
     group->state = *state;
@@ -89,7 +90,7 @@ void eski_group_store(struct eski_groups *groups, struct eski_group *group,
     release_upto(groups, group, all ? UINT64_MAX : state->checkpoint.applied_index);
 }
 
-bool eski_group_enter(struct eski_groups *groups, struct eski_group *group, uint64_t index,
+bool eski_group_enter(struct eski_groups *groups, struct eski_journal_group *group, uint64_t index,
                       struct eski_file *file) {
     if (index <= group->state.checkpoint.applied_index) {
         return false;

@@ -96,7 +96,7 @@ double esk_journal_fullness(const struct esk_journal *journal) {
 
 const struct esk_group_state *esk_journal_state(const struct esk_journal *journal,
                                                 uint64_t group_id) {
-    const struct eski_group *group = eski_group_find(&journal->groups, group_id);
+    const struct eski_journal_group *group = eski_group_find(&journal->groups, group_id);
     return group && group->has_state ? &group->state : NULL;
 }
 
@@ -155,7 +155,7 @@ static bool has_buffers(const struct esk_journal *journal) {
 
 static void buffers_free(struct esk_journal *journal, size_t above) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        struct eski_slot *slot = &journal->slots[i];
+        struct eski_write_slot *slot = &journal->slots[i];
         if (!slot->busy && !slot->stalled && slot->capacity > above) {
             free(slot->buffer);
             slot->buffer = NULL;
@@ -168,7 +168,7 @@ static void buffers_free(struct esk_journal *journal, size_t above) {
 static void retry(struct esk_journal *journal) {
     journal->retry_at_ns = 0;
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        struct eski_slot *slot = &journal->slots[i];
+        struct eski_write_slot *slot = &journal->slots[i];
         if (slot->stalled && !slot->busy) {
             eski_slot_post(slot);
         }

@@ -30,7 +30,7 @@ struct eski_copy {
 /* A flusher, its buffer, and the write or sync that is under way. Between post and reply it is the
  * flusher's, or of a small frame the file's: such a one is begun in the loop, since the flusher's
  * two wake-ups would cost as much CPU again as the write. */
-struct eski_slot {
+struct eski_write_slot {
     struct esk_mail mail;
     struct esk_write write; /* of a small frame */
     struct esk_journal *journal;
@@ -90,7 +90,7 @@ struct esk_journal {
     struct esk_mail cut_mail;
     enum esk_err cut_result;
 
-    struct eski_slot slots[ESKI_WRITES_MAX];
+    struct eski_write_slot slots[ESKI_WRITES_MAX];
     struct eski_frame frames[ESKI_FRAMES_MAX]; /* a ring */
     size_t frame_first;
     size_t frame_count;
@@ -136,12 +136,12 @@ static inline bool eski_is_lack(enum esk_err err) {
 
 /* commit.c */
 void eski_build_schedule(struct esk_journal *journal);
-void eski_slot_post(struct eski_slot *slot);
-struct eski_slot *eski_slot_free(struct esk_journal *journal);
+void eski_slot_post(struct eski_write_slot *slot);
+struct eski_write_slot *eski_slot_free(struct esk_journal *journal);
 size_t eski_append_size(const struct esk_journal_append *append);
 
 /* deliver.c */
-void eski_flushed(struct eski_slot *slot);
+void eski_flushed(struct eski_write_slot *slot);
 void eski_deliver(struct esk_journal *journal);
 void eski_sync_start(struct esk_journal *journal);            /* when it is time */
 uint64_t eski_sync_due_ns(const struct esk_journal *journal); /* UINT64_MAX: no time set */

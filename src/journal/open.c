@@ -69,7 +69,7 @@ static uint64_t *adopt_states(struct esk_journal *journal, const struct esk_grou
                               size_t count, size_t *forgets) {
     struct eski_groups *groups = &journal->groups;
     for (size_t i = 0; i < count; i++) {
-        struct eski_group *group = eski_group_obtain(groups, states[i].group_id);
+        struct eski_journal_group *group = eski_group_obtain(groups, states[i].group_id);
         eski_group_store(groups, group, &states[i], journal->current);
     }
     uint64_t *ids = esk_alloc((groups->map.count + 1) * sizeof(*ids));
@@ -77,7 +77,7 @@ static uint64_t *adopt_states(struct esk_journal *journal, const struct esk_grou
     void *value;
     *forgets = 0;
     while (esk_u64_map_next(&groups->map, &position, NULL, &value)) {
-        const struct eski_group *group = value;
+        const struct eski_journal_group *group = value;
         if (group->state_file != journal->current) {
             ids[(*forgets)++] = group->state.group_id;
         }

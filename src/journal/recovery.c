@@ -20,7 +20,7 @@ void eski_numbers_add(uint64_t **numbers, size_t *count, uint64_t number) {
 }
 
 static enum esk_err see_name(void *context, const char *name, bool is_folder) {
-    struct eski_scan *scan = context;
+    struct eski_journal_scan *scan = context;
     struct esk_journal_recovery *recovery = scan->recovery;
     uint64_t number = is_folder ? 0 : eski_number_of_name(name, "journal");
     if (number != 0) {
@@ -44,7 +44,7 @@ static enum esk_err see_name(void *context, const char *name, bool is_folder) {
     return ESK_OK;
 }
 
-static enum esk_err read_header(struct eski_scan *scan, struct eski_scan_file *file,
+static enum esk_err read_header(struct eski_journal_scan *scan, struct eski_scan_file *file,
                                 struct esk_error *error) {
     struct esk_journal_recovery *recovery = scan->recovery;
     struct eski_window window;
@@ -78,7 +78,7 @@ static enum esk_err read_header(struct eski_scan *scan, struct eski_scan_file *f
 }
 
 /* From the newest file down: a generation ends where the next one's headers say. */
-static enum esk_err classify(struct eski_scan *scan, struct esk_error *error) {
+static enum esk_err classify(struct eski_journal_scan *scan, struct esk_error *error) {
     if (scan->count == 0) {
         return ESK_OK;
     }
@@ -111,7 +111,7 @@ static enum esk_err classify(struct eski_scan *scan, struct esk_error *error) {
 }
 
 /* Splits into live and void files, and checks that none is missing between the live ones. */
-static enum esk_err separate(struct eski_scan *scan, struct esk_error *error) {
+static enum esk_err separate(struct eski_journal_scan *scan, struct esk_error *error) {
     struct esk_journal_recovery *recovery = scan->recovery;
     size_t live = 0;
     for (size_t i = 0; i < scan->count; i++) {
@@ -131,7 +131,7 @@ static enum esk_err separate(struct eski_scan *scan, struct esk_error *error) {
 }
 
 static enum esk_err read_files(struct esk_journal_recovery *recovery, struct esk_error *error) {
-    struct eski_scan scan = {.recovery = recovery};
+    struct eski_journal_scan scan = {.recovery = recovery};
     enum esk_err err =
         esk_folder_list(recovery->platform, recovery->folder, see_name, &scan, error);
     if (err == ESK_ERR_NOT_FOUND) {

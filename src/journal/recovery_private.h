@@ -28,7 +28,7 @@ struct esk_journal_recovery {
     uint64_t *spares;
     size_t spare_count;
     struct eski_groups groups;
-    struct eski_group **sorted; /* those with a state, by id */
+    struct eski_journal_group **sorted; /* those with a state, by id */
     size_t sorted_count;
     struct esk_u64_map cutoffs; /* by group id */
     uint64_t generation;        /* the newest; 0: a new journal */
@@ -52,7 +52,7 @@ struct eski_scan_file {
     bool live;
 };
 
-struct eski_scan {
+struct eski_journal_scan {
     struct esk_journal_recovery *recovery;
     struct eski_scan_file *files;
     size_t count;
@@ -61,6 +61,6 @@ struct eski_scan {
 
 void eski_numbers_add(uint64_t **numbers, size_t *count, uint64_t number);
 /* Takes the frames of all live files; those behind the end become void. */
-enum esk_err eski_scan_frames(struct eski_scan *scan, struct esk_error *error);
+enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *error);
 
 #endif

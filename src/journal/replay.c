@@ -51,7 +51,7 @@ enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, str
         if (err != ESK_OK) {
             return err;
         }
-        struct eski_group *group;
+        struct eski_journal_group *group;
         switch (record.kind) {
         case ESKI_RECORD_ENTRY:
             group = eski_group_obtain(&recovery->groups, record.group_id);
@@ -80,23 +80,24 @@ enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, str
 }
 
 static int compare_ids(const void *a, const void *b) {
-    uint64_t left = (*(struct eski_group *const *)a)->state.group_id;
-    uint64_t right = (*(struct eski_group *const *)b)->state.group_id;
+    uint64_t left = (*(struct eski_journal_group *const *)a)->state.group_id;
+    uint64_t right = (*(struct eski_journal_group *const *)b)->state.group_id;
     return left < right ? -1 : left > right;
 }
 
 void eski_recovery_sort(struct esk_journal_recovery *recovery) {
-    recovery->sorted = esk_alloc(recovery->groups.map.count * sizeof(struct eski_group *));
+    recovery->sorted = esk_alloc(recovery->groups.map.count * sizeof(struct eski_journal_group *));
     size_t position = 0;
     void *value;
     while (esk_u64_map_next(&recovery->groups.map, &position, NULL, &value)) {
-        struct eski_group *group = value;
+        struct eski_journal_group *group = value;
         if (group->has_state) {
             recovery->sorted[recovery->sorted_count++] = group;
         }
     }
     if (recovery->sorted_count > 1) {
-        qsort(recovery->sorted, recovery->sorted_count, sizeof(struct eski_group *), compare_ids);
+        qsort(recovery->sorted, recovery->sorted_count, sizeof(struct eski_journal_group *),
+              compare_ids);
     }
 }
 
@@ -112,7 +113,7 @@ esk_journal_recovery_state(const struct esk_journal_recovery *recovery, size_t i
 
 const struct esk_group_state *esk_journal_recovery_find(const struct esk_journal_recovery *recovery,
                                                         uint64_t group_id) {
-    const struct eski_group *group = eski_group_find(&recovery->groups, group_id);
+    const struct eski_journal_group *group = eski_group_find(&recovery->groups, group_id);
     return group && group->has_state ? &group->state : NULL;
 }
 
@@ -129,7 +130,7 @@ static enum esk_err replay_entry(struct replay *replay, uint64_t ordinal,
                                  const struct eski_record *record, struct esk_error *error) {
     uint64_t id = record->group_id;
     uint64_t index = record->entry.index;
-    const struct eski_group *group = eski_group_find(&replay->recovery->groups, id);
+    const struct eski_journal_group *group = eski_group_find(&replay->recovery->groups, id);
     if (!group || index <= group->state.checkpoint.applied_index ||
         is_cut_off(replay->recovery, id, ordinal, index)) {
         return ESK_OK;
@@ -198,7 +199,7 @@ static bool is_needed(const struct esk_journal_recovery *recovery, const struct 
     if (only_group == UINT64_MAX) {
         return file->held > 0;
     }
-    const struct eski_group *group = eski_group_find(&recovery->groups, only_group);
+    const struct eski_journal_group *group = eski_group_find(&recovery->groups, only_group);
     const struct eski_hold *hold = group ? group->first : NULL;
     while (hold && hold->file != file) {
         hold = hold->next;

@@ -28,7 +28,7 @@ struct start {
     char name[16]; /* what Linux keeps */
 };
 
-static void *begin(void *context) {
+static void *run_thread(void *context) {
     struct start start = *(struct start *)context;
     free(context);
     pthread_setname_np(pthread_self(), start.name);
@@ -44,7 +44,7 @@ enum esk_err eski_thread_start(pthread_t *thread, const char *name, void *(*run)
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int failed = pthread_create(thread, NULL, begin, start);
+    int failed = pthread_create(thread, NULL, run_thread, start);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed) {
         free(start);

@@ -26,7 +26,8 @@ struct parser {
     struct esk_error *error;
 };
 
-static enum esk_err refuse(const struct parser *parser, const char *what, struct esk_slice name) {
+static enum esk_err refuse_schema(const struct parser *parser, const char *what,
+                                  struct esk_slice name) {
     return esk_fail(parser->error, ESK_ERR_INVALID, "schema: %s '%.*s'", what,
                     name.size > 200 ? 200 : (int)name.size, (const char *)name.data);
 }
@@ -78,7 +79,7 @@ static struct esk_slice space_of(struct esk_slice full_name) {
 static enum esk_err full_name(struct parser *parser, struct esk_slice name, struct esk_slice space,
                               struct esk_slice *full) {
     if (!is_name(name, true)) {
-        return refuse(parser, "not a name:", name);
+        return refuse_schema(parser, "not a name:", name);
     }
     if (space.size == 0 || eski_avro_last_part(name) > 0) {
         *full = name;
@@ -136,7 +137,7 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     if (esk_json_find(object, "namespace", &value) && value.type == ESK_JSON_STRING) {
         space = value.string;
         if (space.size > 0 && !is_name(space, true)) {
-            return refuse(parser, "not a namespace:", space);
+            return refuse_schema(parser, "not a namespace:", space);
         }
     }
     enum esk_err err = full_name(parser, name, space, &type->full_name);
@@ -147,11 +148,11 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     type->name = esk_slice(type->full_name.data + dot, type->full_name.size - dot);
     for (size_t i = 0; dot == 0 && i < sizeof primitives / sizeof primitives[0]; i++) {
         if (esk_slice_equal(type->name, esk_slice_text(eski_avro_kind_names[i]))) {
-            return refuse(parser, "a primitive type's name is taken:", type->name);
+            return refuse_schema(parser, "a primitive type's name is taken:", type->name);
         }
     }
     if (esk_map_get(&parser->schema->named, type->full_name) != NULL) {
-        return refuse(parser, "defined twice:", type->full_name);
+        return refuse_schema(parser, "defined twice:", type->full_name);
     }
     esk_map_put(&parser->schema->named, type->full_name, type);
     if (esk_json_find(object, "aliases", &value)) {
@@ -183,7 +184,7 @@ static enum esk_err find_named(struct parser *parser, struct esk_slice name, str
     if (*type == NULL) {
         *type = esk_map_get(&parser->schema->named, name);
     }
-    return *type != NULL ? ESK_OK : refuse(parser, "unknown type", name);
+    return *type != NULL ? ESK_OK : refuse_schema(parser, "unknown type", name);
 }
 
 static enum esk_err parse_field(struct parser *parser, const struct esk_json_value *object,
@@ -197,10 +198,10 @@ static enum esk_err parse_field(struct parser *parser, const struct esk_json_val
     field->name = value.string;
     field->source = *object;
     if (!is_name(field->name, false)) {
-        return refuse(parser, "not a field's name:", field->name);
+        return refuse_schema(parser, "not a field's name:", field->name);
     }
     if (!esk_json_find(object, "type", &value)) {
-        return refuse(parser, "no 'type' in field", field->name);
+        return refuse_schema(parser, "no 'type' in field", field->name);
     }
     enum esk_err err = parse(parser, &value, space, &field->type);
     if (err == ESK_OK && esk_json_find(object, "aliases", &value)) {
@@ -218,7 +219,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
                                  struct eski_avro *record) {
     struct esk_json_value list;
     if (!esk_json_find(object, "fields", &list) || list.type != ESK_JSON_ARRAY) {
-        return refuse(parser, "no array 'fields' in record", record->full_name);
+        return refuse_schema(parser, "no array 'fields' in record", record->full_name);
     }
     record->fields = allocate(parser, esk_json_count(&list), sizeof *record->fields);
     if (record->fields == NULL) {
@@ -233,7 +234,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
         struct eski_avro_field *field = &record->fields[record->field_count++];
         err = parse_field(parser, &element, space_of(record->full_name), field);
         if (err == ESK_OK && esk_map_put(&names, field->name, field) != NULL) {
-            err = refuse(parser, "a record has two fields", field->name);
+            err = refuse_schema(parser, "a record has two fields", field->name);
         }
     }
     esk_map_fini(&names);
@@ -244,19 +245,19 @@ static enum esk_err parse_enum(struct parser *parser, const struct esk_json_valu
                                struct eski_avro *type) {
     struct esk_json_value value;
     if (!esk_json_find(object, "symbols", &value)) {
-        return refuse(parser, "no 'symbols' in enum", type->full_name);
+        return refuse_schema(parser, "no 'symbols' in enum", type->full_name);
     }
     enum esk_err err = read_names(parser, &value, "symbols", NULL, &type->symbols);
     struct esk_map seen;
     esk_map_init(&seen);
     for (size_t i = 0; err == ESK_OK && i < type->symbols.count; i++) {
         if (esk_map_put(&seen, type->symbols.names[i], type) != NULL) {
-            err = refuse(parser, "an enum has twice the symbol", type->symbols.names[i]);
+            err = refuse_schema(parser, "an enum has twice the symbol", type->symbols.names[i]);
         }
     }
     if (err == ESK_OK && esk_json_find(object, "default", &value)) {
         if (value.type != ESK_JSON_STRING || esk_map_get(&seen, value.string) == NULL) {
-            err = refuse(parser, "the default is no symbol of enum", type->full_name);
+            err = refuse_schema(parser, "the default is no symbol of enum", type->full_name);
         } else {
             type->default_symbol = value.string;
         }
@@ -290,7 +291,7 @@ static enum esk_err parse_union(struct parser *parser, const struct esk_json_val
             err = esk_fail(parser->error, ESK_ERR_INVALID,
                            "schema: a union must not hold another directly");
         } else if (esk_map_put(&seen, name, type) != NULL) {
-            err = refuse(parser, "a union has twice", name);
+            err = refuse_schema(parser, "a union has twice", name);
         }
         type->branches[type->branch_count++] = branch;
     }
@@ -408,7 +409,7 @@ static enum esk_err parse_object(struct parser *parser, const struct esk_json_va
         err = parse_enum(parser, object, type);
     } else if (err == ESK_OK && (!esk_json_find(object, "size", &value) ||
                                  !esk_json_uint64(&value, &type->size_bytes))) {
-        err = refuse(parser, "no size from 0 in fixed", type->full_name);
+        err = refuse_schema(parser, "no size from 0 in fixed", type->full_name);
     } else if (err == ESK_OK) {
         read_logical(type, object);
     }

@@ -92,8 +92,8 @@ static bool label_matters(const struct eski_proto_field *field) {
     return group != TEXT && group != MESSAGE && group != NAMED;
 }
 
-static enum esk_err refuse(const struct comparison *comparison, const char *format,
-                           struct esk_slice field) {
+static enum esk_err refuse_change(const struct comparison *comparison, const char *format,
+                                  struct esk_slice field) {
     char text[256];
     (void)snprintf(text, sizeof text, format, field.size > 180 ? 180 : (int)field.size,
                    (const char *)field.data);
@@ -200,15 +200,15 @@ static enum esk_err compare_field(struct comparison *comparison,
         return err;
     }
     if (newer->label == ESKI_PROTO_REQUIRED && older->label != ESKI_PROTO_REQUIRED) {
-        return refuse(comparison, "field '%.*s' becomes required", newer->name);
+        return refuse_change(comparison, "field '%.*s' becomes required", newer->name);
     }
     bool was_repeated = older->label == ESKI_PROTO_REPEATED;
     bool is_repeated = newer->label == ESKI_PROTO_REPEATED;
     if (was_repeated != is_repeated && label_matters(older)) {
-        return refuse(comparison,
-                      is_repeated ? "field '%.*s' becomes repeated"
-                                  : "field '%.*s' is no longer repeated",
-                      newer->name);
+        return refuse_change(comparison,
+                             is_repeated ? "field '%.*s' becomes repeated"
+                                         : "field '%.*s' is no longer repeated",
+                             newer->name);
     }
     return ESK_OK;
 }
@@ -248,15 +248,16 @@ static enum esk_err compare_oneofs(const struct comparison *comparison, const st
         if (other == NULL) {
             esk_u64_map_put(&first, key, before);
         } else if (before->oneof == NULL || before->oneof != other->oneof) {
-            err = refuse(comparison, "several older fields move into oneof '%.*s'",
-                         field->oneof->name);
+            err = refuse_change(comparison, "several older fields move into oneof '%.*s'",
+                                field->oneof->name);
         }
     }
     for (const struct eski_proto_field *field = pair->older->fields; err == ESK_OK && field != NULL;
          field = field->next) {
         if (field->oneof != NULL && esk_u64_map_get(newer, field->number) == NULL &&
             esk_u64_map_get(&kept, (uint64_t)(uintptr_t)field->oneof) != NULL) {
-            err = refuse(comparison, "new schema removes '%.*s' from its oneof", field->name);
+            err =
+                refuse_change(comparison, "new schema removes '%.*s' from its oneof", field->name);
         }
     }
     esk_u64_map_fini(&first);
@@ -286,10 +287,10 @@ static enum esk_err compare_fields(struct comparison *comparison, const struct p
         if (before != NULL) {
             err = compare_field(comparison, field, before);
         } else if (field->label == ESKI_PROTO_REQUIRED) {
-            err = refuse(comparison, "new schema adds required field '%.*s'", field->name);
+            err = refuse_change(comparison, "new schema adds required field '%.*s'", field->name);
         } else if (was_reserved(pair->older, field)) {
-            err = refuse(comparison, "field '%.*s' takes a number or name that was reserved",
-                         field->name);
+            err = refuse_change(comparison, "field '%.*s' takes a number or name that was reserved",
+                                field->name);
         }
     }
     for (const struct eski_proto_field *field = pair->older->fields; err == ESK_OK && field != NULL;

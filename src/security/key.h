@@ -35,7 +35,7 @@ struct esk_key {
 /* One use. usage: one reference of it is taken. */
 struct esk_key *esk_key_create(const struct esk_key_description *description,
                                struct esk_usage *usage);
-static inline struct esk_key *esk_key_hold(struct esk_key *key) {
+static inline struct esk_key *esk_key_retain(struct esk_key *key) {
     key->uses++;
     return key;
 }

@@ -93,7 +93,7 @@ static void a_key_s_copies_share_its_usage(void **state) {
     assert_ptr_equal(one->usage, two->usage);
     assert_int_equal(one->usage->produce_rate, 10);
     struct esk_usage *before = esk_usage_find(registry, 5, 0, 0);
-    esk_key_release(esk_key_hold(one)); /* still in use */
+    esk_key_release(esk_key_retain(one)); /* still in use */
     esk_key_release(one);
     esk_key_release(two);
     atomic_store(&before->throttled, 3);

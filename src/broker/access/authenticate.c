@@ -61,7 +61,7 @@ static struct esk_key *find_key(struct esk_broker_shard *shard, struct esk_slice
     struct esk_key *key = esk_keys_find_hash(&shard->catalogue.keys, hash);
     if (key != NULL && place != NULL) {
         place_clear(place);
-        place->key = esk_key_hold(key);
+        place->key = esk_key_retain(key);
         place->size = (uint32_t)token.size;
         memcpy(place->token, token.data, token.size);
     }
@@ -90,7 +90,7 @@ enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_
         .key_id = key->about.id,
         .owner = key->about.owner,
         .admin = key->admin,
-        .key = esk_key_hold(key),
+        .key = esk_key_retain(key),
     };
     return ESK_OK;
 }

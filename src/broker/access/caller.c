@@ -2,9 +2,9 @@
 /* What holds for every caller, wherever it came from. */
 #include "broker/access/caller.h"
 
-struct esk_caller esk_caller_hold(const struct esk_caller *caller) {
+struct esk_caller esk_caller_retain(const struct esk_caller *caller) {
     if (caller->key != NULL) {
-        esk_key_hold(caller->key);
+        esk_key_retain(caller->key);
     }
     return *caller;
 }

@@ -28,7 +28,7 @@ bool esk_broker_auth_required(const struct esk_broker_shard *shard);
 enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_slice token,
                                      struct esk_caller *caller, struct esk_error *error);
 /* One more of the same, to be released, too. */
-struct esk_caller esk_caller_hold(const struct esk_caller *caller);
+struct esk_caller esk_caller_retain(const struct esk_caller *caller);
 void esk_caller_release(struct esk_caller *caller); /* it may do nothing afterwards */
 
 static inline bool esk_caller_is_revoked(const struct esk_caller *caller) {

@@ -141,7 +141,7 @@ void esk_broker_key_list(struct esk_broker_shard *shard, struct esk_key_list *li
     list->keys = esk_alloc((keys->count + 1) * sizeof(*list->keys));
     list->count = 0;
     while (esk_u64_map_next(keys, &position, NULL, &key)) {
-        list->keys[list->count++] = esk_key_hold(key);
+        list->keys[list->count++] = esk_key_retain(key);
     }
     qsort(list->keys, list->count, sizeof(*list->keys), compare_names);
 }

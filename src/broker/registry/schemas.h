@@ -8,7 +8,7 @@
 #include "broker/shards/changes.h"
 #include "catalogue/schemas.h"
 
-/* A version. Good for this turn of the loop, or from esk_schema_view_hold to _release. */
+/* A version. Good for this turn of the loop, or from esk_schema_view_retain to _release. */
 struct esk_schema_view {
     uint32_t id;
     uint32_t version;
@@ -20,7 +20,7 @@ struct esk_schema_view {
     const struct esk_schema *schema;
     struct esk_schemas_readers *readers; /* NULL: it stays anyway */
 };
-static inline void esk_schema_view_hold(const struct esk_schema_view *view) {
+static inline void esk_schema_view_retain(const struct esk_schema_view *view) {
     if (view->readers != NULL) {
         view->readers->count++;
     }

@@ -43,7 +43,7 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
     compaction->partition = NULL;
     compaction->waiting = false;
     eski_compact_post_removals(compaction);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     eski_pass_walk_on(&compaction->pass);
 }
 
@@ -63,7 +63,7 @@ static bool is_unsettled(const struct esk_partition *partition) {
 /* What is asked for is everything: what is sealed already is settled first. */
 static void begin_partition(struct eski_compaction *compaction, struct esk_partition *partition) {
     struct esk_shard *shard = compaction->pass.shard;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     compaction->partition = partition;
     for (size_t i = 0; i < partition->segment_count; i++) {
         partition->segments[i]->compacted = false;
@@ -132,7 +132,7 @@ void eski_compaction_stop(struct esk_shard *shard) {
     }
 }
 
-static void begin(struct eski_pass *pass) {
+static void begin_compaction(struct eski_pass *pass) {
     struct esk_loop *loop = pass->shard->loop;
     pass->timer.run = watch;
     set_pace((struct eski_compaction *)pass);
@@ -173,7 +173,7 @@ static void answer(const struct eski_pass *pass, struct esk_link *asked) {
 const struct eski_pass_kind eski_compaction_kind = {
     .size = sizeof(struct eski_compaction),
     .wants_everything = wants_everything,
-    .begin = begin,
+    .begin = begin_compaction,
     .visit = visit,
     .walked = walked,
     .answer = answer,

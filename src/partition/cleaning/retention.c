@@ -81,7 +81,7 @@ static void removed(struct esk_mail *mail) {
                 "a segment beyond retention could not be removed",
                 esk_field_text("detail", removal->error.text));
     }
-    eski_partition_let_go(removal->partition);
+    eski_partition_release(removal->partition);
     bool counted = removal->counted;
     free(removal->files);
     free(removal);
@@ -163,7 +163,7 @@ void eski_log_start_applied(struct esk_partition *partition) {
         retention->segments_deleted += count;
         retention->bytes_freed += bytes;
     }
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     removal->mail.run = remove_files;
     esk_post(shard->writer, &removal->mail);
 }
@@ -290,7 +290,7 @@ void eski_retention_stop(struct esk_shard *shard) {
 
 /* --- the pass --- */
 
-static void begin(struct eski_pass *pass) {
+static void begin_retention(struct eski_pass *pass) {
     struct esk_loop *loop = pass->shard->loop;
     esk_list_init(&((struct eski_retention *)pass)->waits);
     pass->timer.run = wait_over;
@@ -324,7 +324,7 @@ static void answer(const struct eski_pass *pass, struct esk_link *asked) {
 const struct eski_pass_kind eski_retention_kind = {
     .size = sizeof(struct eski_retention),
     .wants_everything = wants_everything,
-    .begin = begin,
+    .begin = begin_retention,
     .visit = visit,
     .walked = walked,
     .answer = answer,

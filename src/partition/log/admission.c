@@ -131,7 +131,7 @@ static void take_out(struct esk_submit *submit, enum esk_err err) {
         tell_no_space(shard, err);
         eski_submit_fail(submit, err);
     }
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 void eski_waiting_kick(struct esk_shard *shard) {
@@ -175,7 +175,7 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     if (err == ESK_OK) {
         eski_submit_now(submit);
     } else if (err == ESK_ERR_AGAIN) {
-        eski_partition_hold(partition);
+        eski_partition_retain(partition);
         esk_list_append(&shard->admission.waiting, &submit->link);
         wait_for_room(shard);
     } else {

@@ -25,7 +25,7 @@ static void watch_for_stall(struct esk_shard *shard) {
 void eski_partition_append(struct esk_partition *partition, struct esk_journal_append *append) {
     partition->shard->admission.in_journal++;
     watch_for_stall(partition->shard);
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     esk_journal_append(partition->shard->journal, append);
 }
 

@@ -17,8 +17,9 @@ static inline void eski_assert_in_loop(const struct esk_shard *shard) {
 struct esk_partition *eski_partition_create(struct esk_shard *shard,
                                             const struct esk_partition_spec *spec);
 void eski_partition_destroy(struct esk_partition *partition);
-void eski_partition_hold(struct esk_partition *partition);
-void eski_partition_let_go(struct esk_partition *partition); /* frees a removed one with the last */
+void eski_partition_retain(struct esk_partition *partition);
+void eski_partition_release(
+    struct esk_partition *partition); /* frees a removed one with the last */
 struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t base_offset);
 static inline struct eski_segment *eski_segment_open_one(const struct esk_partition *partition) {
     return partition->segments[partition->segment_count - 1];

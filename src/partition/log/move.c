@@ -267,7 +267,7 @@ struct eski_move *eski_move_create(struct esk_partition *partition, uint64_t byt
         move->sync_names = partition->names_dirty;
     }
     partition->moving = true;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     return move;
 }
 

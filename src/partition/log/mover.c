@@ -69,7 +69,7 @@ static void checkpoint_durable(struct esk_journal_append *append) {
         eski_mover_note_tail(partition);
     }
     shard->cleaner->settled(partition);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     eski_shard_settle(shard);
 }
 
@@ -126,7 +126,7 @@ static void move_done(struct esk_mail *mail) {
     if (!partition->removed) {
         eski_mover_note_tail(partition);
     }
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     eski_shard_settle(shard);
 }
 

@@ -97,7 +97,7 @@ void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes) {
     esk_reserve_give(shard->options.storage->reserve, reserved);
 }
 
-void eski_partition_hold(struct esk_partition *partition) {
+void eski_partition_retain(struct esk_partition *partition) {
     partition->busy++;
 }
 
@@ -107,12 +107,12 @@ static void reap(struct esk_partition *partition) {
         eski_partition_destroy(partition);
         return;
     }
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     partition->shard->removing++;
     esk_post(&partition->shard->loop->executor, &partition->reap_mail);
 }
 
-void eski_partition_let_go(struct esk_partition *partition) {
+void eski_partition_release(struct esk_partition *partition) {
     ESK_ASSERT(partition->busy > 0);
     partition->busy--;
     if (partition->busy == 0 && partition->removed) {

@@ -30,7 +30,7 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
     partition->records_out += read->records;
     partition->bytes_out += read->bytes;
     read->done(read, err);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t position, uint64_t size,
@@ -178,7 +178,7 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
     read->fetch = NULL;
     read->next_offset = read->offset;
     esk_list_init(&read->link);
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     if (!partition->serving || partition->machine != NULL) {
         eski_read_finish(read, ESK_ERR_UNAVAILABLE);
         return;

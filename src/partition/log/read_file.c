@@ -140,7 +140,7 @@ static void away_done(struct esk_mail *mail) {
     partition->records_out += fetch->records;
     partition->bytes_out += fetch->to;
     eski_fetch_destroy(fetch);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     shard->reads.away--;
     eski_shard_step_stop(shard);
 }

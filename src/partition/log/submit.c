@@ -38,7 +38,7 @@ static void settle(struct eski_pending *pending) {
     partition->shard->admission.in_journal--;
     esk_list_remove(&pending->link);
     free(pending);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 static void began_serving(struct esk_partition *partition) {
@@ -111,14 +111,14 @@ static void on_persisted(struct esk_journal_append *append) {
     };
     struct esk_update update;
     partition->shard->admission.persisted++;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     if (!partition->removed) {
         eski_mover_note(partition, append->position);
         note_active(partition->shard);
     }
     ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
     apply_committed(partition, update.commit_index);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 static void on_durable(struct esk_journal_append *append) {
@@ -129,7 +129,7 @@ static void on_durable(struct esk_journal_append *append) {
     partition->durable_term = append->entry.term;
     pending->durable = true;
     bool records = pending->append.records > 0;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     settle(pending);
     if (records) {
         eski_ballast_begin(partition->shard);
@@ -137,7 +137,7 @@ static void on_durable(struct esk_journal_append *append) {
     if (!partition->removed) {
         eski_mover_note_tail(partition);
     }
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     eski_mover_kick(shard);
 }
 

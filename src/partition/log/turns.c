@@ -15,7 +15,7 @@ bool esk_sequences_take(struct esk_partition *partition, struct esk_sequences *s
         eski_producer_obtain(&partition->producers, sequences->producer_id);
     sequences->partition = partition;
     sequences->producer = producer;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     if (producer->holder == NULL) {
         producer->holder = sequences;
         return true;
@@ -55,7 +55,7 @@ void esk_sequences_release(struct esk_sequences *sequences) {
         tell(producer->holder, ESK_OK);
     }
     eski_producer_release(producer);
-    eski_partition_let_go(sequences->partition);
+    eski_partition_release(sequences->partition);
 }
 
 bool esk_sequences_are_void(const struct esk_sequences *sequences) {
@@ -93,7 +93,7 @@ void esk_sequences_await(struct esk_sequences *sequences, struct esk_submit *sub
         await_end(submit, ESK_OK);
     } else {
         ESK_REACHED(RETRY_AWAITED);
-        eski_partition_hold(partition);
+        eski_partition_retain(partition);
         esk_list_append(&partition->awaits, &submit->link);
     }
     esk_sequences_release(sequences);
@@ -107,7 +107,7 @@ void eski_awaits_wake(struct esk_partition *partition) {
         if (submit->sequences->producer->applied_next >= submit->sequences->awaited) {
             esk_list_remove(link);
             await_end(submit, ESK_OK);
-            eski_partition_let_go(partition);
+            eski_partition_release(partition);
         }
     }
 }
@@ -117,7 +117,7 @@ void eski_awaits_end(struct esk_partition *partition, enum esk_err err) {
     while ((link = esk_list_first(&partition->awaits)) != NULL) {
         esk_list_remove(link);
         await_end(ESK_CONTAINER(link, struct esk_submit, link), err);
-        eski_partition_let_go(partition);
+        eski_partition_release(partition);
     }
 }
 
@@ -135,7 +135,7 @@ void eski_sequences_end(struct esk_partition *partition) {
             esk_list_remove(waiting);
             partition->in_line--;
             tell(sequences, ESK_ERR_NOT_FOUND);
-            eski_partition_let_go(partition); /* not the last: the caller holds it */
+            eski_partition_release(partition); /* not the last: the caller holds it */
         }
     }
 }

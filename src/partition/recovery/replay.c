@@ -30,7 +30,7 @@ static enum esk_err settle_partition(struct esk_partition *partition, struct esk
         eski_move_execute(move);
         enum esk_err err = eski_move_finish(move, &checkpoint, state, error);
         eski_move_destroy(move);
-        eski_partition_let_go(partition);
+        eski_partition_release(partition);
         if (err != ESK_OK) {
             return err;
         }

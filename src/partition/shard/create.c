@@ -27,7 +27,7 @@ static void founding_durable(struct esk_journal_append *append) {
     if (!partition->removed) {
         eski_partition_begin(partition);
     }
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 static void found(struct esk_shard *shard, const struct esk_partition_spec *spec,
@@ -61,7 +61,7 @@ static void found(struct esk_shard *shard, const struct esk_partition_spec *spec
     founding->append.strict = true;
     founding->append.persisted = founding_persisted;
     founding->append.durable = founding_durable;
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     esk_journal_append(shard->journal, &founding->append);
 }
 
@@ -119,12 +119,12 @@ static void reap_run(struct esk_mail *mail) {
     struct esk_partition *partition = ESK_CONTAINER(mail, struct esk_partition, reap_mail);
     struct esk_shard *shard = partition->shard;
     shard->removing--;
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     eski_shard_step_stop(shard);
 }
 
 static void drop(struct esk_shard *shard, struct esk_partition *partition) {
-    eski_partition_hold(partition);
+    eski_partition_retain(partition);
     partition->reap_mail.run = reap_run;
     partition->removed = true;
     partition->serving = false;
@@ -143,7 +143,7 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
             creation->done(creation);
         }
     }
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
 }
 
 void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_removal *removal) {

@@ -215,7 +215,7 @@ static void names_are_durable_before_a_checkpoint_that_writes_nothing_itself(voi
     assert_int_equal(eski_move_execute(move), ESK_OK);
     assert_int_equal(eski_move_finish(move, &checkpoint, &group_state, &world->error), ESK_OK);
     eski_move_destroy(move);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     assert_true(sealed->stored);
     assert_int_equal(partition->segments[open]->written, 0);
     assert_true(fake_disk_dirty(&world->storage.disk, GROUP_FOLDER));
@@ -224,7 +224,7 @@ static void names_are_durable_before_a_checkpoint_that_writes_nothing_itself(voi
     assert_int_equal(eski_move_execute(move), ESK_OK);
     assert_int_equal(eski_move_finish(move, &checkpoint, &group_state, &world->error), ESK_OK);
     eski_move_destroy(move);
-    eski_partition_let_go(partition);
+    eski_partition_release(partition);
     assert_true(checkpoint);
     assert_false(fake_disk_dirty(&world->storage.disk, GROUP_FOLDER));
 }

@@ -40,7 +40,7 @@ static void close_now(struct esk_connection *connection) {
     eski_listener_descriptor_freed(connection->shard->server);
 }
 
-void esk_connection_hold(struct esk_connection *connection) {
+void esk_connection_retain(struct esk_connection *connection) {
     connection->holds++;
 }
 
@@ -201,7 +201,7 @@ void eski_connection_attend(struct esk_connection *connection) {
     if (connection->is_closed || has_state(connection, ESKI_TLS_STEPPING)) {
         return; /* whatever happens during a step is looked at when it has ended */
     }
-    esk_connection_hold(connection);
+    esk_connection_retain(connection);
     if (!connection->is_aborted && has_state(connection, ESKI_TLS_WAITING)) {
         eski_tls_handshake(connection);
     }

@@ -8,7 +8,7 @@
  * called from inside another function of this header.
  *
  * `closed` is the end: nothing can be sent any more. A door with work in flight holds the
- * connection (esk_connection_hold), so that the struct stays until the last release. */
+ * connection (esk_connection_retain), so that the struct stays until the last release. */
 #ifndef ESK_SERVER_CONNECTION_CONNECTION_H
 #define ESK_SERVER_CONNECTION_CONNECTION_H
 
@@ -134,7 +134,7 @@ bool esk_connection_is_extra(const struct esk_connection *connection);
 /* The server stops: end when no request is in flight. */
 bool esk_connection_stopping(const struct esk_connection *connection);
 
-void esk_connection_hold(struct esk_connection *connection);
+void esk_connection_retain(struct esk_connection *connection);
 void esk_connection_release(struct esk_connection *connection);
 
 #endif

@@ -105,7 +105,7 @@ static void refuse_plain(struct esk_connection *connection) {
 /* --- steps --- */
 
 /* With the client's first byte; false: it is not there yet, or there is no session to be. */
-static bool begin(struct esk_connection *connection) {
+static bool begin_session(struct esk_connection *connection) {
     struct eski_tls *tls = connection->tls;
     uint8_t first;
     ssize_t count = recv(connection->fd, &first, 1, MSG_PEEK);
@@ -203,7 +203,7 @@ void eski_tls_handshake(struct esk_connection *connection) {
         connection->is_aborted = true;
         return;
     }
-    if (!tls->session && !(connection->readable && begin(connection))) {
+    if (!tls->session && !(connection->readable && begin_session(connection))) {
         return;
     }
     bool waits_for_room =
@@ -216,6 +216,6 @@ void eski_tls_handshake(struct esk_connection *connection) {
     connection->writable = false;
     tls->state = ESKI_TLS_STEPPING;
     tls->mail.run = on_step;
-    esk_connection_hold(connection);
+    esk_connection_retain(connection);
     esk_post(connection->shard->server->tls_helper, &tls->mail);
 }

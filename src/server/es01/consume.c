@@ -113,7 +113,7 @@ void eski_es01_consume_waiting(struct eski_es01_client *client) {
     }
 }
 
-static void begin(struct eski_es01_client *client, uint32_t id, struct esk_slice payload) {
+static void begin_consume(struct eski_es01_client *client, uint32_t id, struct esk_slice payload) {
     struct esk_es01_consume asked;
     struct esk_error error;
     enum esk_err err = esk_es01_consume_parse(payload, &asked, &error);
@@ -148,7 +148,7 @@ static void begin(struct eski_es01_client *client, uint32_t id, struct esk_slice
 
 void eski_es01_consume(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
                        struct eski_es01_request *request) {
-    begin(client, id, payload);
+    begin_consume(client, id, payload);
     if (request) {
         eski_es01_request_destroy(request); /* the frame was collected in it */
     }

@@ -70,7 +70,7 @@ static void on_opened(struct esk_connection *connection) {
     esk_list_init(&client->consumes);
     esk_list_init(&client->answers);
     esk_connection_set_data(connection, client);
-    esk_connection_hold(connection);
+    esk_connection_retain(connection);
     esk_counter_add(&shard->connections, 1);
     bool is_extra = esk_connection_is_extra(connection); /* nothing here is administration */
     client->is_counted = !is_extra && esk_addresses_enter(shard->es01->addresses, &client->peer);

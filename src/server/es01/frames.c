@@ -16,9 +16,9 @@ void eski_es01_frames_end(struct eski_es01_client *client, uint32_t id, enum esk
 }
 
 /* Answers a frame that is not to be carried out; `request` may be NULL. */
-static void refuse(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
-                   struct eski_es01_request *request, bool is_malformed, enum esk_err err,
-                   const char *text) {
+static void refuse_frame(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                         struct eski_es01_request *request, bool is_malformed, enum esk_err err,
+                         const char *text) {
     client->is_ending |= is_malformed;
     eski_es01_answer_error(client, id, opcode, err, text);
     if (request) {
@@ -60,7 +60,7 @@ static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
     client->partial_since_ns = 0;
     if (!client->gzip || payload.size == 0) {
         if (check_topic(client, opcode, payload, &is_malformed, &error) != ESK_OK) {
-            refuse(client, id, opcode, request, is_malformed, error.code, error.text);
+            refuse_frame(client, id, opcode, request, is_malformed, error.code, error.text);
             return;
         }
         call->run(client, id, payload, request);
@@ -69,7 +69,7 @@ static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
     struct esk_slice rest = payload;
     switch (eski_es01_inflate(client, opcode, &rest, &is_malformed, &error)) {
     case ESKI_ES01_INFLATED_REFUSED:
-        refuse(client, id, opcode, request, is_malformed, error.code, error.text);
+        refuse_frame(client, id, opcode, request, is_malformed, error.code, error.text);
         return;
     case ESKI_ES01_INFLATED_PART:
         go_on_packed(client, id, opcode, payload, rest.size, request);
@@ -113,7 +113,7 @@ static struct eski_es01_request *take_incoming(struct eski_es01_client *client) 
 void eski_es01_frames_refuse(struct eski_es01_client *client, enum esk_err err, const char *text) {
     struct eski_es01_request *request = take_incoming(client);
     client->skip_bytes = request->payload_bytes - request->body.size;
-    refuse(client, request->id, request->opcode, request, false, err, text);
+    refuse_frame(client, request->id, request->opcode, request, false, err, text);
 }
 
 /* Room for `more` bytes of the payload, doubled as they come, never beyond the frame; the budget is
@@ -227,7 +227,7 @@ static bool claim(struct eski_es01_request *request) {
 }
 
 /* The frame at the front of the input; false: more must come. */
-static bool begin(struct eski_es01_client *client) {
+static bool begin_frame(struct eski_es01_client *client) {
     struct esk_connection *connection = client->connection;
     struct esk_slice input = esk_connection_input(connection);
     if (input.size == 0) {
@@ -301,7 +301,7 @@ static bool take_next(struct eski_es01_client *client) {
     if (client->incoming) {
         return collect(client);
     }
-    return begin(client);
+    return begin_frame(client);
 }
 
 static bool reads_on(const struct eski_es01_client *client) {

@@ -198,7 +198,7 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     size_t guess = shard->merged_bytes / view.partition_count; /* as those before */
     enum esk_err err = esk_produce_open(shard->broker, &merge->produce, guess, guess);
     ESK_ASSERT(err == ESK_OK);
-    merge->caller = esk_caller_hold(caller);
+    merge->caller = esk_caller_retain(caller);
     merge->produce.caller = &merge->caller;
     merge->partition_count = view.partition_count;
     esk_list_append(&shard->merges, &merge->link);

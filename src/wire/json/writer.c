@@ -19,7 +19,7 @@ struct esk_json_writer esk_json_writer(struct esk_buffer *buffer) {
 }
 
 /* Room for `size` bytes behind the comma that may be due. */
-static inline uint8_t *begin(struct esk_json_writer *writer, size_t size) {
+static inline uint8_t *begin_value(struct esk_json_writer *writer, size_t size) {
     uint8_t *at = esk_buffer_grow(writer->buffer, size + 1);
     if (writer->comma) {
         *at++ = ',';
@@ -33,7 +33,7 @@ static inline void end(struct esk_json_writer *writer, const uint8_t *at, bool c
 }
 
 static void mark(struct esk_json_writer *writer, char c, bool comma) {
-    uint8_t *at = begin(writer, 1);
+    uint8_t *at = begin_value(writer, 1);
     *at++ = (uint8_t)c;
     end(writer, at, comma);
 }
@@ -57,7 +57,7 @@ void esk_json_close_array(struct esk_json_writer *writer) {
 }
 
 void esk_json_write_plain_key(struct esk_json_writer *writer, const char *key, size_t size) {
-    uint8_t *at = begin(writer, size + 3);
+    uint8_t *at = begin_value(writer, size + 3);
     *at++ = '"';
     memcpy(at, key, size);
     at += size;
@@ -156,7 +156,7 @@ size_t esk_json_escape(struct esk_slice text, uint8_t **at, const uint8_t *end_o
 }
 
 static void quoted(struct esk_json_writer *writer, struct esk_slice text) {
-    uint8_t *at = begin(writer, 1);
+    uint8_t *at = begin_value(writer, 1);
     *at++ = '"';
     end(writer, at, true);
     append_escaped(writer->buffer, text);
@@ -180,7 +180,7 @@ void esk_json_write_string(struct esk_json_writer *writer, struct esk_slice text
 
 void esk_json_write_text(struct esk_json_writer *writer, const char *text) {
     struct esk_slice rest = esk_slice_text(text);
-    uint8_t *at = begin(writer, 1);
+    uint8_t *at = begin_value(writer, 1);
     *at++ = '"';
     end(writer, at, true);
     while (rest.size > 0) {
@@ -201,7 +201,7 @@ void esk_json_write_base64(struct esk_json_writer *writer, struct esk_slice byte
         return;
     }
     size_t size = esk_base64_encoded_size(bytes.size);
-    uint8_t *at = begin(writer, size + 2);
+    uint8_t *at = begin_value(writer, size + 2);
     *at++ = '"';
     esk_base64_encode(bytes, at);
     at += size;
@@ -231,7 +231,7 @@ void esk_json_write_uint64(struct esk_json_writer *writer, uint64_t number) {
     uint8_t digits[NUMBER_BYTES_MAX];
     uint8_t *first = digits_before(digits + sizeof(digits), number);
     size_t size = (size_t)(digits + sizeof(digits) - first);
-    uint8_t *at = begin(writer, NUMBER_BYTES_MAX);
+    uint8_t *at = begin_value(writer, NUMBER_BYTES_MAX);
     memcpy(at, first, size);
     end(writer, at + size, true);
 }
@@ -254,7 +254,7 @@ void esk_json_write_null(struct esk_json_writer *writer) {
 }
 
 void esk_json_write_raw(struct esk_json_writer *writer, struct esk_slice json) {
-    uint8_t *at = begin(writer, json.size);
+    uint8_t *at = begin_value(writer, json.size);
     if (json.size) {
         memcpy(at, json.data, json.size);
     }

@@ -28,7 +28,7 @@ static const uint8_t fixed_bytes[] = {
     [ESK_KAFKA_INT64] = 8,  [ESK_KAFKA_FLOAT64] = 8, [ESK_KAFKA_UUID] = 16,
 };
 
-static bool refuse(struct encoder *e, const struct esk_kafka_op *op, const char *problem) {
+static bool fail_encoding(struct encoder *e, const struct esk_kafka_op *op, const char *problem) {
     if (e->problem == NULL) {
         e->problem = problem;
         e->culprit = op->field;
@@ -132,12 +132,12 @@ static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsig
     uint8_t *at = room(e, FIXED_BYTES_MAX + value->size);
     if (value->data == NULL) {
         if (!(flags & ESK_KAFKA_NULLABLE))
-            return refuse(e, op, "null where none is allowed");
+            return fail_encoding(e, op, "null where none is allowed");
         done(e, write_length(kind, -1, at));
         return true;
     }
     if (value->size > (kind <= ESK_KAFKA_COMPACT_STRING ? INT16_MAX : INT32_MAX - 1))
-        return refuse(e, op, "longer than its length prefix can say");
+        return fail_encoding(e, op, "longer than its length prefix can say");
     at = write_length(kind, (int32_t)value->size, at);
     if (e->pieces != NULL && kind >= ESK_KAFKA_RECORDS && value->size >= e->pieces->cut_bytes) {
         done(e, at);
@@ -152,9 +152,9 @@ static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsig
 static bool encode_array(struct encoder *e, const struct esk_kafka_op *op,
                          const struct esk_kafka_array *array) {
     if (array->count < 0 && !(op->flags & ESK_KAFKA_NULLABLE))
-        return refuse(e, op, "null where none is allowed");
+        return fail_encoding(e, op, "null where none is allowed");
     if (array->count == INT32_MAX)
-        return refuse(e, op, "longer than its length prefix can say");
+        return fail_encoding(e, op, "longer than its length prefix can say");
     done(e, write_length(op->kind, array->count < 0 ? -1 : array->count, room(e, FIXED_BYTES_MAX)));
     const uint8_t *items = array->items;
     if (op->element == ESK_KAFKA_STRUCT) {
@@ -182,7 +182,7 @@ static bool encode_inner(struct encoder *e, const struct esk_kafka_op *op, const
     const uint8_t *value;
     memcpy(&value, member, sizeof(value));
     if (value == NULL && !(op->flags & ESK_KAFKA_NULLABLE))
-        return refuse(e, op, "null where none is allowed");
+        return fail_encoding(e, op, "null where none is allowed");
     if (op->flags & ESK_KAFKA_NULLABLE) {
         uint8_t *at = room(e, FIXED_BYTES_MAX);
         if (op->flags & ESK_KAFKA_TAGGED)
@@ -241,13 +241,13 @@ static bool encode_tags(struct encoder *e, const struct esk_kafka_layout *layout
     int64_t previous = -1;
     for (const struct esk_kafka_unknown_tag *u = unknown; u != NULL; u = u->next, count++) {
         if ((int64_t)u->tag <= previous || u->data.size > INT32_MAX)
-            return refuse(e, &nothing, "unknown tags are not in ascending order");
+            return fail_encoding(e, &nothing, "unknown tags are not in ascending order");
         previous = u->tag;
         if (u->tag < 32 && (layout->other_tags >> u->tag & 1))
-            return refuse(e, &nothing, "an unknown tag is one of other versions");
+            return fail_encoding(e, &nothing, "an unknown tag is one of other versions");
         for (unsigned i = 0; i < layout->tagged_count; i++)
             if (tagged[i].tag == u->tag)
-                return refuse(e, tagged + i, "its tag is also among the unknown ones");
+                return fail_encoding(e, tagged + i, "its tag is also among the unknown ones");
     }
     done(e, eski_uvarint_write(room(e, FIXED_BYTES_MAX), count));
     for (unsigned i = 0; i < layout->tagged_count; i++) {

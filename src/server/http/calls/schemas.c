@@ -163,7 +163,7 @@ static void let_go(struct esk_request *request) {
 
 void eski_respond_schema(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    esk_schema_view_hold(&call->view);
+    esk_schema_view_retain(&call->view);
     request->clean = let_go;
     esk_respond_fill(request, fill_schema);
 }

@@ -60,7 +60,7 @@ void eski_respond_schema_as(struct esk_request *request, const struct eski_regis
         esk_respond_error(request, err, &error);
         return;
     }
-    esk_schema_view_hold(view);
+    esk_schema_view_retain(view);
     job->mail.run = describe;
     esk_request_to_helper(request, &job->mail);
 }

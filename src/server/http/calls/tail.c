@@ -120,7 +120,7 @@ static void clean(struct esk_request *request) {
 }
 
 /* A read is back. false: the client has gone meanwhile, and so has the request. */
-static bool is_back(struct esk_request *request) {
+static bool end_wait(struct esk_request *request) {
     request->is_waiting = false;
     request->cancel = NULL;
     if (!esk_connection_is_open(request->connection)) {
@@ -132,7 +132,7 @@ static bool is_back(struct esk_request *request) {
 }
 
 static void over_quota_passed(struct esk_timer *timer) {
-    (void)is_back(ESK_CONTAINER(timer, struct tail_call, timer)->request);
+    (void)end_wait(ESK_CONTAINER(timer, struct tail_call, timer)->request);
 }
 
 static void cancel_timer(struct esk_request *request) {
@@ -180,7 +180,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
     } else {
         keep(request);
     }
-    (void)is_back(request);
+    (void)end_wait(request);
 }
 
 static void consume_records(struct esk_request *request, uint32_t wait_ms,
@@ -301,7 +301,7 @@ static bool cut_off(struct esk_request *request) {
     return true;
 }
 
-static void begin(struct esk_request *request) {
+static void begin_tail(struct esk_request *request) {
     request->clean = clean;
     request->cut_off = cut_off;
     esk_request_watch_key(request);
@@ -323,7 +323,7 @@ static void first_consumed(struct esk_consume *consume, enum esk_err err) {
         return;
     }
     keep(request);
-    begin(request);
+    begin_tail(request);
 }
 
 /* The read that finds out whether there is such a partition, and where it ends. */
@@ -341,7 +341,7 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     if (is_within) {
         consume_records(request, 0, first_consumed);
     } else {
-        begin(request);
+        begin_tail(request);
     }
 }
 

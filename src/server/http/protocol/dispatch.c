@@ -27,7 +27,7 @@ static bool is_unknown_call(const struct esk_request *request) {
 
 /* Beyond the bound for connections there are a few for health checks and administration, each for
  * one request. */
-static bool has_place(struct esk_request *request) {
+static bool admit_or_refuse(struct esk_request *request) {
     if (!esk_connection_is_extra(request->connection)) {
         return true;
     }
@@ -64,7 +64,7 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
         eski_cors_preflight(request);
         return;
     }
-    if (!has_place(request)) {
+    if (!admit_or_refuse(request)) {
         return;
     }
     if (!esk_broker_auth_required(request->broker) && !eski_guard_admits(request, head)) {
@@ -163,7 +163,7 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
     run(request, err, &error);
 }
 
-static bool is_made_to_fail(struct esk_request *request) {
+static bool fail_if_asked(struct esk_request *request) {
 #ifdef ESK_TEST_HOOKS
     const char *name = request->shard->http->options.failing_operation;
     if (name && (strcmp(name, "all") == 0 ||
@@ -191,7 +191,7 @@ void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
         }
         return;
     }
-    if (is_made_to_fail(request)) {
+    if (fail_if_asked(request)) {
         return;
     }
     if (!route->has_body) {

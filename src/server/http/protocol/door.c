@@ -48,7 +48,8 @@ static const struct esk_http_options *options_of(const struct esk_connection *co
 /* --- a head --- */
 
 /* Answers what was no request, and ends. */
-static void refuse(struct esk_connection *connection, enum esk_err err, const char *text) {
+static void refuse_and_close(struct esk_connection *connection, enum esk_err err,
+                             const char *text) {
     struct esk_request *request = eski_request_create(shard_of(connection), connection);
     esk_connection_set_data(connection, request);
     request->state = ESK_REQUEST_RUNNING;
@@ -79,7 +80,7 @@ static void wait_for_head(struct esk_connection *connection, bool has_begun) {
 }
 
 /* Begins the next request, if its head is whole; false: there is nothing to do now. */
-static bool begin(struct esk_connection *connection) {
+static bool begin_request(struct esk_connection *connection) {
     struct eski_http_shard *shard = shard_of(connection);
     struct esk_slice input = esk_connection_input(connection);
     if (input.size == 0) {
@@ -96,7 +97,7 @@ static bool begin(struct esk_connection *connection) {
     esk_connection_want_input(connection, false);
     esk_connection_set_deadline(connection, 0);
     if (err) {
-        refuse(connection, err, error.text);
+        refuse_and_close(connection, err, error.text);
         return true;
     }
     esk_connection_consume(connection, shard->head.size);
@@ -188,7 +189,7 @@ static void on_serve(struct esk_connection *connection) {
     shard->serving = connection;
     for (bool goes_on = true; goes_on;) {
         struct esk_request *request = request_of(connection);
-        goes_on = request ? serve_request(request, &served) : begin(connection);
+        goes_on = request ? serve_request(request, &served) : begin_request(connection);
     }
     shard->serving = NULL;
 }
@@ -208,7 +209,7 @@ static void on_expired(struct esk_connection *connection) {
     }
     struct esk_request *request = request_of(connection);
     if (!request) {
-        refuse(connection, ESK_ERR_TIMEOUT, "the request's head took too long");
+        refuse_and_close(connection, ESK_ERR_TIMEOUT, "the request's head took too long");
     } else if (request->state == ESK_REQUEST_BODY) {
         request->keep_alive = false;
         esk_respond_error_text(request, ESK_ERR_TIMEOUT, "the request's body took too long");
@@ -221,7 +222,8 @@ static void on_expired(struct esk_connection *connection) {
 static void on_overloaded(struct esk_connection *connection) {
     struct esk_request *request = request_of(connection);
     if (!request) {
-        refuse(connection, ESK_ERR_UNAVAILABLE, "the broker's memory for requests is in use");
+        refuse_and_close(connection, ESK_ERR_UNAVAILABLE,
+                         "the broker's memory for requests is in use");
         request = request_of(connection);
         request->response.retry_after_s = 1;
     } else if (request->state == ESK_REQUEST_ROOM || request->state == ESK_REQUEST_BODY) {

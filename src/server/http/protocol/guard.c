@@ -99,8 +99,8 @@ static void remember(struct eski_http_shard *shard, struct esk_slice host, uint6
     }
 }
 
-/* Whether only the hosts file can tell if this means this machine. */
-static bool is_doubtful(struct eski_http_shard *shard, struct esk_slice host) {
+/* Remembers a harmless host. True: only the hosts file can tell if it means this machine. */
+static bool screen_host(struct eski_http_shard *shard, struct esk_slice host) {
     const struct esk_http *http = shard->http;
     uint32_t own = atomic_load_explicit(&http->port, memory_order_relaxed);
     if (own == 0 || atomic_load_explicit(&http->is_beyond_loopback, memory_order_relaxed) ||
@@ -137,7 +137,7 @@ bool eski_guard_admits(struct esk_request *request, const struct esk_http_head *
                              (int)(page.size < 100 ? page.size : 100), (const char *)page.data));
         return false;
     }
-    if (is_doubtful(request->shard, head->host)) {
+    if (screen_host(request->shard, head->host)) {
         request->doubtful_host = esk_arena_copy(&request->arena, head->host);
     }
     return true;

@@ -33,7 +33,7 @@ struct esk_request *eski_request_create(struct eski_http_shard *shard,
     request->response.varies = shard->http->options.cors_origin_count > 0;
     request->started_ns = esk_monotonic_ns(shard->http->options.platform);
     esk_buffer_init(&request->body);
-    esk_connection_hold(connection);
+    esk_connection_retain(connection);
     return request;
 }
 
