@@ -38,7 +38,7 @@ inside() {
             mount -t proc proc "$1/proc"
             mount -t devtmpfs dev "$1/dev" 2>/dev/null || mount --rbind /dev "$1/dev"
             mount -t tmpfs shm "$1/dev/shm" 2>/dev/null || :
-            exec chroot "$1" sh -c "cd /esker && $2"' sh "$work/system" "$1"
+            exec chroot "$1" sh -c "cd /esker; $2"' sh "$work/system" "$1"
 }
 
 for suite in "$@"; do
@@ -48,7 +48,7 @@ for suite in "$@"; do
     fresh "$suite"
     # The broker is stopped by this script once it serves; its last line says that it stopped well.
     inside './do run >log 2>&1 & broker=$!
-        until grep -q " ready: " log; do
+        until grep -qs " ready: " log; do
             kill -0 $broker 2>/dev/null || { cat log; exit 1; }
             sleep 1
         done
