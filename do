@@ -130,6 +130,8 @@ check_python() {
 # What `./do test` does not do: other compilers, sanitizers, fuzzing.
 check_further() {
     packages build test check
+    step "tests that need other languages, a browser or root"
+    run_tests release -L further
     step "Python"
     check_python
     if [ "$(version clang-format)" = 14 ]; then
@@ -182,7 +184,11 @@ build)
 test)
     packages build test
     compile release
-    run_tests release ${1:+-R "$1"}
+    if [ $# -gt 0 ]; then
+        run_tests release -R "$1"
+    else
+        run_tests release -LE further
+    fi
     ;;
 check)
     sh "$root/do" test

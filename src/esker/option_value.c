@@ -160,7 +160,7 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
     case ESK_OPTION_TYPE_CHOICE:
         return read_choice(option, text, number, error);
     case ESK_OPTION_TYPE_ADDRESS:
-        return is_address(text)
+        return is_address(text) || (strcmp(text, "none") == 0 && strstr(option->value, "|none"))
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
                               "not an address; allowed is %s, such as 127.0.0.1:9000 or "

@@ -14,6 +14,7 @@
 #include "server/connection/server.h"
 #include "server/es01/es01.h"
 #include "server/http/http.h"
+#include "server/kafka/apis.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@
 
 #define MEMORY_BYTES_MIN (UINT64_C(32) << 20) /* as --memory has it */
 #define SHARDS_MAX 256                        /* as --shards has it */
+#define KAFKA_ADDRESS "127.0.0.1:9092"        /* where clients look when they are told nothing */
 
 struct startup {
     const struct esk_options *options;
@@ -38,9 +40,11 @@ struct startup {
     struct esk_broker *broker;
     struct esk_http *http;
     struct esk_es01 *es01;                    /* NULL: off */
-    const struct esk_metrics **other_metrics; /* its own, for HTTP to show */
-    char *origins_text;                       /* of --cors-origin, */
-    const char **origins;                     /* and where in it they begin */
+    struct esk_kafka *kafka;                  /* NULL: off */
+    const struct esk_metrics **other_metrics; /* of these two, for HTTP to show */
+    uint32_t other_metrics_count;
+    char *origins_text;   /* of --cors-origin, */
+    const char **origins; /* and where in it they begin */
     struct esk_server *server;
 };
 
@@ -179,7 +183,7 @@ static void make_http(struct startup *startup) {
 #endif
     options.certificate_expiry_ns = &startup->certificate_expiry_ns;
     options.other_metrics = startup->other_metrics;
-    options.other_metrics_count = startup->es01 ? startup->shard_count : 0;
+    options.other_metrics_count = startup->other_metrics_count;
     startup->http = esk_http_create(&options);
 }
 
@@ -198,9 +202,32 @@ static void make_es01(struct startup *startup) {
         (uint32_t)number(startup, ESK_OPTION_BINARY_MAX_CONNECTIONS_PER_IP);
     options.idle_ms = (uint32_t)number(startup, ESK_OPTION_BINARY_IDLE_TIMEOUT);
     startup->es01 = esk_es01_create(&options);
-    startup->other_metrics = esk_alloc(startup->shard_count * sizeof(struct esk_metrics *));
     for (uint32_t i = 0; i < startup->shard_count; i++) {
-        startup->other_metrics[i] = esk_es01_metrics(startup->es01, i);
+        startup->other_metrics[startup->other_metrics_count++] = esk_es01_metrics(startup->es01, i);
+    }
+}
+
+static void make_kafka(struct startup *startup) {
+    const char *where = startup->options->values[ESK_OPTION_BIND_KAFKA].text;
+    if (where && strcmp(where, "none") == 0) {
+        return;
+    }
+    const struct esk_kafka_options options = {
+        .platform = startup->platform,
+        .broker = startup->broker,
+        .shard_count = startup->shard_count,
+        .log = startup->log,
+        .apis = esk_kafka_apis,
+        .advertised = startup->options->values[ESK_OPTION_ADVERTISE_KAFKA].text,
+        .auto_create_partitions = (uint32_t)number(startup, ESK_OPTION_AUTO_CREATE_TOPICS),
+        .connections_per_address_max =
+            (uint32_t)number(startup, ESK_OPTION_KAFKA_MAX_CONNECTIONS_PER_IP),
+        .idle_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_IDLE_TIMEOUT),
+    };
+    startup->kafka = esk_kafka_create(&options);
+    for (uint32_t i = 0; i < startup->shard_count; i++) {
+        startup->other_metrics[startup->other_metrics_count++] =
+            esk_kafka_metrics(startup->kafka, i);
     }
 }
 
@@ -209,11 +236,9 @@ static bool is_loopback(const char *address) {
 }
 
 static enum esk_err open_door(struct startup *startup, struct esk_door *door, const char *name,
-                              enum esk_option option, const char *option_name,
-                              struct esk_error *error) {
+                              const char *where, const char *option_name, struct esk_error *error) {
     struct esk_server_addresses addresses;
-    enum esk_err err = esk_server_listen(startup->server, door,
-                                         startup->options->values[option].text, &addresses, error);
+    enum esk_err err = esk_server_listen(startup->server, door, where, &addresses, error);
     if (err != ESK_OK) {
         esk_wrap(error, "%s", option_name);
         return err;
@@ -237,6 +262,17 @@ static enum esk_err open_door(struct startup *startup, struct esk_door *door, co
     return ESK_OK;
 }
 
+/* Nobody asked for it there, so a broker that cannot have it serves its other doors. */
+static void offer_kafka(struct startup *startup) {
+    struct esk_error error;
+    if (open_door(startup, esk_kafka_door(startup->kafka), "kafka", KAFKA_ADDRESS,
+                  "Kafka's clients are not served; --bind-kafka chooses another address",
+                  &error) != ESK_OK) {
+        ESK_LOG(startup->log, ESK_LOG_WARN, "door-closed", error.text,
+                esk_field_text("door", "kafka"));
+    }
+}
+
 static enum esk_err open_doors(struct startup *startup, struct esk_error *error) {
     struct esk_server_options options;
     esk_server_options_init(&options);
@@ -250,15 +286,31 @@ static enum esk_err open_doors(struct startup *startup, struct esk_error *error)
     if (err != ESK_OK) {
         return err;
     }
+    startup->other_metrics =
+        esk_alloc_zeroed(startup->shard_count, 2 * sizeof(struct esk_metrics *));
     make_es01(startup);
+    make_kafka(startup);
     make_http(startup);
-    if (startup->es01) { /* first: whoever is answered by HTTP finds the other door open */
-        err = open_door(startup, esk_es01_door(startup->es01), "binary", ESK_OPTION_BIND_BINARY,
-                        "--bind-binary", error);
+    /* Whoever is answered by HTTP finds the doors open that were asked for; and the one that was
+     * not takes no address from them. */
+    const struct esk_option_value *values = startup->options->values;
+    const char *kafka_address = values[ESK_OPTION_BIND_KAFKA].text;
+    if (startup->es01) {
+        err = open_door(startup, esk_es01_door(startup->es01), "binary",
+                        values[ESK_OPTION_BIND_BINARY].text, "--bind-binary", error);
     }
-    return err ? err
-               : open_door(startup, esk_http_door(startup->http), "http", ESK_OPTION_BIND, "--bind",
-                           error);
+    if (err == ESK_OK && startup->kafka && kafka_address) {
+        err = open_door(startup, esk_kafka_door(startup->kafka), "kafka", kafka_address,
+                        "--bind-kafka", error);
+    }
+    if (err == ESK_OK) {
+        err = open_door(startup, esk_http_door(startup->http), "http", values[ESK_OPTION_BIND].text,
+                        "--bind", error);
+    }
+    if (err == ESK_OK && !kafka_address) {
+        offer_kafka(startup);
+    }
+    return err;
 }
 
 static void note_expiry(struct startup *startup) {
@@ -332,6 +384,9 @@ static void end(struct startup *startup) {
     }
     if (startup->es01) {
         esk_es01_destroy(startup->es01);
+    }
+    if (startup->kafka) {
+        esk_kafka_destroy(startup->kafka);
     }
     free(startup->other_metrics);
     free(startup->origins);

@@ -12,6 +12,7 @@ import threading
 import time
 
 from harness.http import HttpClient
+from harness.kafka import KafkaClient
 from harness.raw import RawConnection
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -70,7 +71,8 @@ class Broker:
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
-            env={**os.environ, **self.environment},
+            # Not on the command line, which older programs that tests run would refuse.
+            env={**os.environ, "ESKER_BIND_KAFKA": "127.0.0.1:0", **self.environment},
         )
         self._reader = threading.Thread(target=self._read, args=(self.process.stderr,), daemon=True)
         self._reader.start()
@@ -173,6 +175,12 @@ class Broker:
     def client(self, timeout=TIMEOUT_S, key=None):
         """A new HTTP connection of its own, closed when the broker ends; with a key, if given."""
         client = HttpClient(self.address, timeout, key)
+        self._clients.append(client)
+        return client
+
+    def kafka(self, timeout=TIMEOUT_S):
+        """A new connection to the Kafka door, closed when the broker ends."""
+        client = KafkaClient(self.door("kafka"), timeout)
         self._clients.append(client)
         return client
 

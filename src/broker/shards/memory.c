@@ -26,6 +26,18 @@ void esk_broker_memory_give(struct esk_broker_shard *shard, uint64_t bytes) {
     }
 }
 
+bool esk_broker_memory_take_spare(struct esk_broker_shard *shard, uint64_t bytes) {
+    if (atomic_fetch_add(&shard->memory_used, bytes) + bytes > shard->broker->memory_share / 4) {
+        esk_broker_memory_give(shard, bytes);
+        return false;
+    }
+    return true;
+}
+
+void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
+    atomic_fetch_add_explicit(&shard->memory_used, bytes, memory_order_relaxed);
+}
+
 static bool grant(struct esk_broker_shard *shard, struct esk_memory_claim *claim) {
     uint64_t share = shard->broker->memory_share;
     bool is_body = claim->kind == ESK_MEMORY_BODY;

@@ -16,6 +16,10 @@
 
 /* Any loop. false: over the budget, answer 503 or wait. */
 bool esk_broker_memory_take(struct esk_broker_shard *shard, uint64_t bytes);
+/* The same for a part of something large: only while three quarters of the share stay free. */
+bool esk_broker_memory_take_spare(struct esk_broker_shard *shard, uint64_t bytes);
+/* For what is allocated already: counts it, even over the budget. */
+void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes);
 void esk_broker_memory_give(struct esk_broker_shard *shard, uint64_t bytes);
 
 enum esk_memory_kind {

@@ -63,6 +63,10 @@ struct esk_peer {
     uint8_t bytes[ESK_PEER_BYTES];
 };
 struct esk_peer esk_connection_peer(const struct esk_connection *connection);
+/* The address that the client connected to; returns its port. */
+uint16_t esk_connection_local(const struct esk_connection *connection, struct esk_peer *address);
+#define ESK_PEER_TEXT_BYTES 46
+void esk_peer_format(const struct esk_peer *peer, char text[ESK_PEER_TEXT_BYTES]);
 
 /* --- input --- */
 

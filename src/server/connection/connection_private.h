@@ -157,6 +157,9 @@ struct esk_connection *eski_connection_create(struct eski_shard *shard, struct e
 void eski_connection_attend(struct esk_connection *connection);
 void eski_connection_expire(struct esk_connection *connection);
 
+/* peer.c */
+struct esk_peer eski_peer_of(const struct sockaddr_storage *address);
+
 /* input.c */
 void eski_input_read(struct esk_connection *connection);
 void eski_input_keep(struct esk_connection *connection); /* what the door left */

@@ -200,18 +200,6 @@ static void pause_listener(struct eski_listener *listener) {
     eski_deadlines_start(&listener->server->shards[0]);
 }
 
-static struct esk_peer peer_of(const struct sockaddr_storage *address) {
-    struct esk_peer peer = {0};
-    if (address->ss_family == AF_INET6) {
-        memcpy(peer.bytes, &((const struct sockaddr_in6 *)address)->sin6_addr, ESK_PEER_BYTES);
-    } else if (address->ss_family == AF_INET) {
-        peer.bytes[10] = 0xff;
-        peer.bytes[11] = 0xff;
-        memcpy(peer.bytes + 12, &((const struct sockaddr_in *)address)->sin_addr, 4);
-    }
-    return peer;
-}
-
 /* Says once that there is no more room, and once that there is again: when a sixteenth has gone. */
 static void note_room(struct esk_server *server, const char *error) {
     uint32_t open = atomic_load(&server->sockets);
@@ -257,7 +245,7 @@ void eski_listener_accept(struct eski_listener *listener) {
             } else if (server->full_at > 0) {
                 note_room(server, NULL);
             }
-            struct esk_peer peer = peer_of(&address);
+            struct esk_peer peer = eski_peer_of(&address);
             hand_over(listener, fd, &peer);
         } else if (errno == EAGAIN) {
             return;

@@ -129,7 +129,9 @@ static void borrow(struct encoder *e, struct esk_slice bytes) {
 
 static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsigned kind,
                          unsigned flags, const struct esk_slice *value) {
-    uint8_t *at = room(e, FIXED_BYTES_MAX + value->size);
+    bool is_borrowed =
+        e->pieces != NULL && kind >= ESK_KAFKA_RECORDS && value->size >= e->pieces->cut_bytes;
+    uint8_t *at = room(e, FIXED_BYTES_MAX + (is_borrowed ? 0 : value->size));
     if (value->data == NULL) {
         if (!(flags & ESK_KAFKA_NULLABLE))
             return fail_encoding(e, op, "null where none is allowed");
@@ -139,7 +141,7 @@ static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsig
     if (value->size > (kind <= ESK_KAFKA_COMPACT_STRING ? INT16_MAX : INT32_MAX - 1))
         return fail_encoding(e, op, "longer than its length prefix can say");
     at = write_length(kind, (int32_t)value->size, at);
-    if (e->pieces != NULL && kind >= ESK_KAFKA_RECORDS && value->size >= e->pieces->cut_bytes) {
+    if (is_borrowed) {
         done(e, at);
         borrow(e, *value);
         return true;

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The addresses at the two ends of a connection. */
+#include "server/connection/connection_private.h"
+
+#include <arpa/inet.h>
+
+struct esk_peer eski_peer_of(const struct sockaddr_storage *address) {
+    struct esk_peer peer = {0};
+    if (address->ss_family == AF_INET6) {
+        memcpy(peer.bytes, &((const struct sockaddr_in6 *)address)->sin6_addr, ESK_PEER_BYTES);
+    } else if (address->ss_family == AF_INET) {
+        peer.bytes[10] = 0xff;
+        peer.bytes[11] = 0xff;
+        memcpy(peer.bytes + 12, &((const struct sockaddr_in *)address)->sin_addr, 4);
+    }
+    return peer;
+}
+
+uint16_t esk_connection_local(const struct esk_connection *connection, struct esk_peer *address) {
+    struct sockaddr_storage local = {0};
+    socklen_t size = sizeof local;
+    (void)getsockname(connection->fd, (struct sockaddr *)&local, &size); /* else zeros */
+    *address = eski_peer_of(&local);
+    return ntohs(
+        ((const struct sockaddr_in *)&local)->sin_port); /* IPv6 has it at the same place */
+}
+
+void esk_peer_format(const struct esk_peer *peer, char text[ESK_PEER_TEXT_BYTES]) {
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+    if (memcmp(peer->bytes, mapped, sizeof mapped) == 0) {
+        (void)inet_ntop(AF_INET, peer->bytes + sizeof mapped, text, ESK_PEER_TEXT_BYTES);
+    } else {
+        (void)inet_ntop(AF_INET6, peer->bytes, text, ESK_PEER_TEXT_BYTES);
+    }
+}

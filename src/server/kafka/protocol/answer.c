@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The end of a call: its response is encoded at once, and sent when all earlier ones are. */
+#include "server/kafka/protocol/door_private.h"
+
+#include "base/assert.h"
+
+void eski_kafka_answers_write(struct eski_kafka_client *client) {
+    struct esk_connection *connection = client->session.connection;
+    struct esk_link *first;
+    while ((first = esk_list_first(&client->requests)) != NULL) {
+        struct eski_kafka_request *request = ESK_CONTAINER(first, struct eski_kafka_request, link);
+        if (!request->is_ended) {
+            return;
+        }
+        if (esk_connection_is_open(connection)) {
+            esk_connection_write(connection, request->answer.data, request->answer.size);
+        }
+        eski_kafka_request_destroy(request);
+    }
+}
+
+static void end_call(struct eski_kafka_request *request) {
+    struct eski_kafka_client *client = request->client;
+    struct eski_kafka_shard *shard = client->shard;
+    ESK_ASSERT(esk_executor_is_current(&shard->loop->executor));
+    ESK_ASSERT(!request->is_ended);
+    struct eski_kafka_counters *counters =
+        &shard->counters[shard->kafka->by_key[request->key] - shard->kafka->options.apis];
+    esk_counter_add(&counters->requests, 1);
+    esk_counter_add(&counters->errors, request->is_failed);
+    esk_histogram_record(&counters->durations, esk_loop_now_ns(shard->loop) - request->started_ns);
+    request->is_ended = true;
+    request->call.hurry = NULL;
+    if (esk_connection_is_open(client->session.connection)) {
+        eski_kafka_client_wake(client);
+    } else {
+        eski_kafka_request_destroy(request);
+    }
+}
+
+/* Appends room for the size, and the header; returns the layout of what follows. */
+static const struct esk_kafka_layout *write_head(struct eski_kafka_request *request) {
+    int16_t version = request->call.version;
+    const struct esk_kafka_message *message =
+        esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->key, version);
+    esk_buffer_u32(&request->answer, 0);
+    esk_buffer_u32(&request->answer, (uint32_t)request->correlation_id);
+    if (esk_kafka_header_layout(message, version, NULL)->flexible) {
+        esk_buffer_u8(&request->answer, 0); /* no tagged fields */
+    }
+    return esk_kafka_layout_of(message, version);
+}
+
+/* Later answers must not take the place of this one. */
+static void give_up(struct eski_kafka_request *request, struct esk_error *error) {
+    esk_wrap(error, "a response of version %d could not be written", request->call.version);
+    request->answer.size = 0;
+    request->is_failed = true;
+    eski_kafka_client_dismiss(request->client, error->text);
+    esk_connection_abort(request->client->session.connection);
+}
+
+static void encode_answer(struct eski_kafka_request *request, const void *response) {
+    struct esk_buffer *answer = &request->answer;
+    struct esk_error error;
+    if (request->is_bare) {
+        const struct esk_slice *token = response;
+        esk_buffer_u32(answer, 0);
+        esk_buffer_append(answer, token->data, token->size);
+    } else if (esk_kafka_encode(write_head(request), response, answer, &error) != ESK_OK) {
+        give_up(request, &error);
+        return;
+    }
+    esk_store_u32(answer->data, (uint32_t)(answer->size - ESKI_KAFKA_SIZE_BYTES));
+}
+
+void esk_kafka_answer(struct esk_kafka_call *call, const void *response) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    if (response != NULL) {
+        encode_answer(request, response);
+    }
+    end_call(request);
+}
+
+void esk_kafka_answer_records(struct esk_kafka_call *call, const void *response,
+                              void (*send)(struct esk_connection *connection,
+                                           struct esk_slice records)) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    struct esk_connection *connection = call->session->connection;
+    struct esk_buffer *head = &request->answer;
+    struct esk_kafka_pieces pieces;
+    struct esk_error error;
+    ESK_ASSERT(esk_list_first(&request->client->requests) == &request->link);
+    esk_kafka_pieces_init(&pieces, 1);
+    if (esk_kafka_encode_pieces(write_head(request), response, &pieces, &error) != ESK_OK) {
+        give_up(request, &error);
+    } else if (esk_connection_is_open(connection)) {
+        esk_store_u32(head->data, (uint32_t)(head->size - ESKI_KAFKA_SIZE_BYTES + pieces.size));
+        esk_connection_write(connection, head->data, head->size);
+        const struct esk_kafka_piece *piece = (const void *)pieces.pieces.data;
+        const uint8_t *own = pieces.bytes.data;
+        for (size_t left = pieces.pieces.size / sizeof *piece; left > 0; left--, piece++) {
+            if (piece->borrowed != NULL) {
+                send(connection, esk_slice(piece->borrowed, piece->size));
+            } else {
+                esk_connection_write(connection, own, piece->size);
+                own += piece->size;
+            }
+        }
+    }
+    head->size = 0;
+    esk_kafka_pieces_fini(&pieces);
+    end_call(request);
+}
+
+int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char *text) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    struct eski_kafka_shard *shard = request->client->shard;
+    if (err != ESK_OK && !request->is_failed) {
+        struct esk_peer peer = esk_connection_peer(call->session->connection);
+        const struct esk_refusal refusal = {
+            .err = err,
+            .text = text != NULL ? text : esk_err_name(err),
+            .door = "kafka",
+            .operation = shard->kafka->by_key[request->key]->name,
+            .caller = call->caller,
+            .peer = peer.bytes,
+        };
+        esk_refusal_note(&shard->refusals, &refusal, esk_loop_now_ns(shard->loop),
+                         call->options->log);
+        request->is_failed = true;
+    }
+    return (int16_t)esk_err_kafka_code(err);
+}

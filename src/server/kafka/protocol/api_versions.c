@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ApiVersions: the table of APIs, as clients ask for it. */
+#include "server/kafka/protocol/door_private.h"
+
+#include <ctype.h>
+
+/* KIP-511: letters and digits, and between them also '-' and '.'. */
+static bool is_software_name(struct esk_slice name) {
+    for (size_t i = 0; i < name.size; i++) {
+        bool is_inner = i > 0 && i + 1 < name.size;
+        if (!isalnum(name.data[i]) && !(is_inner && (name.data[i] == '-' || name.data[i] == '.'))) {
+            return false;
+        }
+    }
+    return name.size > 0;
+}
+
+static int16_t check_request(const struct esk_kafka_call *call) {
+    const struct esk_kafka_api_versions_request *request = call->request;
+    if (request == NULL) { /* of a version that could not be read */
+        return ESK_KAFKA_ERR_UNSUPPORTED_VERSION;
+    }
+    if (call->version >= 3 && (!is_software_name(request->client_software_name) ||
+                               !is_software_name(request->client_software_version))) {
+        return ESK_KAFKA_ERR_INVALID_REQUEST;
+    }
+    return ESK_KAFKA_ERR_NONE;
+}
+
+void esk_kafka_api_versions(struct esk_kafka_call *call) {
+    const struct esk_kafka *kafka = eski_kafka_request_of(call)->client->shard->kafka;
+    struct esk_kafka_api_versions_response_api_version keys[ESKI_KAFKA_KEYS];
+    struct esk_kafka_api_versions_response response = {
+        .error_code = check_request(call),
+        .api_keys.items = keys,
+        .finalized_features_epoch = -1,
+    };
+    bool tells = response.error_code == ESK_KAFKA_ERR_NONE || call->request == NULL;
+    for (int16_t key = 0; key < ESKI_KAFKA_KEYS && tells; key++) {
+        const struct esk_kafka_api *api = kafka->by_key[key];
+        if (api != NULL) {
+            keys[response.api_keys.count++] = (struct esk_kafka_api_versions_response_api_version){
+                key, api->version_min, api->version_max, NULL};
+        }
+    }
+    esk_kafka_answer(call, &response);
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A client is made with its connection and outlives it until the last of its requests has ended. */
+#include "server/kafka/protocol/door_private.h"
+
+#include "base/assert.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TELL_NS 1000000000
+
+static void set_addresses(struct esk_kafka_session *session, const char *advertised) {
+    struct esk_peer peer = esk_connection_peer(session->connection);
+    session->client_host[0] = '/';
+    esk_peer_format(&peer, session->client_host + 1);
+    if (advertised == NULL) {
+        struct esk_peer local;
+        session->port = esk_connection_local(session->connection, &local);
+        esk_peer_format(&local, session->host);
+        return;
+    }
+    const char *colon = strrchr(advertised, ':');
+    int bracket = advertised[0] == '[';
+    (void)snprintf(session->host, sizeof session->host, "%.*s",
+                   (int)(colon - advertised) - 2 * bracket, advertised + bracket);
+    session->port = (int32_t)strtol(colon + 1, NULL, 10);
+}
+
+static void on_throttle_over(struct esk_timer *timer) {
+    struct eski_kafka_client *client = ESK_CONTAINER(timer, struct eski_kafka_client, throttle);
+    client->is_throttled = false;
+    eski_kafka_client_wake(client);
+}
+
+static void on_revoked(struct esk_key_watch *watch) {
+    struct eski_kafka_client *client = ESK_CONTAINER(watch, struct eski_kafka_client, watch);
+    eski_kafka_client_dismiss(client, "its key was revoked");
+    esk_connection_abort(client->session.connection);
+}
+
+struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shard,
+                                                   struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_alloc_zeroed(1, sizeof *client);
+    client->shard = shard;
+    client->holds = 1;
+    client->throttle.run = on_throttle_over;
+    client->watch.revoked = on_revoked;
+    esk_list_init(&client->requests);
+    client->session.connection = connection;
+    client->session.is_admitted = !esk_broker_auth_required(shard->broker);
+    client->session.caller.admin = client->session.is_admitted;
+    set_addresses(&client->session, shard->kafka->options.advertised);
+    esk_connection_retain(connection);
+    return client;
+}
+
+void eski_kafka_client_release(struct eski_kafka_client *client) {
+    ESK_ASSERT(client->holds > 0);
+    if (--client->holds > 0) {
+        return;
+    }
+    struct esk_connection *connection = client->session.connection;
+    esk_timer_stop(client->shard->loop, &client->throttle);
+    esk_key_watch_end(&client->watch);
+    esk_caller_release(&client->session.caller);
+    free(client->session.sasl);
+    free(client);
+    esk_connection_release(connection);
+}
+
+void eski_kafka_client_wake(struct eski_kafka_client *client) {
+    if (!client->is_serving) {
+        esk_connection_wake(client->session.connection);
+    }
+}
+
+void eski_kafka_client_dismiss(struct eski_kafka_client *client, const char *reason) {
+    struct esk_kafka *kafka = client->shard->kafka;
+    uint64_t now_ns = esk_loop_now_ns(client->shard->loop);
+    uint_fast64_t told_ns = atomic_load(&kafka->told_ns);
+    client->is_ending = true;
+    eski_kafka_client_wake(client);
+    if ((told_ns == 0 || now_ns >= told_ns + TELL_NS) &&
+        atomic_compare_exchange_strong(&kafka->told_ns, &told_ns, now_ns)) {
+        ESK_LOG(kafka->options.log, ESK_LOG_WARN, "connection-closed", reason,
+                esk_field_text("door", "kafka"),
+                esk_field_text("client", client->session.client_host + 1));
+    }
+}
+
+void esk_kafka_session_admit(struct esk_kafka_session *session, struct esk_caller *caller) {
+    struct eski_kafka_client *client = ESK_CONTAINER(session, struct eski_kafka_client, session);
+    esk_key_watch_end(&client->watch);
+    esk_caller_release(&session->caller);
+    session->caller = *caller;
+    *caller = (struct esk_caller){0};
+    session->is_admitted = true;
+    if (session->caller.key != NULL) {
+        esk_key_watch(session->caller.key, &client->watch);
+    }
+}
+
+void esk_kafka_close_behind(struct esk_kafka_call *call, const char *reason) {
+    eski_kafka_client_dismiss(eski_kafka_request_of(call)->client, reason);
+}
+
+void esk_kafka_throttle(struct esk_kafka_call *call, uint32_t delay_ms) {
+    struct eski_kafka_client *client = eski_kafka_request_of(call)->client;
+    struct esk_loop *loop = client->shard->loop;
+    if (delay_ms > 0) {
+        client->is_throttled = true;
+        esk_timer_start(loop, &client->throttle,
+                        esk_loop_now_ns(loop) + (uint64_t)delay_ms * 1000000);
+    }
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From a whole frame to its handler. A frame that is not what its header says ends the connection,
+ * as in Kafka: there is no response that could say so. */
+#include "server/kafka/protocol/door_private.h"
+
+#include "base/assert.h"
+
+/* What the structs of one request may take: some 200,000 partitions of a Fetch. */
+#define DECODED_BYTES_MAX (16u << 20)
+#define UNCHARGED_BYTES_MAX (64 * 1024)
+
+static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_error *error) {
+    struct esk_kafka_call *call = &request->call;
+    const struct esk_kafka_message *message =
+        esk_kafka_message_find(ESK_KAFKA_REQUEST, request->key, call->version);
+    struct esk_slice bytes = esk_buffer_slice(&request->frame);
+    const void *decoded;
+    size_t used;
+    enum esk_err err = esk_kafka_decode(esk_kafka_header_layout(message, call->version, NULL),
+                                        bytes, &call->arena, &decoded, &used, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    const struct esk_kafka_request_header *header = decoded;
+    if (header->client_id.data != NULL) {
+        call->client_id = header->client_id;
+    }
+    return esk_kafka_decode_message(message, call->version,
+                                    esk_slice(bytes.data + used, bytes.size - used), &call->arena,
+                                    &call->request, &used, error);
+}
+
+/* The API's response with every field at its default, but for its ErrorCode. */
+static void answer_not_admin(struct eski_kafka_request *request) {
+    struct esk_kafka_call *call = &request->call;
+    const struct esk_kafka_layout *layout = esk_kafka_layout_of(
+        esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->key, call->version), call->version);
+    static const char text[] = "this needs a key with the grant admin";
+    const struct esk_slice message = esk_slice_text(text);
+    const int16_t code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
+    uint8_t *response = esk_kafka_alloc(call, 1, layout->struct_bytes);
+    memcpy(response, layout->defaults, layout->struct_bytes);
+    for (const struct esk_kafka_op *op = layout->ops; op < layout->ops + layout->plain_count;
+         op++) {
+        if (strcmp(op->field->name, "ErrorCode") == 0) {
+            memcpy(response + op->offset, &code, sizeof code);
+        } else if (strcmp(op->field->name, "ErrorMessage") == 0) {
+            memcpy(response + op->offset, &message, sizeof message);
+        }
+    }
+    (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, text);
+    esk_kafka_answer(call, response);
+}
+
+void eski_kafka_dispatch(struct eski_kafka_request *request) {
+    struct eski_kafka_client *client = request->client;
+    struct esk_kafka_call *call = &request->call;
+    const struct esk_kafka_api *api = client->shard->kafka->by_key[request->key];
+    ESK_ASSERT(request->frame.size == request->frame_bytes);
+    request->started_ns = esk_loop_now_ns(client->shard->loop);
+    esk_list_append(&client->requests, &request->link);
+    if (request->is_bare) {
+        struct esk_slice *token = esk_kafka_alloc(call, 1, sizeof *token);
+        *token = request->frame.size > 0 ? esk_buffer_slice(&request->frame) : esk_slice("", 0);
+        call->request = token;
+        client->session.bare_handler(call);
+        return;
+    }
+    request->correlation_id = (int32_t)esk_load_u32(request->frame.data + 4);
+    if (call->version < api->version_min || call->version > api->version_max) {
+        ESK_ASSERT(request->key == ESKI_KAFKA_API_VERSIONS_KEY);
+        call->version = 0; /* the one form that every client reads */
+        api->handler(call);
+        return;
+    }
+    struct esk_error error;
+    call->arena.limit_bytes = DECODED_BYTES_MAX;
+    enum esk_err err = decode_frame(request, &error);
+    call->arena.limit_bytes = 0;
+    if (call->arena.bytes > UNCHARGED_BYTES_MAX) {
+        esk_kafka_charge(call, call->arena.bytes);
+    }
+    if (err != ESK_OK) {
+        request->is_failed = true;
+        esk_kafka_close_behind(call, error.text);
+        esk_kafka_answer(call, NULL);
+    } else if (api->grant == ESK_KAFKA_ADMIN && !call->caller->admin) {
+        answer_not_admin(request);
+    } else {
+        api->handler(call);
+    }
+}

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The door on the connection layer. What a client sent before it hung up is still done, since
+ * producers without acknowledgements rely on that; what only waits is hurried. */
+#include "server/kafka/protocol/door_private.h"
+
+#include "base/assert.h"
+
+#include <stdlib.h>
+
+#define ADMISSION_MS 10000 /* from the connection to the end of its authentication */
+#define FRAME_MS 30000     /* for a frame, besides a second for each 16 KiB that came */
+
+static struct eski_kafka_shard *shard_of(const struct esk_connection *connection) {
+    struct esk_kafka *kafka = esk_connection_door(connection)->context;
+    return &kafka->shards[esk_connection_shard(connection)];
+}
+
+static void on_opened(struct esk_connection *connection) {
+    struct eski_kafka_shard *shard = shard_of(connection);
+    struct eski_kafka_client *client = eski_kafka_client_create(shard, connection);
+    struct esk_peer peer = esk_connection_peer(connection);
+    esk_connection_set_data(connection, client);
+    esk_connection_set_deadline(connection, ADMISSION_MS);
+    esk_counter_add(&shard->connections, 1);
+    if (esk_connection_is_extra(connection)) { /* the place is for health checks */
+        esk_connection_abort(connection);
+        return;
+    }
+    client->is_counted = esk_addresses_enter(shard->kafka->addresses, &peer);
+    if (!client->is_counted) {
+        eski_kafka_client_dismiss(
+            client, "its address has too many connections, --kafka-max-connections-per-ip");
+        esk_connection_abort(connection);
+    }
+}
+
+static void hurry_newest(struct eski_kafka_client *client) {
+    struct eski_kafka_request *request = eski_kafka_newest(client);
+    if (request != NULL && request->call.hurry != NULL) {
+        void (*hurry)(struct esk_kafka_call * call) = request->call.hurry;
+        request->call.hurry = NULL;
+        hurry(&request->call);
+        esk_connection_wake(client->session.connection);
+    }
+}
+
+static void on_closed(struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_connection_data(connection);
+    struct eski_kafka_shard *shard = client->shard;
+    struct esk_peer peer = esk_connection_peer(connection);
+    if (client->is_counted) {
+        esk_addresses_leave(shard->kafka->addresses, &peer);
+    }
+    esk_counter_set(&shard->connections, esk_counter_get(&shard->connections) - 1);
+    eski_kafka_frames_drop(client);
+    hurry_newest(client);
+    for (struct esk_link *link = client->requests.next; link != &client->requests;) {
+        struct eski_kafka_request *request = ESK_CONTAINER(link, struct eski_kafka_request, link);
+        link = link->next;
+        if (request->is_ended) {
+            eski_kafka_request_destroy(request);
+        }
+    }
+    eski_kafka_client_release(client);
+}
+
+static uint32_t patience_ms(const struct eski_kafka_client *client) {
+    uint32_t idle_ms = client->shard->kafka->options.idle_ms;
+    const struct eski_kafka_request *incoming = client->incoming;
+    if (client->partial_since_ns == 0) {
+        return client->holds > 1 || client->is_throttled ? 0 : idle_ms;
+    }
+    uint32_t frame_ms =
+        esk_connection_receive_ms(esk_loop_now_ns(client->shard->loop) - client->partial_since_ns,
+                                  FRAME_MS, incoming != NULL && incoming->claim.is_granted,
+                                  incoming != NULL ? incoming->frame.size : 0);
+    /* However much came: one that falls silent does not keep it. */
+    uint32_t silence_ms = idle_ms < FRAME_MS ? idle_ms : FRAME_MS;
+    return frame_ms < silence_ms ? frame_ms : silence_ms;
+}
+
+static void on_serve(struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_connection_data(connection);
+    client->is_serving = true;
+    client->is_ending |= esk_connection_stopping(connection);
+    eski_kafka_answers_write(client);
+    eski_kafka_frames_take(client);
+    if (client->is_ending || esk_connection_input_ending(connection)) {
+        hurry_newest(client);
+    }
+    client->is_serving = false;
+    if (client->is_ending && esk_list_empty(&client->requests)) {
+        esk_connection_set_deadline(connection, 0);
+        esk_connection_finish(connection);
+    } else if (client->session.is_admitted) {
+        esk_connection_set_deadline(connection, patience_ms(client));
+    }
+}
+
+static void on_expired(struct esk_connection *connection) {
+    struct eski_kafka_client *client = esk_connection_data(connection);
+    if (client->partial_since_ns != 0) {
+        eski_kafka_client_dismiss(client, "the rest of a request did not come in time");
+    }
+    client->is_ending = true;
+}
+
+/* Input was read and is lost. Clients send again what a connection leaves unanswered. */
+static void on_overloaded(struct esk_connection *connection) {
+    eski_kafka_client_dismiss(esk_connection_data(connection),
+                              "the broker's memory for requests is in use, --memory");
+}
+
+static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
+    struct eski_kafka_shard *shard = shard_of(connection);
+    esk_counter_add(succeeded ? &shard->handshakes_done : &shard->handshakes_failed, 1);
+}
+
+/* --- life --- */
+
+static void init_shard(struct esk_kafka *kafka, uint32_t number) {
+    struct eski_kafka_shard *shard = &kafka->shards[number];
+    shard->kafka = kafka;
+    shard->broker = esk_broker_shard(kafka->options.broker, number);
+    shard->loop = esk_broker_shard_loop(shard->broker);
+    esk_list_init(&shard->pool);
+    shard->counters = esk_alloc_zeroed(kafka->api_count, sizeof *shard->counters);
+    struct esk_metrics *metrics = shard->metrics = esk_metrics_create(number);
+    for (uint32_t i = 0; i < kafka->api_count; i++) {
+        const char *labels[] = {"kafka", kafka->options.apis[i].name};
+        const struct eski_kafka_counters *counters = &shard->counters[i];
+        esk_metrics_add(metrics, ESK_METRIC_REQUESTS_TOTAL, labels, &counters->requests);
+        esk_metrics_add(metrics, ESK_METRIC_REQUEST_ERRORS_TOTAL, labels, &counters->errors);
+        esk_metrics_add_histogram(metrics, ESK_METRIC_REQUEST_DURATION_SECONDS, labels,
+                                  &counters->durations);
+    }
+    esk_refusals_register(&shard->refusals, metrics, "kafka");
+    const char *done[] = {"kafka", "done"};
+    const char *failed[] = {"kafka", "failed"};
+    esk_metrics_add(metrics, ESK_METRIC_CONNECTIONS, done, &shard->connections);
+    esk_metrics_add(metrics, ESK_METRIC_TLS_HANDSHAKES_TOTAL, done, &shard->handshakes_done);
+    esk_metrics_add(metrics, ESK_METRIC_TLS_HANDSHAKES_TOTAL, failed, &shard->handshakes_failed);
+}
+
+static void index_api(struct esk_kafka *kafka, const struct esk_kafka_api *api) {
+    const struct esk_kafka_message *message =
+        esk_kafka_api_find(api->name, ESK_KAFKA_REQUEST, false);
+    ESK_ASSERT(message != NULL);
+    ESK_ASSERT(message->api_key < ESKI_KAFKA_KEYS);
+    ESK_ASSERT(api->version_max <= message->version_max);
+    ESK_ASSERT(esk_kafka_message_find(ESK_KAFKA_REQUEST, message->api_key, api->version_min));
+    kafka->by_key[message->api_key] = api;
+    kafka->api_count++;
+}
+
+struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
+    static const struct esk_door_ops ops = {on_opened, on_serve, on_expired, on_closed};
+    struct esk_kafka *kafka = esk_alloc_zeroed(1, sizeof *kafka);
+    kafka->options = *options;
+    kafka->door.ops = &ops;
+    kafka->door.context = kafka;
+    kafka->door.overloaded = on_overloaded;
+    kafka->door.handshake_ended = on_handshake_ended;
+    for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
+        index_api(kafka, api);
+    }
+    kafka->addresses = esk_addresses_create(options->connections_per_address_max);
+    /* Compressed batches are inflated to be checked, which can take every core. */
+    kafka->helper = esk_worker_create(options->platform, "kafka", options->shard_count);
+    kafka->shards = esk_alloc_zeroed(options->shard_count, sizeof *kafka->shards);
+    for (uint32_t i = 0; i < options->shard_count; i++) {
+        init_shard(kafka, i);
+    }
+    return kafka;
+}
+
+void esk_kafka_destroy(struct esk_kafka *kafka) {
+    esk_worker_destroy(kafka->options.platform, kafka->helper);
+    for (uint32_t i = 0; i < kafka->options.shard_count; i++) {
+        eski_kafka_pool_fini(&kafka->shards[i]);
+        esk_metrics_destroy(kafka->shards[i].metrics);
+        free(kafka->shards[i].counters);
+    }
+    esk_addresses_destroy(kafka->addresses);
+    free(kafka->shards);
+    free(kafka);
+}
+
+struct esk_door *esk_kafka_door(struct esk_kafka *kafka) {
+    return &kafka->door;
+}
+
+const struct esk_metrics *esk_kafka_metrics(const struct esk_kafka *kafka, uint32_t shard) {
+    return kafka->shards[shard].metrics;
+}

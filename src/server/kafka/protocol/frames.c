@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From input to requests. A frame is judged by its first eight bytes before anything is allocated.
+ *
+ * Its memory grows with the bytes that really came, so announcing a size holds nothing that others
+ * need. When the budget has nothing to spare, the frame claims all of its rest and its client is
+ * not read from until that is granted; one claim always is, so half-read frames never block each
+ * other.
+ */
+#include "server/kafka/protocol/door_private.h"
+
+#include "model/limits.h"
+
+#define HEAD_BYTES 8                    /* size, API key, version */
+#define HEADER_BYTES_MIN 10             /* key, version, correlation id, a null client id */
+#define STRANGER_BYTES_MAX (512 * 1024) /* before authentication, as in Kafka */
+#define SMALL_BYTES_MAX (64 * 1024)     /* such a frame may use all of the budget */
+#define AHEAD_FACTOR 64                 /* memory for so many bytes for each that came, */
+#define AHEAD_BYTES_MAX (1280 * 1024)   /* up to a usual request; from there on it doubles */
+#define DIRECT_BYTES_MIN (16 * 1024)    /* a longer rest is read to where it is collected, */
+#define DIRECT_BYTES_MAX (1280 * 1024)  /* so much in a turn */
+#define FRAMES_PER_TURN 64
+
+static size_t smaller(size_t a, size_t b) {
+    return a < b ? a : b;
+}
+
+/* --- collecting --- */
+
+/* No bytes go to its memory any more. */
+static struct eski_kafka_request *take_incoming(struct eski_kafka_client *client) {
+    struct eski_kafka_request *request = client->incoming;
+    client->incoming = NULL;
+    client->partial_since_ns = 0;
+    esk_connection_read_into(client->session.connection, NULL, 0);
+    return request;
+}
+
+void eski_kafka_frames_drop(struct eski_kafka_client *client) {
+    struct eski_kafka_request *request = take_incoming(client);
+    if (request != NULL) {
+        eski_kafka_request_destroy(request);
+    }
+}
+
+static void on_granted(struct esk_memory_claim *claim) {
+    struct eski_kafka_request *request = ESK_CONTAINER(claim, struct eski_kafka_request, claim);
+    request->is_claiming = false;
+    eski_kafka_client_wake(request->client);
+}
+
+/* Has the budget cover `bytes` of the frame; false: it waits in line. */
+static bool cover(struct eski_kafka_request *request, size_t bytes) {
+    struct esk_broker_shard *broker = request->call.broker;
+    if (request->claim.is_granted || bytes <= request->charged_bytes) {
+        return true;
+    }
+    uint64_t more = bytes - request->charged_bytes;
+    if (request->frame_bytes <= SMALL_BYTES_MAX ? esk_broker_memory_take(broker, more)
+                                                : esk_broker_memory_take_spare(broker, more)) {
+        request->charged_bytes = bytes;
+        return true;
+    }
+    request->claim = (struct esk_memory_claim){
+        .kind = ESK_MEMORY_BODY,
+        .bytes = request->frame_bytes - request->charged_bytes,
+        .granted = on_granted,
+    };
+    request->is_claiming = !esk_broker_memory_claim(broker, &request->claim);
+    return !request->is_claiming;
+}
+
+/* Room for the first `have` bytes of the frame, and for some that are to come. */
+static bool make_room(struct eski_kafka_request *request, size_t have) {
+    struct esk_buffer *frame = &request->frame;
+    if (have < frame->capacity && frame->size > 0) {
+        return true;
+    }
+    size_t ahead = have > AHEAD_BYTES_MAX ? have : smaller(have * AHEAD_FACTOR, AHEAD_BYTES_MAX);
+    size_t capacity = smaller(have + ahead, request->frame_bytes);
+    if (!cover(request, capacity)) {
+        return false;
+    }
+    if (capacity > frame->capacity) {
+        frame->data = esk_realloc(frame->data, capacity);
+        frame->capacity = capacity;
+    }
+    return true;
+}
+
+/* Takes what came of the incoming frame; true: it was whole, and has begun. */
+static bool collect_frame(struct eski_kafka_client *client) {
+    struct esk_connection *connection = client->session.connection;
+    struct eski_kafka_request *request = client->incoming;
+    struct esk_buffer *frame = &request->frame;
+    struct esk_slice input = esk_connection_input(connection);
+    frame->size += esk_connection_read_count(connection);
+    esk_connection_read_into(connection, NULL, 0);
+    size_t size = smaller(input.size, request->frame_bytes - frame->size);
+    if (!make_room(request, frame->size + size)) {
+        return false;
+    }
+    if (size > 0) {
+        esk_buffer_append(frame, input.data, size);
+        esk_connection_consume(connection, size);
+    }
+    if (frame->size == request->frame_bytes) {
+        eski_kafka_dispatch(take_incoming(client));
+        return true;
+    }
+    size_t room = smaller(frame->capacity, request->frame_bytes) - frame->size;
+    if (room >= DIRECT_BYTES_MIN) {
+        esk_connection_read_into(connection, frame->data + frame->size,
+                                 smaller(room, DIRECT_BYTES_MAX));
+    }
+    return false;
+}
+
+/* --- beginning --- */
+
+static enum esk_err check_size(const struct eski_kafka_client *client, const uint8_t *head,
+                               struct esk_error *error) {
+    uint32_t size = esk_load_u32(head);
+    bool is_bare = client->session.bare_handler != NULL;
+    uint32_t most =
+        client->session.is_admitted && !is_bare ? ESK_KAFKA_REQUEST_BYTES_MAX : STRANGER_BYTES_MAX;
+    if (size <= most && (size >= HEADER_BYTES_MIN || is_bare)) {
+        return ESK_OK;
+    }
+    if (head[0] == 0x16 && head[1] == 3) {
+        return esk_fail(error, ESK_ERR_INVALID, "the client speaks TLS; see --tls-cert");
+    }
+    if (head[0] >= 'A' && head[0] <= 'Z' && head[1] >= 'A' && head[1] <= 'Z') {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the client speaks HTTP or another protocol; this door speaks Kafka's");
+    }
+    return esk_fail(error, ESK_ERR_INVALID, "a request of %d bytes; allowed are %d to %u",
+                    (int32_t)size, HEADER_BYTES_MIN, most);
+}
+
+static enum esk_err check_api(const struct eski_kafka_client *client, int16_t key, int16_t version,
+                              struct esk_error *error) {
+    const struct esk_kafka_api *api =
+        key >= 0 && key < ESKI_KAFKA_KEYS ? client->shard->kafka->by_key[key] : NULL;
+    if (api == NULL) {
+        return esk_fail(error, ESK_ERR_UNSUPPORTED, "API key %d is not served", key);
+    }
+    if ((version < api->version_min || version > api->version_max) &&
+        key != ESKI_KAFKA_API_VERSIONS_KEY) {
+        return esk_fail(error, ESK_ERR_UNSUPPORTED, "%s v%d; served are v%d to v%d", api->name,
+                        version, api->version_min, api->version_max);
+    }
+    if (!client->session.is_admitted && api->grant != ESK_KAFKA_ANYONE) {
+        return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
+                        "%s before authentication; a key is required, by SASL", api->name);
+    }
+    return ESK_OK;
+}
+
+/* Makes the frame at the front of the input the incoming one, if its head is there and right. */
+static void open_frame(struct eski_kafka_client *client) {
+    struct esk_slice input = esk_connection_input(client->session.connection);
+    bool is_bare = client->session.bare_handler != NULL;
+    struct esk_error error;
+    if (input.size >= ESKI_KAFKA_SIZE_BYTES && check_size(client, input.data, &error) != ESK_OK) {
+        eski_kafka_client_dismiss(client, error.text);
+        return;
+    }
+    if (input.size < (is_bare ? ESKI_KAFKA_SIZE_BYTES : HEAD_BYTES)) {
+        return;
+    }
+    int16_t key = (int16_t)(is_bare ? ESKI_KAFKA_BARE_KEY : esk_load_u16(input.data + 4));
+    int16_t version = (int16_t)(is_bare ? 0 : esk_load_u16(input.data + 6));
+    if (check_api(client, key, version, &error) != ESK_OK) {
+        eski_kafka_client_dismiss(client, error.text);
+        return;
+    }
+    struct eski_kafka_request *request = eski_kafka_request_create(client);
+    request->key = key;
+    request->call.version = version;
+    request->is_bare = is_bare;
+    request->frame_bytes = esk_load_u32(input.data);
+    client->incoming = request;
+    esk_connection_consume(client->session.connection, ESKI_KAFKA_SIZE_BYTES);
+}
+
+/* Whether the broker, and not the client, is why nothing more begins now. */
+static bool is_held_back(const struct eski_kafka_client *client) {
+    const struct esk_connection *connection = client->session.connection;
+    if (client->incoming != NULL) {
+        return client->incoming->is_claiming;
+    }
+    if (client->is_throttled ||
+        esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+        return true;
+    }
+    const struct eski_kafka_request *newest = eski_kafka_newest(client);
+    if (newest == NULL) {
+        return false;
+    }
+    struct esk_slice input = esk_connection_input(connection);
+    return !newest->overlaps || client->holds > ESK_CONNECTION_REQUESTS_MAX ||
+           (input.size >= HEAD_BYTES && esk_load_u16(input.data + 4) != newest->key);
+}
+
+void eski_kafka_frames_take(struct eski_kafka_client *client) {
+    struct esk_connection *connection = client->session.connection;
+    for (unsigned taken = 0; !client->is_ending && !is_held_back(client); taken++) {
+        if (taken == FRAMES_PER_TURN) {
+            esk_connection_wake(connection);
+            return;
+        }
+        if (client->incoming == NULL) {
+            open_frame(client);
+        }
+        if (client->incoming == NULL || !collect_frame(client)) {
+            break;
+        }
+        eski_kafka_answers_write(client);
+    }
+    bool awaits_client = !client->is_ending && !is_held_back(client);
+    bool is_partial = client->incoming != NULL || esk_connection_input(connection).size > 0;
+    client->is_ending |= awaits_client && esk_connection_input_ended(connection);
+    esk_connection_want_input(connection, awaits_client);
+    if (client->is_ending) {
+        eski_kafka_frames_drop(client);
+    } else if (!awaits_client || !is_partial) {
+        client->partial_since_ns = 0;
+    } else if (client->partial_since_ns == 0) {
+        client->partial_since_ns = esk_loop_now_ns(client->shard->loop);
+    }
+}

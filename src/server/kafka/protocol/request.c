@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A request's memory, and its way to the helper and back. A shard reuses its requests with their
+ * small buffers, so a small request allocates nothing. */
+#include "server/kafka/protocol/door_private.h"
+
+#include "base/assert.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define POOL_MAX 128
+#define BYTES_KEPT 4096 /* of each buffer of a request in the pool */
+
+struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *client) {
+    struct eski_kafka_shard *shard = client->shard;
+    struct esk_link *pooled = esk_list_first(&shard->pool);
+    struct eski_kafka_request *request;
+    if (pooled != NULL) {
+        esk_list_remove(pooled);
+        shard->pool_count--;
+        request = ESK_CONTAINER(pooled, struct eski_kafka_request, link);
+    } else {
+        request = esk_alloc_zeroed(1, sizeof *request);
+    }
+    *request = (struct eski_kafka_request){
+        .call = {.client_id = esk_slice("", 0),
+                 .session = &client->session,
+                 .caller = &client->session.caller,
+                 .broker = shard->broker,
+                 .options = &shard->kafka->options,
+                 .arena = request->call.arena},
+        .client = client,
+        .frame = request->frame,
+        .answer = request->answer,
+    };
+    esk_list_init(&request->link);
+    client->holds++;
+    return request;
+}
+
+static void empty_buffer(struct esk_buffer *buffer) {
+    if (buffer->capacity > BYTES_KEPT) {
+        esk_buffer_fini(buffer);
+    }
+    buffer->size = 0;
+}
+
+static void free_request(struct eski_kafka_request *request) {
+    esk_buffer_fini(&request->frame);
+    esk_buffer_fini(&request->answer);
+    esk_arena_fini(&request->call.arena);
+    free(request);
+}
+
+void eski_kafka_request_destroy(struct eski_kafka_request *request) {
+    struct eski_kafka_client *client = request->client;
+    struct eski_kafka_shard *shard = client->shard;
+    esk_list_remove(&request->link);
+    esk_broker_memory_give(shard->broker, request->charged_bytes);
+    esk_broker_memory_settle(shard->broker, &request->claim);
+    if (shard->pool_count < POOL_MAX) {
+        empty_buffer(&request->frame);
+        empty_buffer(&request->answer);
+        esk_arena_reset(&request->call.arena);
+        esk_list_prepend(&shard->pool, &request->link);
+        shard->pool_count++;
+    } else {
+        free_request(request);
+    }
+    eski_kafka_client_release(client);
+}
+
+void eski_kafka_pool_fini(struct eski_kafka_shard *shard) {
+    for (struct esk_link *link = shard->pool.next, *next; link != &shard->pool; link = next) {
+        next = link->next;
+        free_request(ESK_CONTAINER(link, struct eski_kafka_request, link));
+    }
+}
+
+void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
+    void *room = esk_arena_alloc_array(&call->arena, count, size);
+    ESK_ASSERT(room != NULL); /* also: the count was not that of a null array */
+    return memset(room, 0, count * size);
+}
+
+struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *format, ...) {
+    char text[2 * ESK_ERROR_TEXT_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return esk_arena_copy(&call->arena, esk_slice_text(text));
+}
+
+void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes) {
+    esk_broker_memory_count(call->broker, bytes);
+    eski_kafka_request_of(call)->charged_bytes += bytes;
+}
+
+void esk_kafka_overlap(struct esk_kafka_call *call) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    request->overlaps = true;
+    call->request = NULL;
+    empty_buffer(&request->frame);
+    eski_kafka_client_wake(request->client);
+}
+
+static void run_in_loop(struct esk_mail *mail) {
+    struct eski_kafka_request *request = ESK_CONTAINER(mail, struct eski_kafka_request, mail);
+    request->back(&request->call);
+}
+
+static void run_on_helper(struct esk_mail *mail) {
+    struct eski_kafka_request *request = ESK_CONTAINER(mail, struct eski_kafka_request, mail);
+    request->work(&request->call);
+    mail->run = run_in_loop;
+    esk_post(&request->client->shard->loop->executor, mail);
+}
+
+void esk_kafka_defer(struct esk_kafka_call *call, void (*work)(struct esk_kafka_call *call),
+                     void (*back)(struct esk_kafka_call *call)) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    request->work = work;
+    request->back = back;
+    request->mail.run = run_on_helper;
+    esk_post(request->client->shard->kafka->helper, &request->mail);
+}

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Handlers of the APIs for records in and out. */
+#ifndef ESK_SERVER_KAFKA_RECORDS_HANDLERS_H
+#define ESK_SERVER_KAFKA_RECORDS_HANDLERS_H
+
+#include "server/kafka/protocol/call.h"
+
+#endif
