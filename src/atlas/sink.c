@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "atlas/sink.h"
+#include "model/uuid.h"
 #include "wire/json/base64.h"
 #include "wire/kafka/utf8.h"
 
@@ -189,17 +190,7 @@ static const char uuid_alphabet[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 void esk_atlas_uuid_text(struct esk_slice uuid, char text[ESK_ATLAS_UUID_CHARS + 1]) {
-    unsigned bits = 0;
-    unsigned count = 0;
-    size_t length = 0;
-    for (size_t i = 0; i < uuid.size; i++) {
-        bits = bits << 8 | uuid.data[i];
-        for (count += 8; count >= 6; count -= 6)
-            text[length++] = uuid_alphabet[bits >> (count - 6) & 63];
-        bits &= (1U << count) - 1;
-    }
-    text[length++] = uuid_alphabet[bits << (6 - count) & 63];
-    text[length] = '\0';
+    esk_uuid_text(uuid.data, text);
 }
 
 bool esk_atlas_uuid_parse(struct esk_slice text, uint8_t uuid[16]) {

@@ -22,6 +22,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_TOPIC_CONFIGURED:
     case ESK_CATALOGUE_TOPIC_DEFINED:
     case ESK_CATALOGUE_TOPIC_SETTINGS:
+    case ESK_CATALOGUE_PARTITIONS_ADDED:
+    case ESK_CATALOGUE_CLUSTER_IDENTIFIED:
     case ESK_CATALOGUE_TOPIC_DELETED:
     case ESK_CATALOGUE_TOPIC_GONE:
     case ESK_CATALOGUE_NEXT_GROUP:
@@ -84,6 +86,7 @@ void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_gr
         .next_group = first_topic_group,
     };
     esk_map_init(&catalogue->by_name);
+    esk_map_init(&catalogue->by_uuid);
     esk_u64_map_init(&catalogue->by_id);
     esk_owners_init(&catalogue->owners);
     esk_producers_init(&catalogue->producers);

@@ -13,6 +13,8 @@
 #include "catalogue/schemas.h"
 #include "model/entries.h"
 #include "model/topic_config.h"
+#include "model/topic_groups.h"
+#include "model/uuid.h"
 #include "partition/partition.h"
 
 #include <stdatomic.h>
@@ -30,8 +32,10 @@ void esk_topic_cursor_retain(struct esk_topic_cursor *cursor);
 void esk_topic_cursor_release(struct esk_topic_cursor *cursor);
 
 struct esk_topic {
-    uint64_t first_group; /* also the topic's id */
-    uint32_t partition_count;
+    uint64_t first_group; /* the topic's id */
+    struct esk_topic_groups groups;
+    struct esk_uuid uuid;
+    uint32_t partition_count;   /* that serve: added ones count from esk_topic_serve on */
     bool serving;               /* false while its partitions are being made: not to be seen yet */
     bool deleted;               /* tombstone: files are still going */
     struct esk_block *settings; /* those that were set, in their stored form */
@@ -41,6 +45,12 @@ struct esk_topic {
     char name[]; /* with a NUL */
 };
 
+/* All partitions that its entries name have been made. */
+static inline void esk_topic_serve(struct esk_topic *topic) {
+    topic->serving = true;
+    topic->partition_count = topic->groups.count;
+}
+
 static inline struct esk_slice esk_topic_stored_settings(const struct esk_topic *topic) {
     return esk_slice(topic->settings->data, topic->settings->size);
 }
@@ -48,8 +58,11 @@ static inline struct esk_slice esk_topic_stored_settings(const struct esk_topic 
 struct esk_catalogue {
     struct esk_machine machine; /* for group 0's shard */
     struct esk_map by_name;     /* live topics */
+    struct esk_map by_uuid;     /* likewise */
     struct esk_u64_map by_id;   /* all */
     uint64_t next_group;
+    struct esk_uuid uuid;                /* of the cluster */
+    char uuid_text[ESK_UUID_TEXT_BYTES]; /* empty while it has none */
     struct esk_owners owners;
     struct esk_producers producers;
     struct esk_keys keys;
@@ -66,12 +79,15 @@ enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_sli
 
 /* NULL: no such live topic (serving or not). */
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name);
+struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,
+                                          const uint8_t uuid[ESK_UUID_BYTES]);
+/* Deleted ones too. */
 struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uint64_t id);
 
 /* The live topics that serve, sorted by name; owned, free(). */
 const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue, size_t *count);
 
-/* The change that makes this topic as it is. */
+/* The change that makes this topic, without the partitions that were added. */
 struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic);
 
 /* A change as the payload of an entry; owned by the caller. */

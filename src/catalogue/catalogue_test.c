@@ -232,11 +232,69 @@ static void lists_come_sorted_by_name_without_what_does_not_serve(void **state) 
     free(topics);
 }
 
+static enum esk_err grow(struct esk_catalogue *catalogue, uint64_t id, uint64_t added,
+                         uint32_t count) {
+    const struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
+                                                .partitions_added = {id, added, count}};
+    return apply(catalogue, &change);
+}
+
+static void feed(void *catalogue, struct esk_slice payload) {
+    assert_int_equal(esk_catalogue_apply(catalogue, payload, NULL, NULL), ESK_OK);
+}
+
+static void added_partitions_have_a_block_of_their_own(void **state) {
+    struct esk_catalogue *catalogue = *state, again;
+    assert_int_equal(create(catalogue, FIRST, 2, "a"), ESK_OK);
+    assert_int_equal(create(catalogue, FIRST + 2, 1, "b"), ESK_OK);
+    assert_int_equal(grow(catalogue, FIRST, FIRST + 2, 3), ESK_ERR_CORRUPT);
+    assert_int_equal(grow(catalogue, FIRST, FIRST + 3, 2), ESK_ERR_CORRUPT);
+    assert_int_equal(grow(catalogue, FIRST, FIRST + 3, 10001), ESK_ERR_CORRUPT);
+    assert_int_equal(grow(catalogue, FIRST, FIRST + 3, 3), ESK_OK);
+    assert_int_equal(grow(catalogue, FIRST + 2, catalogue->next_group, 2), ESK_OK);
+    assert_int_equal(grow(catalogue, FIRST, catalogue->next_group, 5), ESK_ERR_CORRUPT);
+    assert_int_equal(grow(catalogue, FIRST, FIRST + 3, 5), ESK_OK);
+    assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST + 2), ESK_OK);
+    assert_int_equal(create(catalogue, FIRST + 20003, 1, "b"), ESK_OK);
+    esk_catalogue_init(&again, FIRST);
+    catalogue->machine.ops->snapshot(&catalogue->machine, feed, &again);
+    const struct esk_topic_groups *groups = &esk_catalogue_topic(&again, FIRST)->groups;
+    uint32_t partition;
+    for (uint32_t p = 0; p < 5; p++) {
+        assert_int_equal(esk_partition_group(groups, p), FIRST + p + (p >= 2));
+        assert_true(esk_group_partition(groups, esk_partition_group(groups, p), &partition));
+        assert_int_equal(partition, p);
+    }
+    assert_false(esk_group_partition(groups, FIRST + 2, &partition));
+    assert_false(esk_group_partition(groups, FIRST + 6, &partition));
+    assert_true(esk_catalogue_topic(&again, FIRST + 2)->deleted);
+    esk_catalogue_fini(&again);
+}
+
+static void older_topics_get_uuids_with_the_cluster(void **state) {
+    struct esk_catalogue *catalogue = *state;
+    const struct esk_catalogue_change change = {
+        .kind = ESK_CATALOGUE_CLUSTER_IDENTIFIED,
+        .cluster_identified = {0x0011223344556677, 0x8899aabbccddeeff}};
+    const struct esk_uuid none = {0}, uuid = esk_uuid(0x0011223344556677, 0x8899aabbccddeeee);
+    assert_int_equal(create(catalogue, FIRST, 1, "a"), ESK_OK);
+    assert_null(esk_catalogue_find_uuid(catalogue, none.bytes));
+    assert_int_equal(apply(catalogue, &change), ESK_OK);
+    assert_int_equal(apply(catalogue, &change), ESK_ERR_CORRUPT);
+    assert_string_equal(catalogue->uuid_text, "ABEiM0RVZneImaq7zN3u_w");
+    assert_ptr_equal(esk_catalogue_find_uuid(catalogue, uuid.bytes),
+                     esk_catalogue_topic(catalogue, FIRST));
+    assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_OK);
+    assert_null(esk_catalogue_find_uuid(catalogue, uuid.bytes));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_name_is_free_again_once_its_topic_is_deleted),
+        TEST(added_partitions_have_a_block_of_their_own),
+        TEST(older_topics_get_uuids_with_the_cluster),
         TEST(group_ids_are_never_used_again),
         TEST(a_snapshot_makes_the_same_state),
         TEST(what_does_not_fit_is_refused_and_changes_nothing),

@@ -8,25 +8,8 @@
 
 #include <stdlib.h>
 
-static int compare_ids(const void *a, const void *b) {
-    const struct esk_topic *const *left = a;
-    const struct esk_topic *const *right = b;
-    return (*left)->first_group < (*right)->first_group ? -1 : 1; /* ids differ */
-}
-
-static const struct esk_topic **all_by_id(const struct esk_catalogue *catalogue, size_t *count) {
-    const struct esk_topic **topics =
-        esk_alloc((catalogue->by_id.count + 1) * sizeof(struct esk_topic *));
-    size_t position = 0;
-    uint64_t id;
-    void *topic;
-    *count = 0;
-    while (esk_u64_map_next(&catalogue->by_id, &position, &id, &topic)) {
-        topics[(*count)++] = topic;
-    }
-    qsort(topics, *count, sizeof(topics[0]), compare_ids);
-    return topics;
-}
+#define ADDED_GROUPS 10000 /* ids in a topic's second block; part of the format */
+_Static_assert(ESK_TOPIC_PARTITIONS_MAX <= ADDED_GROUPS, "added partitions fit their block");
 
 void esk_topic_cursor_retain(struct esk_topic_cursor *cursor) {
     atomic_fetch_add(&cursor->references, 1);
@@ -52,6 +35,7 @@ void eski_topics_fini(struct esk_catalogue *catalogue) {
         topic_destroy(topic);
     }
     esk_map_fini(&catalogue->by_name);
+    esk_map_fini(&catalogue->by_uuid);
     esk_u64_map_fini(&catalogue->by_id);
 }
 
@@ -92,6 +76,14 @@ static enum esk_err check_new_groups(const struct esk_catalogue *catalogue, uint
     return ESK_OK;
 }
 
+static void give_uuid(struct esk_catalogue *catalogue, struct esk_topic *topic,
+                      struct esk_uuid uuid) {
+    topic->uuid = uuid;
+    if (!esk_uuid_is_none(uuid.bytes)) {
+        esk_map_put(&catalogue->by_uuid, esk_slice(uuid.bytes, ESK_UUID_BYTES), topic);
+    }
+}
+
 static enum esk_err apply_defined(struct esk_catalogue *catalogue,
                                   const struct esk_catalogue_topic_defined *defined,
                                   struct esk_topic_cursor *cursor, struct esk_error *error) {
@@ -110,6 +102,8 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
     struct esk_topic *topic = esk_alloc_zeroed(1, sizeof(*topic) + defined->name.size + 1);
     topic->first_group = id;
     topic->partition_count = defined->partition_count;
+    topic->groups =
+        (struct esk_topic_groups){id, 0, topic->partition_count, topic->partition_count};
     topic->name_size = defined->name.size;
     memcpy(topic->name, defined->name.data, defined->name.size);
     err = replace_settings(topic, defined->settings, error);
@@ -121,6 +115,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
     esk_topic_cursor_retain(topic->cursor);
     esk_map_put(&catalogue->by_name, topic_name(topic), topic);
     esk_u64_map_put(&catalogue->by_id, id, topic);
+    give_uuid(catalogue, topic, esk_uuid(defined->uuid_high, defined->uuid_low));
     uint64_t end = id + topic->partition_count;
     catalogue->next_group = end > catalogue->next_group ? end : catalogue->next_group;
     return ESK_OK;
@@ -134,6 +129,50 @@ static enum esk_err apply_settings(struct esk_catalogue *catalogue,
                          : misfit(error, "no such topic to configure", entry->first_group);
 }
 
+static enum esk_err apply_added(struct esk_catalogue *catalogue,
+                                const struct esk_catalogue_partitions_added *added,
+                                struct esk_error *error) {
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, added->first_group);
+    if (topic == NULL || topic->deleted) {
+        return misfit(error, "no such topic to add partitions to", added->first_group);
+    }
+    struct esk_topic_groups *groups = &topic->groups;
+    if (added->partition_count <= groups->count ||
+        added->partition_count > ESK_TOPIC_PARTITIONS_MAX) {
+        return misfit(error, "no more partitions, or too many", added->first_group);
+    }
+    if (groups->added == 0 && added->added_group >= catalogue->next_group &&
+        added->added_group <= UINT64_MAX - ADDED_GROUPS) {
+        groups->added = added->added_group;
+        catalogue->next_group = groups->added + ADDED_GROUPS;
+    } else if (groups->added == 0 || groups->added != added->added_group) {
+        return misfit(error, "the group ids of added partitions are not its own",
+                      added->first_group);
+    }
+    groups->count = added->partition_count;
+    return ESK_OK;
+}
+
+static enum esk_err apply_identified(struct esk_catalogue *catalogue,
+                                     const struct esk_catalogue_cluster_identified *cluster,
+                                     struct esk_error *error) {
+    if (!esk_uuid_is_none(catalogue->uuid.bytes)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue gives the cluster a second uuid");
+    }
+    catalogue->uuid = esk_uuid(cluster->uuid_high, cluster->uuid_low);
+    esk_uuid_text(catalogue->uuid.bytes, catalogue->uuid_text);
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
+        struct esk_topic *topic = value;
+        if (esk_uuid_is_none(topic->uuid.bytes)) {
+            give_uuid(catalogue, topic,
+                      esk_uuid(cluster->uuid_high, cluster->uuid_low ^ topic->first_group));
+        }
+    }
+    return ESK_OK;
+}
+
 static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
                                   struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
@@ -141,6 +180,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
         return misfit(error, "no such topic to delete", id);
     }
     topic->deleted = true;
+    esk_map_remove(&catalogue->by_uuid, esk_slice(topic->uuid.bytes, ESK_UUID_BYTES));
     esk_map_remove(&catalogue->by_name, topic_name(topic));
     return ESK_OK;
 }
@@ -173,6 +213,10 @@ static enum esk_err apply_current(struct esk_catalogue *catalogue,
         return apply_defined(catalogue, &change->topic_defined, cursor, error);
     case ESK_CATALOGUE_TOPIC_SETTINGS:
         return apply_settings(catalogue, &change->topic_settings, error);
+    case ESK_CATALOGUE_PARTITIONS_ADDED:
+        return apply_added(catalogue, &change->partitions_added, error);
+    case ESK_CATALOGUE_CLUSTER_IDENTIFIED:
+        return apply_identified(catalogue, &change->cluster_identified, error);
     case ESK_CATALOGUE_TOPIC_DELETED:
         return apply_deleted(catalogue, change->topic_deleted.first_group, error);
     case ESK_CATALOGUE_TOPIC_GONE:
@@ -199,47 +243,15 @@ enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,
     return err;
 }
 
-/* --- snapshots --- */
-
-struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic) {
-    return (struct esk_catalogue_change){
-        .kind = ESK_CATALOGUE_TOPIC_DEFINED,
-        .topic_defined = {.first_group = topic->first_group,
-                          .partition_count = topic->partition_count,
-                          .name = topic_name(topic),
-                          .settings = esk_topic_stored_settings(topic)}};
-}
-
-static void emit_change(const struct esk_catalogue_change *change,
-                        void (*emit)(void *context, struct esk_slice payload), void *context) {
-    struct esk_block *payload = esk_catalogue_payload(change);
-    emit(context, esk_slice(payload->data, payload->size));
-    esk_block_release(payload);
-}
-
-void eski_topics_snapshot(const struct esk_catalogue *catalogue,
-                          void (*emit)(void *context, struct esk_slice payload), void *context) {
-    size_t count;
-    const struct esk_topic **topics = all_by_id(catalogue, &count);
-    for (size_t i = 0; i < count; i++) {
-        struct esk_catalogue_change change = esk_catalogue_creation(topics[i]);
-        emit_change(&change, emit, context);
-        if (topics[i]->deleted) {
-            change.kind = ESK_CATALOGUE_TOPIC_DELETED;
-            change.topic_deleted.first_group = topics[i]->first_group;
-            emit_change(&change, emit, context);
-        }
-    }
-    const struct esk_catalogue_change next = {.kind = ESK_CATALOGUE_NEXT_GROUP,
-                                              .next_group = {catalogue->next_group}};
-    emit_change(&next, emit, context);
-    free(topics);
-}
-
 /* --- look-ups --- */
 
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name) {
     return esk_map_get(&catalogue->by_name, name);
+}
+
+struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,
+                                          const uint8_t uuid[ESK_UUID_BYTES]) {
+    return esk_map_get(&catalogue->by_uuid, esk_slice(uuid, ESK_UUID_BYTES));
 }
 
 struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uint64_t id) {
@@ -254,12 +266,13 @@ static int compare_names(const void *a, const void *b) {
 
 const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue,
                                               size_t *count) {
-    size_t all;
-    const struct esk_topic **topics = all_by_id(catalogue, &all);
-    size_t kept = 0;
-    for (size_t i = 0; i < all; i++) {
-        if (topics[i]->serving && !topics[i]->deleted) {
-            topics[kept++] = topics[i];
+    const struct esk_topic **topics =
+        esk_alloc_zeroed(catalogue->by_name.count, sizeof(struct esk_topic *));
+    size_t kept = 0, position = 0;
+    void *topic;
+    while (esk_map_next(&catalogue->by_name, &position, NULL, &topic)) {
+        if (((const struct esk_topic *)topic)->serving) {
+            topics[kept++] = topic;
         }
     }
     qsort(topics, kept, sizeof(topics[0]), compare_names);

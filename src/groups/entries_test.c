@@ -151,6 +151,8 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check_in(GOLDEN_2, "catalogue.topic_configured");
     check("catalogue.topic_defined");
     check("catalogue.topic_settings");
+    check("catalogue.partitions_added");
+    check("catalogue.cluster_identified");
     check("catalogue.topic_deleted");
     check("catalogue.topic_gone");
     check("catalogue.next_group");

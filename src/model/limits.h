@@ -8,7 +8,7 @@
 #define ESK_MIB (1024 * 1024)
 
 /* Topics. */
-#define ESK_TOPIC_NAME_BYTES_MAX 200
+#define ESK_TOPIC_NAME_BYTES_MAX 249 /* as in Kafka; POST /topics makes shorter ones only */
 #define ESK_TOPIC_PARTITIONS_MAX 10000
 
 /* Names. */

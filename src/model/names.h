@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
-/* A topic's name: 1 to 200 of A-Z a-z 0-9 . - _, but not "." or "..". error may be NULL. */
+/* A topic's name: 1 to 249 of A-Z a-z 0-9 . - _, but not "." or "..". error may be NULL. */
 enum esk_err esk_topic_name_check(struct esk_slice name, struct esk_error *error);
 
 /* An id of a group or a producer: 1 to 200 bytes of UTF-8 without control characters (U+0000 to

@@ -17,12 +17,12 @@ static enum esk_err id(const void *bytes, size_t size) {
 
 static void topic_names_have_their_alphabet_and_length(void **state) {
     (void)state;
-    char name[202];
+    char name[251];
     memset(name, 'n', sizeof(name));
-    name[200] = '\0';
+    name[249] = '\0';
     assert_int_equal(topic(name), ESK_OK);
-    name[200] = 'n';
-    name[201] = '\0';
+    name[249] = 'n';
+    name[250] = '\0';
     assert_int_equal(topic(name), ESK_ERR_INVALID);
     assert_int_equal(topic("AZaz09.-_"), ESK_OK);
     assert_int_equal(topic("..."), ESK_OK);
@@ -34,7 +34,7 @@ static void topic_names_have_their_alphabet_and_length(void **state) {
     assert_int_equal(esk_topic_name_check(esk_slice("a\0b", 3), NULL), ESK_ERR_INVALID);
     struct esk_error error;
     esk_topic_name_check(esk_slice(NULL, 0), &error);
-    assert_string_equal(error.text, "topic name must have 1 to 200 characters, not 0");
+    assert_string_equal(error.text, "topic name must have 1 to 249 characters, not 0");
 }
 
 static void ids_are_text_without_control_characters(void **state) {

@@ -113,6 +113,13 @@ static enum esk_err check_together(const struct esk_setting_values *old,
                             esk_topic_settings[id].name);
         }
     }
+    if (values->of[ESK_SETTING_MIN_COMPACTION_LAG_MS].number >
+        values->of[ESK_SETTING_MAX_COMPACTION_LAG_MS].number) {
+        return esk_fail(error, ESK_ERR_INVALID, "the minimum compaction lag is above the maximum");
+    }
+    if (values->of[ESK_SETTING_REMOTE_STORAGE_ENABLE].number) {
+        return esk_fail(error, ESK_ERR_INVALID, "this broker has no remote storage to enable");
+    }
     return ESK_OK;
 }
 

@@ -17,6 +17,13 @@ enum esk_cleanup_policy {
     ESK_CLEANUP_COMPACT = 2, /* both bits: compact,delete */
 };
 
+enum esk_timestamp_type {
+    ESK_TIMESTAMP_CREATE = 0,
+    ESK_TIMESTAMP_APPEND = 1,
+};
+
+#define ESK_COMPRESSION_PRODUCER 5 /* a compression_type below it is an enum esk_codec */
+
 /* --- one setting --- */
 
 enum esk_setting_type {

@@ -157,7 +157,7 @@ REFUSED = [
     (PRODUCE, produce_payload("nope", ["v"]), "not found: topic 'nope' does not exist"),
     (PRODUCE, produce_payload("a/b", ["v"]), "invalid request: "),
     (PRODUCE, produce_payload("", ["v"]), "invalid request: "),
-    (PRODUCE, produce_payload("n" * 201, ["v"]), "invalid request: "),
+    (PRODUCE, produce_payload("n" * 250, ["v"]), "invalid request: "),
     (PRODUCE, produce_payload("t", [record("v", partition=2)]),
      "not found: topic 't' has no partition 2"),
     (PRODUCE, produce_payload("t", ["v", record("v", partition=-2)]),

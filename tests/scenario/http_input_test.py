@@ -268,7 +268,7 @@ def test_misspelt_settings_are_named(orders):
     ("GET", "/topics/nope", 404), ("DELETE", "/topics/nope", 404),
     ("GET", "/topics/nope/config", 404), ("GET", "/topics/nope/consume?partition=0&offset=0", 404),
     ("GET", "/topics//config", 400), ("GET", "/topics/%2e%2e/config", 400),
-    ("GET", "/topics/..%2f..%2fetc/config", 400), ("GET", "/topics/" + "x" * 201, 400),
+    ("GET", "/topics/..%2f..%2fetc/config", 400), ("GET", "/topics/" + "x" * 250, 400),
     ("GET", "/topics/a%00b", 400), ("GET", "/topics/%e9", 400), ("GET", "/topics/%", 400),
     ("GET", "/groups/%0a/offsets", 400), ("GET", "/groups/%ff/offsets", 400),
     ("GET", "/groups/" + "g" * 201 + "/offsets", 400),

@@ -141,7 +141,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
         eski_post(shard, &job->mail, job_refuse);
         return;
     }
-    job->group_id = topic->first_group + consume->partition;
+    job->group_id = esk_partition_group(&topic->groups, consume->partition);
     job->owner = eski_owner(shard->broker, job->group_id);
     job->read.offset = consume->offset;
     job->read.bytes_max = consume->bytes_max;

@@ -129,7 +129,7 @@ static enum esk_err recover_topic(struct esk_broker *broker, const struct esk_to
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < topic->partition_count && err == ESK_OK; i++) {
         const struct esk_partition_spec spec = {
-            .group_id = topic->first_group + i,
+            .group_id = esk_partition_group(&topic->groups, i),
             .settings = topic->config,
         };
         err = recover_one(broker, &spec, carried, error);
@@ -149,7 +149,7 @@ static enum esk_err recover_topics(struct esk_broker *broker, const struct carri
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
         struct esk_topic *topic = value;
-        topic->serving = true;
+        esk_topic_serve(topic);
         if (!topic->deleted) {
             err = recover_topic(broker, topic, carried, error);
         }
@@ -288,8 +288,8 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
         }
         while (!deleted && esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
             const struct esk_topic *topic = value;
-            deleted = topic->deleted && ids[i] >= topic->first_group &&
-                      ids[i] - topic->first_group < topic->partition_count;
+            uint32_t partition;
+            deleted = topic->deleted && esk_group_partition(&topic->groups, ids[i], &partition);
         }
         if (!deleted) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "unknown-group",

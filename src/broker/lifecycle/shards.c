@@ -63,13 +63,17 @@ static void copy_payload(void *context, struct esk_slice payload) {
         struct esk_catalogue *copy = &broker->shards[i].catalogue;
         ESK_ASSERT(esk_catalogue_apply(copy, payload, topic ? topic->cursor : NULL, NULL) ==
                    ESK_OK);
-        if (topic != NULL) {
-            esk_catalogue_topic(copy, topic->first_group)->serving = true;
-        }
     }
 }
 
 void eski_catalogue_copy(struct esk_broker *broker) {
     struct esk_machine *machine = &broker->shards[0].catalogue.machine;
     machine->ops->snapshot(machine, copy_payload, broker);
+    for (uint32_t i = 1; i < broker->shard_count; i++) {
+        size_t position = 0;
+        void *topic;
+        while (esk_map_next(&broker->shards[i].catalogue.by_name, &position, NULL, &topic)) {
+            esk_topic_serve(topic);
+        }
+    }
 }

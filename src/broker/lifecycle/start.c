@@ -57,7 +57,11 @@ static void serve_run(struct esk_mail *mail) {
     }
     eski_cleaning_start(shard);
     eski_membership_serve(shard);
-    atomic_fetch_sub(&shard->broker->waiting, 1);
+    if (shard->index == 0) {
+        eski_cluster_identify(shard, shard_told);
+    } else {
+        shard_told(shard);
+    }
 }
 
 static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *error) {
@@ -73,7 +77,9 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_post(&broker->shards[i], &broker->shards[i].mail, serve_run);
     }
-    wait_for_shards(broker);
+    if (!wait_for_shards(broker)) {
+        return esk_fail(error, ESK_ERR_IO, "the disk failed during the start");
+    }
     atomic_store(&broker->serving, true);
     return ESK_OK;
 }

@@ -45,7 +45,7 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     struct eski_produce_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
     job->produce = produce;
-    job->first_group = topic->first_group;
+    job->groups = topic->groups;
     job->partition_count = topic->partition_count;
     job->partitioner = topic->config.partitioner;
     job->cursor = topic->cursor;
@@ -257,7 +257,8 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
         part->job = job;
-        part->owner = eski_owner(job->home->broker, job->first_group + part->partition);
+        part->owner =
+            eski_owner(job->home->broker, esk_partition_group(&job->groups, part->partition));
         part->record_count = (uint32_t)part->builder.record_count;
         part->builder.timestamp_ms = part->timestamp_ms = now_ms;
         part->submit.block = finish_batch(&part->builder, trailer);

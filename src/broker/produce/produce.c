@@ -170,7 +170,7 @@ void eski_produce_part_fail(struct esk_mail *mail) {
 static void part_run(struct esk_mail *mail) {
     struct eski_produce_part *part = ESK_CONTAINER(mail, struct eski_produce_part, mail);
     struct esk_partition *partition =
-        esk_shard_find(part->owner->log, part->job->first_group + part->partition);
+        esk_shard_find(part->owner->log, esk_partition_group(&part->job->groups, part->partition));
     part->submit.done = eski_produce_part_written;
     if (partition == NULL) { /* deleted since it was routed */
         eski_post(part->owner, mail, eski_produce_part_fail);

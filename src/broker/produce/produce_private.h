@@ -33,7 +33,7 @@ struct eski_produce_job {
     struct esk_broker_shard *home;
     struct esk_produce *produce;
     /* What a request needs to know of its topic; survives the topic's deletion. */
-    uint64_t first_group;
+    struct esk_topic_groups groups;
     uint32_t partition_count;
     enum esk_partitioner partitioner;
     struct esk_topic_cursor *cursor; /* a reference */

@@ -30,9 +30,10 @@ struct name {
     char *text; /* owned, then the list's */
 };
 
+/* One for each block of a topic's group ids. */
 struct topic {
-    uint64_t first_group;
-    uint32_t partition_count;
+    uint64_t first_group; /* of the block */
+    struct esk_topic_groups groups;
     char *name;
 };
 
@@ -79,7 +80,8 @@ static int compare_topics(const void *a, const void *b) {
 }
 
 /* NULL: deleted meanwhile. */
-static const struct topic *topic_of(const struct gathering *gathering, uint64_t group_id) {
+static const struct topic *topic_of(const struct gathering *gathering, uint64_t group_id,
+                                    uint32_t *partition) {
     size_t low = 0;
     size_t high = gathering->topic_count;
     while (low < high) { /* the first one behind it */
@@ -91,7 +93,7 @@ static const struct topic *topic_of(const struct gathering *gathering, uint64_t 
         }
     }
     const struct topic *topic = low == 0 ? NULL : &gathering->topics[low - 1];
-    return topic != NULL && group_id - topic->first_group < topic->partition_count ? topic : NULL;
+    return topic != NULL && esk_group_partition(&topic->groups, group_id, partition) ? topic : NULL;
 }
 
 /* Gives each name its part of the partitions, by the counts of what the shares have. */
@@ -114,12 +116,11 @@ static void add_windows(struct gathering *gathering, const struct share *share) 
     for (size_t w = 0; w < share->count; w++) {
         const struct window *window = &share->windows[w];
         struct esk_producer_entry *entry = &gathering->list->producers[window->producer];
-        const struct topic *topic = topic_of(gathering, window->view.group_id);
+        uint32_t partition;
+        const struct topic *topic = topic_of(gathering, window->view.group_id, &partition);
         if (topic != NULL) {
             ((struct esk_producer_partition *)entry->partitions)[entry->partition_count++] =
-                (struct esk_producer_partition){
-                    topic->name, (uint32_t)(window->view.group_id - topic->first_group),
-                    window->view.last_sequence};
+                (struct esk_producer_partition){topic->name, partition, window->view.last_sequence};
         }
     }
 }
@@ -232,11 +233,15 @@ static void copy_topics(struct gathering *gathering) {
     const struct esk_map *topics = &gathering->home->catalogue.by_name;
     size_t position = 0;
     void *value;
-    gathering->topics = esk_alloc((topics->count + 1) * sizeof(struct topic));
+    gathering->topics = esk_alloc((2 * topics->count + 1) * sizeof(struct topic));
     while (esk_map_next(topics, &position, NULL, &value)) {
         const struct esk_topic *topic = value;
         gathering->topics[gathering->topic_count++] =
-            (struct topic){topic->first_group, topic->partition_count, esk_text_copy(topic->name)};
+            (struct topic){topic->first_group, topic->groups, esk_text_copy(topic->name)};
+        if (topic->groups.added != 0) {
+            gathering->topics[gathering->topic_count++] =
+                (struct topic){topic->groups.added, topic->groups, esk_text_copy(topic->name)};
+        }
     }
 }
 

@@ -244,8 +244,8 @@ static void taken(struct esk_sequences *sequences, enum esk_err err) {
 /* In all lines of this shard at once, so that no later request is before it in some of them. */
 static void take(struct eski_sequenced *sequenced, uint32_t i) {
     struct eski_sequenced_part *part = &sequenced->parts[i];
-    struct esk_partition *partition =
-        esk_shard_find(sequenced->here->log, sequenced->job->first_group + part->part->partition);
+    struct esk_partition *partition = esk_shard_find(
+        sequenced->here->log, esk_partition_group(&sequenced->job->groups, part->part->partition));
     if (partition == NULL) { /* deleted since it was routed */
         sequenced->err = ESK_ERR_NOT_FOUND;
         return;

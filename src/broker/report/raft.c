@@ -77,8 +77,10 @@ static void list_groups(const struct esk_broker_shard *home, struct esk_raft_lis
         char *name = esk_text_copy(topics[i]->name);
         listing->names[listing->name_count++] = name;
         for (uint32_t p = 0; p < topics[i]->partition_count; p++) {
-            listing->groups[listing->count++] = (struct esk_raft_group){
-                .group_id = topics[i]->first_group + p, .topic = name, .partition = p};
+            listing->groups[listing->count++] =
+                (struct esk_raft_group){.group_id = esk_partition_group(&topics[i]->groups, p),
+                                        .topic = name,
+                                        .partition = p};
         }
     }
     free(topics);

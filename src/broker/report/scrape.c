@@ -202,7 +202,12 @@ static void write_commit(struct job *job, enum esk_metric metric) {
     if (row == NULL) {
         return; /* a topic that is gone, or came since */
     }
-    row += commit->commit.partition;
+    uint32_t partition = commit->commit.partition;
+    if (partition >= job->row_count - (size_t)(row - job->rows) ||
+        row[partition].partition != partition) {
+        return; /* added since */
+    }
+    row += partition;
     uint64_t end = row->figures.high_watermark;
     uint64_t value = commit->is_read_only ? row->figures.start_offset : commit->commit.offset;
     if (commit->is_read_only && metric != ESK_METRIC_GROUP_LAG_RECORDS) {
@@ -430,7 +435,7 @@ static void list_rows(struct job *job) {
             struct row *row = &job->rows[job->row_count++];
             row->topic = job->names[i];
             row->partition = p;
-            row->group_id = topics[i]->first_group + p;
+            row->group_id = esk_partition_group(&topics[i]->groups, p);
         }
     }
     free(topics);

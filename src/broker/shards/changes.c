@@ -73,6 +73,18 @@ static void end_change(struct esk_applied_change *applied, enum esk_err err,
     free(applied);
 }
 
+static void start_next(struct esk_broker_shard *zero);
+
+static void complete_change(struct esk_applied_change *applied) {
+    struct esk_broker_shard *zero = applied->zero;
+    bool held_line = applied->work->holds_line;
+    end_change(applied, ESK_OK, NULL);
+    if (held_line) {
+        zero->changing = false;
+        start_next(zero);
+    }
+}
+
 /* --- copies --- */
 
 static void tell_copy(const struct esk_applied_change *applied, struct esk_broker_shard *shard) {
@@ -98,7 +110,7 @@ static void copies_done(struct eski_visits *visits) {
     if (applied->work->behind_copies != NULL) {
         applied->work->behind_copies(applied);
     } else {
-        end_change(applied, ESK_OK, NULL);
+        complete_change(applied);
     }
 }
 
@@ -119,7 +131,7 @@ void esk_applied_change_continue(struct esk_applied_change *applied) {
     if (applied->copies.home == NULL) {
         copy_to_all(applied);
     } else {
-        end_change(applied, ESK_OK, NULL);
+        complete_change(applied);
     }
 }
 
@@ -134,12 +146,10 @@ esk_applied_change_entry(const struct esk_applied_change *applied) {
 
 /* --- the line --- */
 
-static void start_next(struct esk_broker_shard *zero);
-
 static void entry_done(struct esk_submit *submit, enum esk_err err) {
     struct esk_applied_change *applied = ESK_CONTAINER(submit, struct esk_applied_change, submit);
     struct esk_broker_shard *zero = applied->zero;
-    zero->changing = false;
+    zero->changing = err == ESK_OK && applied->work->holds_line;
     if (err != ESK_OK) {
         struct esk_error error;
         eski_explain(err, &error);

@@ -20,6 +20,7 @@ struct esk_change_work {
     void (*in_copy)(struct esk_broker_shard *shard, const struct esk_catalogue_change *entry);
     /* In shard 0's loop: every shard has it, and `done` has not been called. */
     void (*behind_copies)(struct esk_applied_change *applied);
+    bool holds_line; /* the next change waits until this one has ended, not only for its entry */
 };
 
 /* The caller's; must stay until `done`. Any shard may begin one. */

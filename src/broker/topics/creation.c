@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* After a topic's entry: its partitions are made on their shards, a bounded number a turn, and the
- * topic is seen everywhere once all of them serve. */
+/* After the entry of a topic, or of more partitions: they are made on their shards, a bounded
+ * number a turn, and are seen everywhere once all of them serve. */
 #include "broker/shards/visits_private.h"
 #include "broker/topics/topics_private.h"
 
@@ -18,8 +18,7 @@ struct share {
 
 struct creation {
     struct esk_applied_change *applied;
-    uint64_t first_group;
-    uint32_t partition_count;
+    struct esk_topic_groups groups;
     struct esk_topic_config settings;
     struct eski_visits visits;
     struct share shares[];
@@ -36,8 +35,8 @@ static size_t fill_turn(struct share *share) {
     const struct creation *creation = share->creation;
     size_t count = 0;
     share->specs = esk_alloc_zeroed(PARTITIONS_PER_TURN, sizeof(struct esk_partition_spec));
-    for (; share->next < creation->partition_count && count < PARTITIONS_PER_TURN; share->next++) {
-        uint64_t group_id = creation->first_group + share->next;
+    for (; share->next < creation->groups.count && count < PARTITIONS_PER_TURN; share->next++) {
+        uint64_t group_id = esk_partition_group(&creation->groups, share->next);
         if (eski_owner(share->shard->broker, group_id) == share->shard) {
             share->specs[count++] = (struct esk_partition_spec){
                 .group_id = group_id,
@@ -71,15 +70,28 @@ static void all_made(struct eski_visits *visits) {
     esk_applied_change_continue(applied);
 }
 
+static struct esk_topic *topic_of_entry(const struct esk_broker_shard *shard,
+                                        const struct esk_catalogue_change *entry) {
+    bool is_new = entry->kind == ESK_CATALOGUE_TOPIC_DEFINED;
+    return esk_catalogue_topic(&shard->catalogue, is_new ? entry->topic_defined.first_group
+                                                         : entry->partitions_added.first_group);
+}
+
+void eski_topic_serve_partitions(struct esk_broker_shard *shard,
+                                 const struct esk_catalogue_change *entry) {
+    esk_topic_serve(topic_of_entry(shard, entry));
+}
+
 void eski_topic_make_partitions(struct esk_applied_change *applied) {
     struct esk_broker_shard *zero = esk_applied_change_shard(applied);
-    const struct esk_topic *topic = esk_catalogue_topic(
-        &zero->catalogue, esk_applied_change_entry(applied)->topic_defined.first_group);
+    const struct esk_topic *topic = topic_of_entry(zero, esk_applied_change_entry(applied));
     struct creation *creation =
         esk_alloc_zeroed(1, sizeof(*creation) + zero->broker->shard_count * sizeof(struct share));
     creation->applied = applied;
-    creation->first_group = topic->first_group;
-    creation->partition_count = topic->partition_count;
+    creation->groups = topic->groups;
+    for (uint32_t i = 0; i < zero->broker->shard_count; i++) {
+        creation->shares[i].next = topic->serving ? topic->partition_count : 0;
+    }
     creation->settings = topic->config;
     creation->visits.home = zero;
     creation->visits.visit = make_some;

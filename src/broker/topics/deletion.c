@@ -33,8 +33,7 @@ struct share {
 
 struct deletion {
     struct esk_applied_change *applied; /* NULL: nobody waits for it */
-    uint64_t first_group;
-    uint32_t partition_count;
+    struct esk_topic_groups groups;
     struct eski_visits dropping; /* until all partitions are dropped */
     struct eski_visits clearing; /* until files and commits are gone */
     struct esk_change forget;
@@ -74,7 +73,7 @@ static void drop_commits(struct share *share) {
             .kind = ESK_ENTRY_OFFSETS,
             .strict = true,
             .frees_room = true,
-            .block = esk_offsets_drop_payload(share->deletion->first_group),
+            .block = esk_offsets_drop_payload(share->deletion->groups.first),
             .done = commits_dropped,
         };
         share->going++;
@@ -97,11 +96,12 @@ static void removal_done(struct esk_partition_removal *removal) {
 static void begin_share(struct share *share) {
     const struct deletion *deletion = share->deletion;
     struct esk_broker *broker = share->shard->broker;
+    /* Each of the two blocks may give this shard one more than its even share. */
     share->group_ids =
-        esk_alloc((deletion->partition_count / broker->shard_count + 1) * sizeof(uint64_t));
-    for (uint32_t i = 0; i < deletion->partition_count; i++) {
-        if (eski_owner(broker, deletion->first_group + i) == share->shard) {
-            share->group_ids[share->count++] = deletion->first_group + i;
+        esk_alloc((deletion->groups.count / broker->shard_count + 2) * sizeof(uint64_t));
+    for (uint32_t i = 0; i < deletion->groups.count; i++) {
+        if (eski_owner(broker, esk_partition_group(&deletion->groups, i)) == share->shard) {
+            share->group_ids[share->count++] = esk_partition_group(&deletion->groups, i);
         }
     }
     share->going = share->count > 0;
@@ -145,7 +145,7 @@ static enum esk_err decide_forget(struct esk_change *change, const struct esk_ca
     (void)catalogue;
     (void)error;
     entry->kind = ESK_CATALOGUE_TOPIC_GONE;
-    entry->topic_gone.first_group = ESK_CONTAINER(change, struct deletion, forget)->first_group;
+    entry->topic_gone.first_group = ESK_CONTAINER(change, struct deletion, forget)->groups.first;
     return ESK_OK;
 }
 
@@ -195,8 +195,7 @@ static void start_deletion(struct esk_broker_shard *zero, uint64_t first_group,
     struct deletion *deletion =
         esk_alloc_zeroed(1, sizeof(*deletion) + zero->broker->shard_count * sizeof(struct share));
     deletion->applied = applied;
-    deletion->first_group = first_group;
-    deletion->partition_count = esk_catalogue_topic(&zero->catalogue, first_group)->partition_count;
+    deletion->groups = esk_catalogue_topic(&zero->catalogue, first_group)->groups;
     deletion->dropping.home = zero;
     deletion->dropping.visit = drop_some;
     deletion->dropping.done = all_dropped;

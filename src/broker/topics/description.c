@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reading the catalogue, and the figures of a topic's partitions from the shards that own them. */
-#include "broker/shards/visits_private.h"
+#include "broker/shards/broker_private.h"
+#include "broker/topics/survey.h"
 #include "broker/topics/topics.h"
 
 #include <stdlib.h>
 
 struct description {
     struct esk_topic_description *request;
-    uint64_t first_group;
-    struct esk_mail mail; /* of a refusal */
-    struct eski_visits visits;
+    struct esk_survey survey;
+    struct esk_survey_row rows[];
 };
 
 size_t esk_broker_topic_count(const struct esk_broker_shard *shard) {
@@ -27,6 +27,9 @@ static void view_topic(const struct esk_topic *topic, struct esk_topic_view *vie
         .name = esk_slice(topic->name, topic->name_size),
         .partition_count = topic->partition_count,
         .config = topic->config,
+        .settings = esk_topic_stored_settings(topic),
+        .uuid = topic->uuid,
+        .groups = topic->groups,
     };
 }
 
@@ -37,6 +40,16 @@ bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slic
         view_topic(topic, view);
     }
     return topic != NULL;
+}
+
+bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
+                                const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view) {
+    const struct esk_topic *topic = esk_catalogue_find_uuid(&shard->catalogue, uuid);
+    if (topic == NULL || !topic->serving) {
+        return false;
+    }
+    view_topic(topic, view);
+    return true;
 }
 
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
@@ -52,75 +65,44 @@ void esk_broker_topic_each(const struct esk_broker_shard *shard,
     free(topics);
 }
 
-static void end_description(struct eski_visits *visits) {
-    struct description *description = ESK_CONTAINER(visits, struct description, visits);
+static void end_description(struct esk_survey *survey) {
+    struct description *description = ESK_CONTAINER(survey, struct description, survey);
     struct esk_topic_description *request = description->request;
-    free(description);
-    for (uint32_t i = 0; i < request->partition_count; i++) {
-        if (request->partitions[i].segments == 0) { /* the topic was deleted meanwhile */
-            free(request->partitions);
-            request->partitions = NULL;
-            request->done(request, eski_unknown_topic(request->name, &request->error));
-            return;
-        }
-    }
-    request->done(request, ESK_OK);
-}
-
-/* Writes the figures of this shard's partitions; each slot has one writer. */
-static enum eski_visited describe_share(struct eski_visits *visits,
-                                        struct esk_broker_shard *shard) {
-    const struct description *description = ESK_CONTAINER(visits, struct description, visits);
-    struct esk_topic_description *request = description->request;
-    for (uint32_t i = 0; i < request->partition_count; i++) {
-        uint64_t group_id = description->first_group + i;
-        if (eski_owner(shard->broker, group_id) != shard) {
-            continue;
-        }
-        struct esk_partition *partition = esk_shard_find(shard->log, group_id);
-        if (partition == NULL) {
-            continue;
-        }
-        struct esk_partition_figures figures;
-        esk_partition_figures(partition, &figures);
+    bool exists = survey->count > 0;
+    request->partitions = esk_alloc_zeroed(survey->count, sizeof(struct esk_partition_view));
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct esk_partition_figures *figures = &survey->rows[i].figures;
+        exists &= survey->rows[i].is_found;
         request->partitions[i] = (struct esk_partition_view){
             .partition = i,
-            .start_offset = figures.start_offset,
-            .high_watermark = figures.high_watermark,
-            .size_bytes = figures.size_bytes,
-            .segments = figures.segments,
+            .start_offset = figures->start_offset,
+            .high_watermark = figures->high_watermark,
+            .size_bytes = figures->size_bytes,
+            .segments = figures->segments,
         };
     }
-    return ESKI_VISIT_DONE;
-}
-
-static void not_found(struct esk_mail *mail) {
-    struct description *description = ESK_CONTAINER(mail, struct description, mail);
-    struct esk_topic_description *request = description->request;
-    eski_operation_end(description->visits.home);
     free(description);
-    request->done(request, request->error.code);
+    if (!exists) {
+        free(request->partitions);
+        request->partitions = NULL;
+    }
+    request->done(request, exists ? ESK_OK : eski_unknown_topic(request->name, &request->error));
 }
 
 void esk_broker_topic_describe(struct esk_broker_shard *shard,
                                struct esk_topic_description *request) {
-    struct description *description = esk_alloc_zeroed(1, sizeof(*description));
+    struct esk_topic_view view = {0}; /* of an unknown topic: no partitions */
+    esk_broker_topic_find(shard, request->name, &view);
+    struct description *description = esk_alloc_zeroed(
+        1, sizeof(*description) + view.partition_count * sizeof(struct esk_survey_row));
     description->request = request;
-    description->visits.home = shard;
-    description->visits.visit = describe_share;
-    description->visits.done = end_description;
-    request->partitions = NULL;
-    const struct esk_topic *topic = eski_serving_topic(shard, request->name);
-    if (topic == NULL) {
-        eski_unknown_topic(request->name, &request->error);
-        eski_operation_begin(shard);
-        eski_post(shard, &description->mail, not_found);
-        return;
+    description->survey =
+        (struct esk_survey){description->rows, view.partition_count, end_description};
+    for (uint32_t i = 0; i < view.partition_count; i++) {
+        description->rows[i].group_id = esk_partition_group(&view.groups, i);
     }
-    request->partition_count = topic->partition_count;
-    request->config = topic->config;
-    request->partitions =
-        esk_alloc_zeroed(topic->partition_count, sizeof(struct esk_partition_view));
-    description->first_group = topic->first_group;
-    eski_visits_start(&description->visits);
+    request->partitions = NULL;
+    request->partition_count = view.partition_count;
+    request->config = view.config;
+    esk_broker_survey(shard, &description->survey);
 }

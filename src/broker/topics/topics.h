@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "model/topic_config.h"
+#include "model/topic_groups.h"
+#include "model/uuid.h"
 
 struct esk_broker_shard;
 
@@ -14,6 +16,9 @@ struct esk_topic_view {
     struct esk_slice name;
     uint32_t partition_count;
     struct esk_topic_config config;
+    struct esk_slice settings; /* those that were set, in their stored form */
+    struct esk_uuid uuid;
+    struct esk_topic_groups groups;
 };
 
 /* Synchronous reads of this shard's copy of the catalogue; views are borrowed until the loop's turn
@@ -21,16 +26,24 @@ struct esk_topic_view {
 size_t esk_broker_topic_count(const struct esk_broker_shard *shard);
 bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slice name,
                            struct esk_topic_view *view);
+bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
+                                const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view);
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
                            void (*visit)(void *context, const struct esk_topic_view *view),
                            void *context);
+/* The cluster's uuid as text; empty only while a full disk keeps the first start from storing it.
+ */
+const char *esk_broker_cluster_id(const struct esk_broker_shard *shard);
 
 /* Creates, changes, deletes. done comes when every partition serves, the change is durable and this
  * shard sees it, or the topic is gone and its data will not come back. */
 struct esk_topic_operation {
     struct esk_slice name;
-    uint32_t partition_count;                     /* create */
+    uint32_t partition_count;                     /* create, grow: how many it is to have */
     const struct esk_topic_config_change *config; /* create, configure: the fields given */
+    bool is_dry_run;                              /* is checked, and changes nothing */
+    struct esk_uuid uuid;            /* out; if given, the topic of that name must have it */
+    uint32_t partition_count_before; /* out */
     void (*done)(struct esk_topic_operation *operation, enum esk_err err);
     struct esk_topic_config resolved; /* out: create, configure */
     struct esk_error error;           /* out */
@@ -39,6 +52,8 @@ struct esk_topic_operation {
 void esk_broker_topic_create(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
 void esk_broker_topic_configure(struct esk_broker_shard *shard,
                                 struct esk_topic_operation *operation);
+/* ESK_ERR_INVALID: it has more than partition_count; as many is no error. */
+void esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
 void esk_broker_topic_delete(struct esk_broker_shard *shard, struct esk_topic_operation *operation);
 
 struct esk_partition_view {

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#define NEW_NAME_BYTES_MAX 200 /* docs/http-api.md, Topics */
+
 /* --- config --- */
 
 static bool is_worded(const struct esk_setting *setting) {
@@ -116,6 +118,10 @@ enum esk_err eski_topic_create_read(struct esk_request *request, const struct es
     }
     if (err == ESK_OK) {
         err = esk_body_text("name", &value, &operation->name, error);
+    }
+    if (err == ESK_OK && (operation->name.size == 0 || operation->name.size > NEW_NAME_BYTES_MAX)) {
+        err = esk_fail(error, ESK_ERR_INVALID, "topic name must have 1 to %d characters, not %zu",
+                       NEW_NAME_BYTES_MAX, operation->name.size);
     }
     if (err == ESK_OK) {
         err = esk_topic_name_check(operation->name, error);

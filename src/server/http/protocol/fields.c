@@ -60,7 +60,7 @@ static enum esk_err unknown_field(const char *where, struct esk_slice name,
                                   const char *const *known, struct esk_error *error) {
     const char *nearest = NULL;
     unsigned distance = ESK_UNLIKE_MAX + 1 + (unsigned)(name.size < 100 ? name.size : 100) / 8;
-    char all[200];
+    char all[ESK_ERROR_TEXT_BYTES];
     size_t size = 0;
     for (size_t i = 0; known[i]; i++) {
         unsigned unlike = esk_unlike(name, known[i]);

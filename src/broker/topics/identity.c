@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The cluster's uuid: made by the first start that finds none. The same entry gives uuids to the
+ * topics of earlier releases. */
+#include "broker/topics/topics_private.h"
+
+#include <stdlib.h>
+
+struct identification {
+    struct esk_change change;
+    struct esk_broker_shard *zero;
+    void (*done)(void *zero);
+};
+
+struct esk_uuid eski_uuid_draw(const struct esk_broker_shard *shard) {
+    struct esk_uuid bits;
+    esk_random_bytes(shard->broker->options.platform, &bits, sizeof(bits));
+    return esk_uuid_from_random(bits);
+}
+
+const char *esk_broker_cluster_id(const struct esk_broker_shard *shard) {
+    return shard->catalogue.uuid_text;
+}
+
+static enum esk_err decide_identity(struct esk_change *change,
+                                    const struct esk_catalogue *catalogue,
+                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+    (void)error;
+    if (esk_uuid_is_none(catalogue->uuid.bytes)) {
+        struct esk_uuid uuid =
+            eski_uuid_draw(ESK_CONTAINER(change, struct identification, change)->zero);
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_CLUSTER_IDENTIFIED,
+            .cluster_identified = {esk_uuid_high(uuid), esk_uuid_low(uuid)}};
+    }
+    return ESK_OK;
+}
+
+/* On a full disk the start goes on, so that room can be made; the entry waits for that. */
+static void identified(struct esk_change *change, enum esk_err err) {
+    struct identification *identification = ESK_CONTAINER(change, struct identification, change);
+    (void)err;
+    identification->done(identification->zero);
+    free(identification);
+}
+
+void eski_cluster_identify(struct esk_broker_shard *zero, void (*done)(void *zero)) {
+    struct identification *identification = esk_alloc(sizeof(*identification));
+    *identification = (struct identification){
+        .change = {.decide = decide_identity, .done = identified, .frees_room = true},
+        .zero = zero,
+        .done = done,
+    };
+    esk_change_submit(zero, &identification->change);
+}

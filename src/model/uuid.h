@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The ids by which Kafka's clients know a cluster and its topics. Pure. */
+#ifndef ESK_MODEL_UUID_H
+#define ESK_MODEL_UUID_H
+
+#include "base/bytes.h"
+
+#define ESK_UUID_BYTES 16
+#define ESK_UUID_TEXT_BYTES 23 /* with its NUL */
+
+struct esk_uuid {
+    uint8_t bytes[ESK_UUID_BYTES]; /* all 0: none */
+};
+
+static inline uint64_t esk_uuid_high(struct esk_uuid uuid) {
+    return esk_load_u64(uuid.bytes);
+}
+
+static inline uint64_t esk_uuid_low(struct esk_uuid uuid) {
+    return esk_load_u64(uuid.bytes + 8);
+}
+
+static inline bool esk_uuid_is_none(const uint8_t bytes[ESK_UUID_BYTES]) {
+    return (esk_load_u64(bytes) | esk_load_u64(bytes + 8)) == 0;
+}
+
+struct esk_uuid esk_uuid(uint64_t high, uint64_t low);
+/* A uuid of version 4 from random bits. Its text does not begin with '-', which Kafka's tools would
+ * take for an option. */
+struct esk_uuid esk_uuid_from_random(struct esk_uuid bits);
+/* Kafka's form: base64 for URLs, without padding. */
+void esk_uuid_text(const uint8_t bytes[ESK_UUID_BYTES], char text[ESK_UUID_TEXT_BYTES]);
+
+#endif
