@@ -30,6 +30,10 @@
     X(COMPACTION_TOMBSTONE_FIRST, "a tombstone goes before the older records of its key")          \
     X(PRODUCERS_NOT_IN_CHECKPOINT, "a checkpoint leaves the windows of producers out")             \
     X(RETRY_WRITTEN_TWICE, "a retry of a record in flight is written again")                       \
+    X(NUMBERED_NOT_IN_SNAPSHOT, "a snapshot leaves the windows of Kafka's producers out")          \
+    X(REPEAT_WRITTEN_TWICE, "a Kafka producer's batch is judged by what is applied alone")         \
+    X(REPEAT_BEFORE_DURABLE, "a repeated batch is answered before its original is durable")        \
+    X(TRIM_BEFORE_DURABLE, "a trim is answered before it is durable")                              \
     X(RETENTION_BY_WALL_CLOCK, "the age of segments follows the machine's clock wherever it goes") \
     X(LARGE_RETRY_UNKNOWN, "a large request is forgotten in part, and refused when it comes "      \
                            "again")
@@ -80,6 +84,8 @@
     X(PRODUCERS_SNAPSHOT_USED, "recovery loads windows of producers")                              \
     X(PRODUCER_FORGOTTEN, "a window of a producer is forgotten")                                   \
     X(PRODUCER_EXPIRED, "producers that were not used are forgotten")                              \
+    X(REPEAT_AWAITED, "a Kafka producer's repeat waits for its original")                          \
+    X(TRIM, "the start of a log is moved on request")                                              \
     X(SEQUENCES_IN_LINE, "a produce waits for its turn at a producer")                             \
     X(RETRY_AWAITED, "a retry waits for its original, which is in flight")
 

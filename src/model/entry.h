@@ -17,11 +17,14 @@ enum esk_entry_kind {
     ESK_ENTRY_CONFIGURATION = 7, /* reserved: a change of voters */
     ESK_ENTRY_SNAPSHOT = 8,      /* reserved: a snapshot file that replaces entries before it */
     ESK_ENTRY_PRODUCER = 9,      /* a batch, and behind it producer id and first sequence */
+    ESK_ENTRY_NUMBERED = 10,    /* a batch whose head has producer, epoch and sequence; a trailer */
+    ESK_ENTRY_WINDOWS_END = 11, /* u64: numbered producers unused since this index are forgotten */
+    ESK_ENTRY_EMPTY_STAYS = 12, /* u64: from this offset on an empty value is no tombstone */
 };
 
 /* Whether the payload begins with a RecordBatch for the partition's log. */
 static inline bool esk_entry_has_batch(uint8_t kind) {
-    return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER;
+    return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER || kind == ESK_ENTRY_NUMBERED;
 }
 
 struct esk_entry {

@@ -58,6 +58,11 @@ static inline enum esk_codec esk_batch_codec(const struct esk_batch_header *head
     return (enum esk_codec)(header->attributes & ESK_BATCH_CODEC_MASK);
 }
 
+/* The largest timestamp of a batch's records, from its head. */
+static inline int64_t esk_batch_largest_ms(const uint8_t *batch) {
+    return (int64_t)esk_load_u64(batch + ESK_BATCH_AT_MAX_TIMESTAMP);
+}
+
 /* Reads the header of the batch that `bytes` begin with; they may go on behind it. ESK_ERR_CORRUPT:
  * shorter than the header or than its length says (or a length under 49); ESK_ERR_VERSION: another
  * magic. Neither CRC nor records are looked at. error may be NULL. */

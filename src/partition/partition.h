@@ -57,6 +57,12 @@ struct esk_submit {
     struct esk_block *block; /* payload; taken. A batch's base offset and epoch are patched here */
     uint32_t record_count;
     struct esk_sequences *sequences; /* of an ESK_ENTRY_PRODUCER, see sequences.h; else NULL */
+    /* An ESK_ENTRY_BATCH whose head names a producer is judged by that one's window, in the order
+     * of the submits; the block has ESK_SEQUENCE_TRAILER_BYTES to spare. A repeat gets its
+     * original's offset once that is durable. ESK_ERR_SEQUENCE_GAP, ESK_ERR_PRODUCER_EPOCH. */
+    bool is_idempotent;
+    uint64_t owner;          /* of the key that sent it, for the list of producers; 0: none */
+    bool keeps_empty_values; /* its writer means only null as a tombstone */
     /* In the loop, once, never inside the submit call. ESK_ERR_UNAVAILABLE, ESK_ERR_NO_SPACE,
      * ESK_ERR_NOT_FOUND (deleted meanwhile). ESK_ERR_AGAIN: the disk became full within the write;
      * it may be written once there is room. */
@@ -72,6 +78,20 @@ struct esk_submit {
 
 /* Submits in order; waits in line while the journal, the ballast or the tails have no room. */
 void esk_partition_submit(struct esk_partition *partition, struct esk_submit *submit);
+
+/* Moves the log's start up to offset, durably; submit needs only `done`. ESK_ERR_OUT_OF_RANGE:
+ * beyond the end. Files go when they hold nothing from there on. */
+void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
+                        struct esk_submit *submit);
+
+/* --- leader epochs: the terms, as the heads of batches carry them --- */
+
+int32_t esk_partition_leader_epoch(const struct esk_partition *partition);
+/* The first offset of the current one; search.h finds where an older one ends. */
+uint64_t esk_partition_epoch_start(const struct esk_partition *partition);
+/* Of what a client takes for the current one; -1 passes. ESK_ERR_EPOCH_FENCED,
+ * ESK_ERR_EPOCH_UNKNOWN. */
+enum esk_err esk_partition_check_epoch(const struct esk_partition *partition, int32_t epoch);
 
 /* --- read --- */
 

@@ -92,4 +92,20 @@ void esk_shard_forget_unknown_producers(struct esk_shard *shard,
                                         bool (*keeps)(void *context, uint64_t producer_id),
                                         void *context);
 
+/* --- Kafka's producers, which have a number and no name; see esk_submit's is_idempotent --- */
+
+struct esk_numbered_view {
+    uint64_t producer_id;
+    uint64_t group_id;
+    uint64_t owner;
+    int64_t used_ms;      /* by the partition's clock */
+    int64_t timestamp_ms; /* the largest of its last batch */
+    int32_t last_sequence;
+    int16_t epoch;
+};
+/* Appends a view of each window to `views`: of the `most` that were used last. */
+void esk_partition_numbered_views(const struct esk_partition *partition, size_t most,
+                                  struct esk_buffer *views);
+void esk_shard_numbered_views(const struct esk_shard *shard, size_t most, struct esk_buffer *views);
+
 #endif

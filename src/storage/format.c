@@ -101,13 +101,17 @@ enum esk_err eski_segment_header_parse(const uint8_t *bytes, const char *path,
 }
 
 static size_t index_header_bytes(uint32_t version) {
+    if (version == ESKI_INDEX_VERSION) {
+        return ESKI_INDEX_HEADER_BYTES_TIMED;
+    }
     return version == ESKI_FORMAT_VERSION ? ESKI_INDEX_HEADER_BYTES
                                           : ESKI_INDEX_HEADER_BYTES_REWRITTEN;
 }
 
 void eski_index_encode(struct esk_buffer *buffer, uint64_t group_id,
                        const struct esk_segment_summary *summary, const struct esk_index *index) {
-    size_t header_size = index_header_bytes(version_of(summary->revision));
+    ESK_ASSERT(!index->has_clock_times);
+    size_t header_size = ESKI_INDEX_HEADER_BYTES_TIMED;
     size_t size = header_size + index->count * ESKI_INDEX_ENTRY_BYTES;
     ESK_ASSERT(size <= ESKI_INDEX_FILE_BYTES_MAX);
     uint8_t *bytes = esk_buffer_grow(buffer, size);
@@ -117,20 +121,17 @@ void eski_index_encode(struct esk_buffer *buffer, uint64_t group_id,
     esk_store_u64(bytes + 40, summary->bytes);
     esk_store_u64(bytes + 48, (uint64_t)summary->timestamp_ms);
     esk_store_u32(bytes + 56, (uint32_t)index->count);
-    if (summary->revision > 0) {
-        esk_store_u32(bytes + 60, summary->revision);
-        esk_store_u64(bytes + 64, (uint64_t)summary->horizon_ms);
-    }
+    esk_store_u32(bytes + 60, summary->revision);
+    esk_store_u64(bytes + 64,
+                  (uint64_t)(summary->revision > 0 ? summary->horizon_ms : ESK_HORIZON_NONE));
+    esk_store_u64(bytes + 72, (uint64_t)index->timestamp_ms);
     uint8_t *at = bytes + header_size;
     for (size_t i = 0; i < index->count; i++, at += ESKI_INDEX_ENTRY_BYTES) {
-        int64_t timestamp_ms = index->entries[i].timestamp_ms; /* a record's own may be later */
         esk_store_u32(at, index->entries[i].offset_delta);
         esk_store_u32(at + 4, index->entries[i].position);
-        esk_store_u64(at + 8,
-                      (uint64_t)(timestamp_ms < summary->timestamp_ms ? timestamp_ms
-                                                                      : summary->timestamp_ms));
+        esk_store_u64(at + 8, (uint64_t)index->entries[i].timestamp_ms);
     }
-    prefix_encode(bytes, index_magic, version_of(summary->revision),
+    prefix_encode(bytes, index_magic, ESKI_INDEX_VERSION,
                   esk_crc32c(0, bytes + ESKI_PREFIX_BYTES, size - ESKI_PREFIX_BYTES));
     buffer->size += size;
 }
@@ -147,10 +148,10 @@ static struct esk_index_entry index_entry(struct esk_slice bytes, size_t i) {
 
 /* Whether entry i lies in the segment and behind the one before it. */
 static bool index_entry_fits(struct esk_slice bytes, size_t i,
-                             const struct esk_segment_summary *summary) {
+                             const struct esk_segment_summary *summary, int64_t largest_ms) {
     struct esk_index_entry entry = index_entry(bytes, i);
     if (entry.offset_delta >= summary->end_offset - summary->base_offset ||
-        entry.position >= summary->bytes || entry.timestamp_ms > summary->timestamp_ms) {
+        entry.position >= summary->bytes || entry.timestamp_ms > largest_ms) {
         return false;
     }
     if (i == 0) {
@@ -168,8 +169,8 @@ enum esk_err eski_index_parse(struct esk_slice bytes, const char *path, uint64_t
         return esk_fail(error, ESK_ERR_CORRUPT, "%s: %zu bytes are too short for an index file",
                         path, bytes.size);
     }
-    enum esk_err err = prefix_check(bytes, index_magic, ESKI_FORMAT_VERSION_REWRITTEN, path,
-                                    "an index file", error);
+    enum esk_err err =
+        prefix_check(bytes, index_magic, ESKI_INDEX_VERSION, path, "an index file", error);
     if (err != ESK_OK) {
         return err;
     }
@@ -191,7 +192,10 @@ enum esk_err eski_index_parse(struct esk_slice bytes, const char *path, uint64_t
         found.revision = esk_load_u32(bytes.data + 60);
         found.horizon_ms = (int64_t)esk_load_u64(bytes.data + 64);
     }
-    err = revision_check(bytes, found.revision, path, error);
+    bool is_timed = version == ESKI_INDEX_VERSION;
+    int64_t largest_ms = is_timed ? (int64_t)esk_load_u64(bytes.data + 72) : found.timestamp_ms;
+    found.largest_ms = is_timed ? largest_ms : INT64_MIN;
+    err = is_timed ? ESK_OK : revision_check(bytes, found.revision, path, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -200,7 +204,7 @@ enum esk_err eski_index_parse(struct esk_slice bytes, const char *path, uint64_t
     }
     struct esk_slice entries = esk_slice(bytes.data + header_size, bytes.size - header_size);
     for (size_t i = 0; i < count; i++) {
-        if (!index_entry_fits(entries, i, &found)) {
+        if (!index_entry_fits(entries, i, &found, largest_ms)) {
             return esk_fail(error, ESK_ERR_CORRUPT, "%s: entry %zu is out of order or range", path,
                             i);
         }
@@ -210,7 +214,8 @@ enum esk_err eski_index_parse(struct esk_slice bytes, const char *path, uint64_t
     if (index) {
         index->entries = esk_alloc((size_t)count * sizeof(*index->entries));
         index->count = index->capacity = (size_t)count;
-        index->timestamp_ms = found.timestamp_ms;
+        index->timestamp_ms = largest_ms;
+        index->has_clock_times = !is_timed;
         for (size_t i = 0; i < count; i++) {
             index->entries[i] = index_entry(entries, i);
         }

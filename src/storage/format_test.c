@@ -29,16 +29,16 @@ static void load(struct golden *golden, const char *name) {
     fclose(file);
 }
 
-static const struct esk_segment_summary summary = {1234567,       1234999,          65536,
-                                                   1700000000123, ESK_HORIZON_NONE, 0};
+static const struct esk_segment_summary summary = {
+    1234567, 1234999, 65536, 1700000000123, ESK_HORIZON_NONE, 0, INT64_MIN};
 
 static struct esk_index_entry entries[] = {
     {0, 0, 1700000000001}, {40, 4100, 1700000000100}, {431, 60000, 1700000000123}};
 
 static const struct eski_segment_header segment_header = {3, GROUP, 1234567, ESKI_USE_SEGMENT, 0};
 /* Of a segment that was written anew. */
-static const struct esk_segment_summary summary_2 = {1234567,       1234999,       65536,
-                                                     1700000000123, 1700000000999, 0x1234};
+static const struct esk_segment_summary summary_2 = {
+    1234567, 1234999, 65536, 1700000000123, 1700000000999, 0x1234, INT64_MIN};
 static const struct eski_segment_header segment_header_2 = {3, GROUP, 1234567, ESKI_USE_SEGMENT,
                                                             0x1234};
 static const struct eski_snapshot_header snapshot_header = {GROUP, 77, 5};
@@ -75,6 +75,7 @@ static const struct {
     {"segment-header-v2.bin", parse_segment},
     {"index-v1.bin", parse_index},
     {"index-v2.bin", parse_index},
+    {"index-v3.bin", parse_index},
     {"snapshot-v1.bin", parse_snapshot},
 };
 #define FORMATS (sizeof(formats) / sizeof(formats[0]))
@@ -88,11 +89,11 @@ static void encoding_gives_the_golden_bytes(void **state) {
     assert_int_equal(golden.size, sizeof(bytes));
     assert_memory_equal(bytes, golden.bytes, sizeof(bytes));
 
-    load(&golden, "index-v1.bin");
-    const struct esk_index index = {entries, 3, 3, summary.timestamp_ms};
+    load(&golden, "index-v3.bin");
+    const struct esk_index index = {entries, 3, 3, 1800000000000, false};
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
-    eski_index_encode(&buffer, GROUP, &summary, &index);
+    eski_index_encode(&buffer, GROUP, &summary_2, &index);
     assert_int_equal(buffer.size, golden.size);
     assert_memory_equal(buffer.data, golden.bytes, golden.size);
     esk_buffer_fini(&buffer);
@@ -112,6 +113,7 @@ static void expect_summary(const struct esk_segment_summary *found,
     assert_int_equal(found->timestamp_ms, expected->timestamp_ms);
     assert_int_equal(found->horizon_ms, expected->horizon_ms);
     assert_int_equal(found->revision, expected->revision);
+    assert_int_equal(found->largest_ms, expected->largest_ms);
 }
 
 static void revisions_have_a_version_of_their_own(void **state) {
@@ -126,21 +128,17 @@ static void revisions_have_a_version_of_their_own(void **state) {
     assert_memory_equal(&header, &segment_header_2, sizeof(header));
 
     load(&golden, "index-v2.bin");
-    struct esk_index index = {entries, 3, 3, summary_2.timestamp_ms};
-    struct esk_buffer buffer;
-    esk_buffer_init(&buffer);
-    eski_index_encode(&buffer, GROUP, &summary_2, &index);
-    assert_int_equal(buffer.size, golden.size);
-    assert_memory_equal(buffer.data, golden.bytes, golden.size);
+    struct esk_index index;
     uint64_t group = 0;
     struct esk_segment_summary found;
     esk_index_init(&index);
-    assert_int_equal(
-        eski_index_parse(esk_buffer_slice(&buffer), "file", &group, &found, &index, NULL), ESK_OK);
+    assert_int_equal(eski_index_parse(esk_slice(golden.bytes, golden.size), "file", &group, &found,
+                                      &index, NULL),
+                     ESK_OK);
     expect_summary(&found, &summary_2);
     assert_memory_equal(index.entries, entries, sizeof(entries));
+    assert_true(index.has_clock_times);
     esk_index_fini(&index);
-    esk_buffer_fini(&buffer);
 }
 
 static void golden_files_are_read(void **state) {

@@ -10,7 +10,7 @@
 #define READ_BYTES (64 * 1024) /* at once; small batches are many in one read */
 
 void esk_index_init(struct esk_index *index) {
-    *index = (struct esk_index){NULL, 0, 0, -1};
+    *index = (struct esk_index){.timestamp_ms = -1};
 }
 
 void esk_index_fini(struct esk_index *index) {
@@ -57,6 +57,21 @@ uint64_t esk_index_find(const struct esk_index *index, uint64_t offset_delta) {
         }
     }
     return low > 0 ? index->entries[low - 1].position : 0;
+}
+
+uint64_t esk_index_find_time(const struct esk_index *index, int64_t timestamp_ms) {
+    ESK_ASSERT(!index->has_clock_times);
+    size_t low = 0; /* entries below it are earlier */
+    size_t high = index->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (index->entries[middle].timestamp_ms < timestamp_ms) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low > 0 ? index->entries[low - 1].offset_delta : 0;
 }
 
 /* Checks a batch header at `position` against the segment, and adds the batch. */

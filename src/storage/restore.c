@@ -80,7 +80,9 @@ static enum esk_err read_all(struct eski_scan *scan, struct esk_segment_summary 
         }
         summary->bytes += batch.size;
         summary->end_offset = base_offset + (uint64_t)header.last_offset_delta + 1;
-        summary->timestamp_ms = index->timestamp_ms;
+        summary->largest_ms = index->timestamp_ms;
+        /* Without timestamps: in the future, which a start takes for the next segment's age. */
+        summary->timestamp_ms = index->timestamp_ms < 0 ? INT64_MAX : index->timestamp_ms;
     }
 }
 
@@ -96,6 +98,7 @@ static enum esk_err build(const struct esk_storage *storage, uint64_t group_id,
         .base_offset = base_offset,
         .end_offset = base_offset,
         .timestamp_ms = -1,
+        .largest_ms = -1,
         .horizon_ms = ESK_HORIZON_NONE,
         .revision = place->revision,
     };

@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "observe/log.h"
 #include "platform/platform.h"
+#include "storage/index.h"
 
 struct esk_pool;
 struct esk_reserve;
@@ -80,34 +81,7 @@ enum esk_err esk_segment_read(struct esk_segment *segment, void *buffer, size_t 
                               uint64_t position, uint64_t bytes_end, unsigned flags, size_t *got,
                               struct esk_error *error);
 
-/* --- the sparse index --- */
-
-#define ESK_INDEX_INTERVAL_BYTES 4096 /* batch bytes between two entries, as Kafka's default */
-
-struct esk_index_entry {
-    uint32_t offset_delta; /* first record of a batch, from the segment's base offset */
-    uint32_t position;     /* of that batch */
-    int64_t timestamp_ms;  /* newest record up to and including that batch */
-};
-
-/* An index of one segment; grows with the open segment. One owner at a time. */
-struct esk_index {
-    struct esk_index_entry *entries;
-    size_t count;
-    size_t capacity;
-    int64_t timestamp_ms; /* newest record it was told of; -1: none */
-};
-void esk_index_init(struct esk_index *index);
-void esk_index_fini(struct esk_index *index);
-/* Tells it of a batch; it keeps an entry per ESK_INDEX_INTERVAL_BYTES. */
-void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t position,
-                   int64_t timestamp_ms);
-/* Position at or before the batch that holds base + offset_delta. */
-uint64_t esk_index_find(const struct esk_index *index, uint64_t offset_delta);
-/* The index of batch bytes 0 .. bytes_end, by reading batch headers (first read after a restart).
- */
-enum esk_err esk_index_build(struct esk_segment *segment, uint64_t base_offset, uint64_t bytes_end,
-                             struct esk_index *index, struct esk_error *error);
+/* --- index files --- */
 
 #define ESK_HORIZON_NONE (-1)
 
@@ -119,6 +93,7 @@ struct esk_segment_summary {
     int64_t timestamp_ms; /* newest record; -1: no record */
     int64_t horizon_ms;   /* when the first of its tombstones may go; ESK_HORIZON_NONE */
     uint32_t revision;    /* how often it was written anew: names its file */
+    int64_t largest_ms;   /* out of a load: as its index's timestamp_ms; INT64_MIN: not known */
 };
 /* Writes the index file of a segment whose batches are all written; then cuts a longer (pooled)
  * file to its end. Sync the names afterwards. Replaces an index file that is there (a crash

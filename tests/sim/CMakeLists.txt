@@ -34,7 +34,7 @@ target_link_libraries(sim_platform PUBLIC sim_base)
 
 sim_library(sim_journal "journal;consensus" sim_base)
 sim_library(sim_schema "wire/json;schema" "sim_base;simdjson")
-set(partition producers log cleaning recovery shard)
+set(partition producers log cleaning search recovery shard)
 list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;${partition}" sim_journal)
 sim_library(sim_broker "security;catalogue;groups;broker" "sim_partition;sim_schema;gnutls")

@@ -24,6 +24,9 @@ void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *
 }
 
 static void settled(struct esk_partition *partition) {
+    if (!partition->removed && !eski_cleaning_ends(partition->shard)) {
+        eski_log_start_applied(partition); /* a trim may have passed what was not settled */
+    }
     eski_retention_settled(partition);
     eski_compaction_settled(partition);
 }

@@ -225,6 +225,8 @@ static void swap(struct eski_compaction *compaction, size_t first) {
     segment->timestamp_ms = segment->written_timestamp_ms = summary->timestamp_ms;
     segment->revision = summary->revision;
     segment->horizon_ms = summary->horizon_ms;
+    segment->largest_ms = result->index.timestamp_ms;
+    segment->largest_unknown = false;
     segment->index = result->index;
     segment->index_ready = true;
     esk_index_init(&result->index);

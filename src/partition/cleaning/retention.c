@@ -297,8 +297,18 @@ static void begin_retention(struct eski_pass *pass) {
     esk_timer_start(loop, &pass->timer, esk_loop_now_ns(loop) + PATIENCE_NS);
 }
 
+static void end_idle_windows(struct eski_retention *retention, struct esk_partition *partition) {
+    uint64_t idle_index =
+        eski_numbered_idle_index(&partition->producers, esk_partition_time_ms(partition));
+    if (idle_index > 0 && partition->serving) {
+        eski_submit_internal(partition, ESK_ENTRY_WINDOWS_END, eski_offset_payload(idle_index),
+                             begin_entry(retention, partition, ESK_ENTRY_WINDOWS_END));
+    }
+}
+
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     look_at((struct eski_retention *)pass, partition);
+    end_idle_windows((struct eski_retention *)pass, partition);
     eski_mover_mark_clock(partition);
     return true;
 }

@@ -24,6 +24,8 @@ static void apply_batch(struct esk_partition *partition, struct eski_entry *entr
     segment->bytes += batch.block->size;
     segment->end_offset = batch.end_offset;
     segment->timestamp_ms = partition->newest_ms = batch.timestamp_ms;
+    int64_t largest_ms = esk_batch_largest_ms(batch.block->data);
+    segment->largest_ms = largest_ms > segment->largest_ms ? largest_ms : segment->largest_ms;
     esk_tail_append(&partition->tail, &batch);
     partition->next_offset = batch.end_offset;
     partition->records_in += batch.record_count;
@@ -54,6 +56,19 @@ static enum esk_err apply_sequenced(struct esk_partition *partition, struct eski
     }
     apply_batch(partition, entry);
     return ESK_OK;
+}
+
+static enum esk_err apply_numbered(struct esk_partition *partition, struct eski_entry *entry,
+                                   struct esk_error *error) {
+    struct esk_batch_header header;
+    struct eski_numbered_trailer trailer = {0};
+    enum esk_err err = eski_numbered_entry_read(entry->entry.payload, &header, &trailer, error);
+    if (err == ESK_OK) {
+        eski_numbered_apply(&partition->producers, &header, &trailer, entry->entry.index);
+        apply_batch(partition, entry);
+        eski_awaits_wake(partition);
+    }
+    return err;
 }
 
 static enum esk_err read_offset(const struct eski_entry *entry, uint64_t *offset,
@@ -102,6 +117,23 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
     return err;
 }
 
+static enum esk_err apply_windows_end(struct esk_partition *partition,
+                                      const struct eski_entry *entry, struct esk_error *error) {
+    uint64_t idle_index;
+    enum esk_err err = read_offset(entry, &idle_index, error);
+    if (err == ESK_OK) {
+        eski_numbered_end(&partition->producers, idle_index);
+        eski_producers_note_change(&partition->producers, entry->entry.index);
+    }
+    return err;
+}
+
+static enum esk_err apply_empty_stays(struct esk_partition *partition,
+                                      const struct eski_entry *entry, struct esk_error *error) {
+    eski_producers_note_change(&partition->producers, entry->entry.index);
+    return read_offset(entry, &partition->producers.empty_stays_from, error);
+}
+
 /* Whether the partition knows such entries; an unknown kind is of a newer program. */
 static bool fits(const struct esk_partition *partition, uint8_t kind) {
     switch (kind) {
@@ -111,6 +143,9 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_PRODUCER:
     case ESK_ENTRY_SEGMENT_ROLL:
     case ESK_ENTRY_LOG_START:
+    case ESK_ENTRY_NUMBERED:
+    case ESK_ENTRY_WINDOWS_END:
+    case ESK_ENTRY_EMPTY_STAYS:
         return partition->machine == NULL;
     default:
         return partition->machine != NULL && partition->machine->entry_kind == kind;
@@ -127,6 +162,7 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
     }
     switch (entry->entry.kind) {
     case ESK_ENTRY_TERM:
+        partition->epoch_start = partition->next_offset;
         return ESK_OK;
     case ESK_ENTRY_BATCH:
         apply_batch(partition, entry);
@@ -137,6 +173,12 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return apply_roll(partition, entry, error);
     case ESK_ENTRY_LOG_START:
         return apply_log_start(partition, entry, error);
+    case ESK_ENTRY_NUMBERED:
+        return apply_numbered(partition, entry, error);
+    case ESK_ENTRY_WINDOWS_END:
+        return apply_windows_end(partition, entry, error);
+    case ESK_ENTRY_EMPTY_STAYS:
+        return apply_empty_stays(partition, entry, error);
     default:
         partition->machine_changed = true;
         return partition->machine->ops->apply(partition->machine, &entry->entry, error);

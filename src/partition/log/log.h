@@ -78,8 +78,8 @@ void eski_stall_check(struct esk_timer *timer);
 
 /* --- submit.c --- */
 
-/* Appends an entry of our own without admission; block is taken; submit->done is told, if any. A
- * log start is strict: files go behind it. */
+/* Appends an entry of our own without admission; block is taken; submit->done is told, if any. All
+ * but a roll are strict: files go behind them, or snapshots take them. */
 void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
                           struct esk_submit *submit);
 struct esk_block *eski_offset_payload(uint64_t offset); /* of a roll or log start: u64 */
@@ -147,6 +147,8 @@ void eski_reads_end(struct esk_partition *partition, enum esk_err err);
 
 /* Behind an entry's index: what is new is in flight from here on; the turn ends. */
 void eski_sequences_submitted(struct esk_sequences *sequences, uint64_t base_offset);
+/* Answers a repeated batch once the original at submit->base_offset is applied. */
+void eski_await_original(struct esk_submit *submit);
 /* Answers those whose originals are applied now. */
 void eski_awaits_wake(struct esk_partition *partition);
 void eski_awaits_end(struct esk_partition *partition, enum esk_err err);

@@ -70,7 +70,7 @@ static void add_batch(struct eski_move *move, struct eski_run *run,
     struct eski_segment *segment = run->segment;
     if (segment->index_ready && batch->segment_position >= segment->indexed) {
         esk_index_add(&segment->index, batch->base_offset - segment->base_offset,
-                      batch->segment_position, run->timestamp_ms);
+                      batch->segment_position, esk_batch_largest_ms(batch->block->data));
         segment->indexed = batch->segment_position + batch->block->size;
     }
     move->end_offset = batch->end_offset;
@@ -214,7 +214,7 @@ static void set_windows(struct eski_move *move) {
         return;
     }
     partition->producers.changed = false;
-    partition->producers.cursor = partition->producers.list.next;
+    eski_windows_begin(&partition->producers, &move->snapshot);
     move->store_snapshot = true;
     move->keep_snapshot = kept_snapshot(partition);
     move->snapshot_index = partition->producers.applied_index;

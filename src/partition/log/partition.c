@@ -131,6 +131,7 @@ struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t 
     segment->base_offset = base_offset;
     segment->end_offset = base_offset;
     segment->timestamp_ms = -1;
+    segment->largest_ms = -1;
     segment->horizon_ms = ESK_HORIZON_NONE;
     segment->written_timestamp_ms = -1;
     segment->limit_bytes = partition->settings.segment_bytes;
@@ -241,6 +242,22 @@ void eski_partition_check(const struct esk_partition *partition) {
 
 uint64_t eski_partition_term(const struct esk_partition *partition) {
     return partition->group == NULL ? partition->recovered.term : esk_group_term(partition->group);
+}
+
+int32_t esk_partition_leader_epoch(const struct esk_partition *partition) {
+    return (int32_t)esk_group_term(partition->group);
+}
+
+uint64_t esk_partition_epoch_start(const struct esk_partition *partition) {
+    return partition->epoch_start;
+}
+
+enum esk_err esk_partition_check_epoch(const struct esk_partition *partition, int32_t epoch) {
+    int32_t current = esk_partition_leader_epoch(partition);
+    if (epoch == -1 || epoch == current) {
+        return ESK_OK;
+    }
+    return epoch < current ? ESK_ERR_EPOCH_FENCED : ESK_ERR_EPOCH_UNKNOWN;
 }
 
 uint64_t esk_partition_group_id(const struct esk_partition *partition) {

@@ -8,7 +8,7 @@
 #include "partition/log/admission.h"
 #include "partition/log/mover.h"
 #include "partition/log/reads.h"
-#include "partition/producers/windows.h"
+#include "partition/producers/numbered.h"
 #include "partition/shard.h"
 #include "storage/tail.h"
 
@@ -28,6 +28,8 @@ struct eski_segment {
     int64_t begun_ms;             /* by the partition's clock, as the next two */
     int64_t timestamp_ms;         /* when the newest applied record was written; -1: none */
     int64_t written_timestamp_ms; /* likewise, of what is in its file */
+    int64_t largest_ms;           /* of its records' own timestamps; -1: none */
+    bool largest_unknown;         /* it leaves out what the file held at the start */
     bool sealed;
     bool stored;        /* sealed, and its file, index and names are durable */
     bool on_disk;       /* its file exists */
@@ -77,6 +79,7 @@ struct esk_partition {
     uint64_t submit_offset;
     uint64_t submit_segment_bytes;
     uint64_t submit_segment_limit;
+    bool submitted_empty_stays;
     struct esk_link pending;
     struct esk_link *unapplied; /* first of pending that is not applied; NULL: all are */
 
@@ -85,6 +88,7 @@ struct esk_partition {
     uint64_t durable_index, durable_term;
     uint64_t next_offset;
     uint64_t log_start;
+    uint64_t epoch_start;           /* the first offset of this term */
     struct eski_segment **segments; /* ascending; the last one is open */
     size_t segment_count, segment_capacity;
     struct esk_tail tail;

@@ -186,7 +186,7 @@ static void append(struct eski_pending *pending, size_t trailer) {
 void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
                           struct esk_submit *submit) {
     struct eski_pending *pending = pending_create(partition, kind, block);
-    pending->append.strict = kind == ESK_ENTRY_LOG_START;
+    pending->append.strict = kind != ESK_ENTRY_SEGMENT_ROLL;
     pending->submit = submit;
     append(pending, 0);
 }
@@ -213,14 +213,66 @@ static void roll_if_full(struct esk_partition *partition, uint32_t size) {
     }
 }
 
+/* Judges the batch of a Kafka producer, if it is one. false: it is not to be written, and gets its
+ * answer. Else *trailer_bytes lie behind it. */
+static bool admit_numbered(struct esk_submit *submit, size_t *trailer_bytes) {
+    struct esk_partition *partition = submit->partition;
+    struct esk_block *block = submit->block;
+    struct esk_batch_header header;
+    ESK_ASSERT(submit->kind == ESK_ENTRY_BATCH);
+    ESK_ASSERT(esk_batch_parse(esk_slice(block->data, block->size), &header, NULL) == ESK_OK);
+    if (header.producer_id < 0) {
+        return true;
+    }
+    submit->base_offset = partition->submit_offset;
+    enum eski_batch_verdict verdict =
+        eski_numbered_submit(&partition->producers, &header, &submit->base_offset);
+    if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
+        const struct eski_numbered_trailer trailer = {
+            .begins_anew = verdict == ESKI_BATCH_BEGINS_ANEW,
+            .used_ms = esk_partition_time_ms(partition),
+            .owner = submit->owner,
+        };
+        *trailer_bytes = eski_numbered_trailer_write(block, &trailer);
+        return true;
+    }
+    eski_tail_bytes_release(partition->shard, block->size);
+    if (verdict == ESKI_BATCH_REPEATS) {
+        esk_block_release(block);
+        submit->block = NULL;
+        eski_await_original(submit);
+    } else {
+        eski_submit_fail(submit, verdict == ESKI_BATCH_OLD_EPOCH ? ESK_ERR_PRODUCER_EPOCH
+                                                                 : ESK_ERR_SEQUENCE_GAP);
+    }
+    return false;
+}
+
+/* Once in a partition's life. */
+static void mark_empty_stays(struct esk_partition *partition) {
+    if (partition->producers.empty_stays_from == UINT64_MAX && !partition->submitted_empty_stays) {
+        partition->submitted_empty_stays = true;
+        eski_submit_internal(partition, ESK_ENTRY_EMPTY_STAYS,
+                             eski_offset_payload(partition->submit_offset), NULL);
+    }
+}
+
 void eski_submit_now(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
     bool batch = esk_entry_has_batch(submit->kind);
+    size_t trailer_bytes = 0;
+    if (submit->is_idempotent && !admit_numbered(submit, &trailer_bytes)) {
+        return;
+    }
+    if (submit->keeps_empty_values) {
+        mark_empty_stays(partition);
+    }
     if (batch) {
         roll_if_full(partition, submit->block->size);
     }
-    struct eski_pending *pending = pending_create(partition, submit->kind, submit->block);
-    pending->append.strict = submit->strict;
+    struct eski_pending *pending = pending_create(
+        partition, trailer_bytes > 0 ? ESK_ENTRY_NUMBERED : submit->kind, submit->block);
+    pending->append.strict = submit->strict || trailer_bytes > 0;
     submit->block = NULL;
     pending->submit = submit;
     pending->entry.timestamp_ms = esk_partition_time_ms(partition);
@@ -243,7 +295,32 @@ void eski_submit_now(struct esk_submit *submit) {
         eski_sequences_submitted(submit->sequences, pending->entry.base_offset);
         return;
     }
-    append(pending, 0);
+    append(pending, trailer_bytes);
+}
+
+void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
+                        struct esk_submit *submit) {
+    struct esk_shard *shard = partition->shard;
+    eski_assert_in_loop(shard);
+    ESK_ASSERT(partition->machine == NULL);
+    *submit = (struct esk_submit){.partition = partition, .done = submit->done};
+    if (!partition->serving || shard->stopping || shard->failed) {
+        eski_submit_fail(submit, ESK_ERR_UNAVAILABLE);
+        return;
+    }
+    if (offset > partition->next_offset || offset <= partition->log_start) {
+        eski_submit_fail(submit, offset > partition->next_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK);
+        return;
+    }
+    ESK_REACHED(TRIM);
+    if (offset == partition->submit_offset && partition->submit_segment_bytes > 0) {
+        eski_submit_roll(partition, NULL); /* an open segment never goes */
+    }
+    if (ESK_MUTATED(TRIM_BEFORE_DURABLE)) {
+        eski_submit_fail(submit, ESK_OK);
+        submit = NULL;
+    }
+    eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
 }
 
 /* --- the first entry of a term --- */

@@ -99,12 +99,28 @@ void esk_sequences_await(struct esk_sequences *sequences, struct esk_submit *sub
     esk_sequences_release(sequences);
 }
 
+static bool is_original_applied(const struct esk_submit *submit) {
+    const struct esk_sequences *sequences = submit->sequences;
+    return sequences == NULL ? submit->base_offset < submit->partition->next_offset
+                             : sequences->producer->applied_next >= sequences->awaited;
+}
+
+void eski_await_original(struct esk_submit *submit) {
+    if (is_original_applied(submit) || ESK_MUTATED(REPEAT_BEFORE_DURABLE)) {
+        await_end(submit, ESK_OK);
+        return;
+    }
+    ESK_REACHED(REPEAT_AWAITED);
+    eski_partition_retain(submit->partition);
+    esk_list_append(&submit->partition->awaits, &submit->link);
+}
+
 void eski_awaits_wake(struct esk_partition *partition) {
     struct esk_link *next;
     for (struct esk_link *link = partition->awaits.next; link != &partition->awaits; link = next) {
         struct esk_submit *submit = ESK_CONTAINER(link, struct esk_submit, link);
         next = link->next;
-        if (submit->sequences->producer->applied_next >= submit->sequences->awaited) {
+        if (is_original_applied(submit)) {
             esk_list_remove(link);
             await_end(submit, ESK_OK);
             eski_partition_release(partition);
@@ -157,4 +173,24 @@ void esk_shard_forget_unknown_producers(struct esk_shard *shard,
                                         bool (*keeps)(void *context, uint64_t producer_id),
                                         void *context) {
     eski_producers_forget_unknown(&shard->producers, keeps, context);
+}
+
+void esk_partition_numbered_views(const struct esk_partition *partition, size_t most,
+                                  struct esk_buffer *views) {
+    eski_assert_in_loop(partition->shard);
+    const struct esk_link *head = &partition->producers.numbered;
+    for (struct esk_link *link = head->previous; link != head && most-- > 0;
+         link = link->previous) {
+        eski_numbered_view(ESK_CONTAINER(link, struct eski_numbered, in_partition), views);
+    }
+}
+
+void esk_shard_numbered_views(const struct esk_shard *shard, size_t most,
+                              struct esk_buffer *views) {
+    eski_assert_in_loop(shard);
+    const struct esk_link *head = &shard->producers.numbered;
+    for (struct esk_link *link = head->previous; link != head && most-- > 0;
+         link = link->previous) {
+        eski_numbered_view(ESK_CONTAINER(link, struct eski_numbered, in_shard), views);
+    }
 }

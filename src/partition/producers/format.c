@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The bytes of producer windows: behind the batch of a sequenced entry, and in a partition's
  * snapshot. docs/format-journal.md and docs/format-snapshot.md have them; tests/golden too. */
-#include "partition/producers/windows.h"
+#include "partition/producers/numbered.h"
 
 #include "base/assert.h"
 
 #define TRAILER_BYTES 17 /* of version 1 */
 #define WINDOW_KIND 1
+#define EMPTY_STAYS_KIND 3
+#define EMPTY_STAYS_BYTES 10 /* kind, version, offset */
 #define WINDOW_HEAD_BYTES 30 /* kind, version, id, index, next, count */
 #define STRETCH_BYTES 16
 #define SEQUENCE_END (UINT64_C(1) << 63) /* one more than the last sequence there is */
@@ -85,6 +87,17 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
     }
 }
 
+void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buffer) {
+    producers->cursor = producers->list.next;
+    producers->numbered_cursor = producers->numbered.next;
+    if (producers->empty_stays_from != UINT64_MAX) {
+        esk_buffer_u32(buffer, EMPTY_STAYS_BYTES);
+        esk_buffer_u8(buffer, EMPTY_STAYS_KIND);
+        esk_buffer_u8(buffer, 1);
+        esk_buffer_u64(buffer, producers->empty_stays_from);
+    }
+}
+
 bool eski_windows_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size) {
     while (producers->cursor != NULL) {
         if (producers->cursor == &producers->list) {
@@ -98,7 +111,7 @@ bool eski_windows_encode(struct eski_producers *producers, struct esk_buffer *bu
             eski_window_encode(buffer, producer);
         }
     }
-    return true;
+    return eski_numbered_encode(producers, buffer, size);
 }
 
 static enum esk_err malformed(struct esk_error *error, uint64_t id) {
@@ -153,6 +166,22 @@ static enum esk_err window_decode(struct eski_producers *producers, struct esk_s
     return fits ? ESK_OK : malformed(error, id);
 }
 
+static enum esk_err part_decode(struct eski_producers *producers, struct esk_slice bytes,
+                                struct esk_error *error) {
+    bool is_first_version = bytes.size >= 2 && bytes.data[1] == 1;
+    if (is_first_version && bytes.data[0] == ESKI_NUMBERED_KIND) {
+        return eski_numbered_decode(producers, bytes, error);
+    }
+    if (!is_first_version || bytes.data[0] != EMPTY_STAYS_KIND) {
+        return window_decode(producers, bytes, error);
+    }
+    if (bytes.size != EMPTY_STAYS_BYTES) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "its mark for empty values is malformed");
+    }
+    producers->empty_stays_from = esk_load_u64(bytes.data + 2);
+    return ESK_OK;
+}
+
 enum esk_err eski_windows_decode(struct eski_producers *producers, struct esk_slice payload,
                                  struct esk_error *error) {
     struct esk_reader reader = esk_reader(payload);
@@ -160,7 +189,7 @@ enum esk_err eski_windows_decode(struct eski_producers *producers, struct esk_sl
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {
         struct esk_slice window = esk_read_bytes(&reader, esk_read_u32(&reader));
         err = reader.failed ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within a window")
-                            : window_decode(producers, window, error);
+                            : part_decode(producers, window, error);
     }
     return err;
 }

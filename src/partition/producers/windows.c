@@ -3,6 +3,7 @@
  * producers when its share is used up. They are found by numeric id, in the partition and in the
  * shard (to be listed and forgotten): nothing here looks through all of them but what says so. */
 #include "partition/producers/windows.h"
+#include "partition/producers/numbered.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
@@ -16,15 +17,11 @@ struct ring {
     struct esk_link producers;
 };
 
-static void count_bytes(struct eski_producer_index *index, uint64_t more, uint64_t less) {
-    index->bytes = index->bytes + more - less;
-    esk_counter_set(index->counter, index->bytes);
-}
-
 void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_max,
                               struct esk_counter *counter) {
     *index = (struct eski_producer_index){.bytes_max = bytes_max, .counter = counter};
     esk_u64_map_init(&index->rings);
+    esk_list_init(&index->numbered);
 }
 
 void eski_producer_index_fini(struct eski_producer_index *index) {
@@ -40,6 +37,9 @@ void eski_producers_init(struct eski_producers *producers, struct eski_producer_
     *producers = (struct eski_producers){.index = index, .group_id = group_id};
     esk_u64_map_init(&producers->by_id);
     esk_list_init(&producers->list);
+    esk_u64_map_init(&producers->numbered_by_id);
+    esk_list_init(&producers->numbered);
+    producers->empty_stays_from = UINT64_MAX;
 }
 
 struct eski_producer *eski_producer_find(const struct eski_producers *producers, uint64_t id) {
@@ -80,7 +80,7 @@ struct eski_producer *eski_producer_obtain(struct eski_producers *producers, uin
     esk_u64_map_put(&producers->by_id, id, producer);
     esk_list_append(&producers->list, &producer->link);
     join_siblings(producers->index, producer);
-    count_bytes(producers->index, PRODUCER_BYTES, 0);
+    eski_producer_bytes_count(producers->index, PRODUCER_BYTES, 0);
     return producer;
 }
 
@@ -92,8 +92,8 @@ static void destroy(struct eski_producer *producer) {
     leave_siblings(producers->index, producer);
     esk_list_remove(&producer->link);
     esk_u64_map_remove(&producers->by_id, producer->id);
-    count_bytes(producers->index, 0,
-                PRODUCER_BYTES + producer->capacity * sizeof(struct eski_stretch));
+    eski_producer_bytes_count(producers->index, 0,
+                              PRODUCER_BYTES + producer->capacity * sizeof(struct eski_stretch));
     free(producer->stretches);
     free(producer);
 }
@@ -103,12 +103,13 @@ bool eski_producers_reap(struct eski_producers *producers, size_t most) {
     while ((link = esk_list_first(&producers->list)) != NULL && most-- > 0) {
         destroy(ESK_CONTAINER(link, struct eski_producer, link));
     }
-    return link == NULL;
+    return link == NULL && eski_numbered_reap(producers, most);
 }
 
 void eski_producers_fini(struct eski_producers *producers) {
     eski_producers_reap(producers, SIZE_MAX);
     esk_u64_map_fini(&producers->by_id);
+    esk_u64_map_fini(&producers->numbered_by_id);
 }
 
 void eski_producer_release(struct eski_producer *producer) {
@@ -131,8 +132,9 @@ static struct eski_stretch *stretch_add(struct eski_producer *producer) {
             uint32_t capacity = producer->capacity == 0 ? 2 : 2 * producer->capacity;
             producer->stretches =
                 esk_realloc(producer->stretches, capacity * sizeof(struct eski_stretch));
-            count_bytes(producer->owner->index,
-                        (capacity - producer->capacity) * sizeof(struct eski_stretch), 0);
+            eski_producer_bytes_count(producer->owner->index,
+                                      (capacity - producer->capacity) * sizeof(struct eski_stretch),
+                                      0);
             producer->capacity = capacity;
         }
     }
@@ -216,20 +218,13 @@ enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_s
     producer->applied_low = trailer.low;
     producer->applied_next = end;
     producer->applied_index = batch->index;
-    producers->applied_index = batch->index;
-    producers->changed = true;
+    eski_producers_note_change(producers, batch->index);
     trim(producer);
     return ESK_OK;
 }
 
 bool eski_producers_covered(const struct eski_producers *producers, uint64_t applied_index) {
-    const struct esk_link *link = producers->list.next;
-    for (; link != &producers->list; link = link->next) {
-        if (ESK_CONTAINER(link, struct eski_producer, link)->applied_index > applied_index) {
-            return false;
-        }
-    }
-    return true;
+    return producers->applied_index <= applied_index;
 }
 
 /* --- of a shard --- */

@@ -15,6 +15,8 @@ struct eski_producer_index {
     uint64_t bytes;
     uint64_t bytes_max; /* 0: no bound */
     struct esk_counter *counter;
+    struct esk_link numbered; /* numbered.h; the longest unused first */
+    size_t numbered_count;
 };
 
 /* A partition's. */
@@ -23,6 +25,11 @@ struct eski_producers {
     uint64_t group_id;
     struct esk_u64_map by_id;
     struct esk_link list;
+    struct esk_u64_map numbered_by_id;
+    struct esk_link numbered; /* the longest unused first */
+    struct esk_link *numbered_cursor;
+    /* From this offset on writers that know null have written; UINT64_MAX: none has. */
+    uint64_t empty_stays_from;
     struct esk_link *cursor; /* of the snapshot that is being encoded; NULL: none */
     uint64_t applied_index;  /* of the last sequenced entry applied */
     bool changed;            /* since the last snapshot */
@@ -54,6 +61,18 @@ struct eski_producer {
     struct eski_stretch *stretches; /* from head on, ascending */
     uint32_t head, count, capacity;
 };
+
+static inline void eski_producer_bytes_count(struct eski_producer_index *index, uint64_t more,
+                                             uint64_t less) {
+    index->bytes = index->bytes + more - less;
+    esk_counter_set(index->counter, index->bytes);
+}
+
+/* The entry at this index changed what the next snapshot has to hold. */
+static inline void eski_producers_note_change(struct eski_producers *producers, uint64_t index) {
+    producers->applied_index = index > producers->applied_index ? index : producers->applied_index;
+    producers->changed = true;
+}
 
 /* --- windows.c --- */
 
@@ -118,6 +137,8 @@ size_t eski_trailer_write(struct esk_block *block, const struct eski_trailer *tr
 enum esk_err eski_trailer_read(struct esk_slice payload, size_t batch_bytes, uint32_t record_count,
                                struct eski_trailer *trailer, struct esk_error *error);
 void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *producer);
+/* Begins a snapshot in the buffer. */
+void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buffer);
 /* Goes on with the snapshot that producers->cursor is of until the buffer has about `size`; false:
  * there is more. */
 bool eski_windows_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size);

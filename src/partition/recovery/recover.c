@@ -66,6 +66,8 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     segment->index_ready = false;
     segment->revision = summary.revision;
     segment->horizon_ms = summary.horizon_ms;
+    segment->largest_ms = summary.largest_ms;
+    segment->largest_unknown = summary.largest_ms == INT64_MIN;
     return ESK_OK;
 }
 
@@ -119,6 +121,7 @@ static enum esk_err recover_open(struct esk_partition *partition, bool on_disk,
     segment->timestamp_ms = segment->written_timestamp_ms = checkpoint->segment_timestamp_ms;
     segment->on_disk = on_disk;
     segment->index_ready = checkpoint->segment_bytes == 0;
+    segment->largest_unknown = checkpoint->segment_bytes > 0;
     if (ESK_MUTATED(SEGMENTS_NOT_CUT) && on_disk) {
         segment->bytes = segment->written = segment->synced = end_as_found(partition);
         return ESK_OK;

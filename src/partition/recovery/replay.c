@@ -75,7 +75,7 @@ static enum esk_err check_batch(const struct esk_partition *partition,
                                 const struct esk_entry *entry, struct esk_batch_header *header,
                                 struct esk_error *error) {
     enum esk_err err = esk_batch_parse(entry->payload, header, error);
-    bool alone = entry->kind != ESK_ENTRY_PRODUCER; /* else there is more, which apply checks */
+    bool alone = entry->kind == ESK_ENTRY_BATCH; /* else there is more, which apply checks */
     if (err == ESK_OK && ((alone && header->size_bytes != entry->payload.size) ||
                           header->record_count < 1 || header->last_offset_delta < 0 ||
                           (uint64_t)header->base_offset != partition->next_offset)) {

@@ -120,6 +120,7 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
         esk_wrap(error, "open the journal of shard %u", shard->options.journal.shard);
         return err;
     }
+    eski_numbered_settle(&shard->producers, true);
     shard->writer = esk_worker_create(shard->platform, "writer", 1);
     return ESK_OK;
 }

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Numbered windows in memory. They may take half of a shard's memory for windows, so that named
+ * producers, which are refused when it is full, always find some; beyond that the longest unused
+ * go. */
+#include "partition/producers/numbered.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define WINDOW_BYTES (sizeof(struct eski_numbered) + 48) /* with its place in the map */
+#define ENDED_MAX 10000                                  /* windows by one entry: about 1 ms */
+
+/* --- memory --- */
+
+static void unlink_window(struct eski_numbered *window) {
+    if (window->producers->numbered_cursor == &window->in_partition) {
+        window->producers->numbered_cursor = window->in_partition.next;
+    }
+    esk_list_remove(&window->in_partition);
+    esk_list_remove(&window->in_shard);
+}
+
+static void destroy_window(struct eski_numbered *window) {
+    struct eski_producers *producers = window->producers;
+    unlink_window(window);
+    esk_u64_map_remove(&producers->numbered_by_id, window->id);
+    producers->index->numbered_count--;
+    eski_producer_bytes_count(producers->index, 0, WINDOW_BYTES);
+    free(window);
+}
+
+struct eski_numbered *eski_numbered_use(struct eski_producers *producers, uint64_t id) {
+    struct eski_numbered *window = esk_u64_map_get(&producers->numbered_by_id, id);
+    if (window == NULL) {
+        window = esk_alloc(sizeof(*window));
+        *window = (struct eski_numbered){.producers = producers, .id = id};
+        esk_u64_map_put(&producers->numbered_by_id, id, window);
+        producers->index->numbered_count++;
+        eski_producer_bytes_count(producers->index, WINDOW_BYTES, 0);
+    } else {
+        unlink_window(window);
+    }
+    esk_list_append(&producers->numbered, &window->in_partition);
+    esk_list_append(&producers->index->numbered, &window->in_shard);
+    if (producers->numbered_cursor == &producers->numbered) { /* the snapshot must not miss it */
+        producers->numbered_cursor = &window->in_partition;
+    }
+    return window;
+}
+
+static size_t windows_max(const struct eski_producer_index *index) {
+    return index->bytes_max == 0 ? SIZE_MAX : index->bytes_max / 2 / WINDOW_BYTES;
+}
+
+/* Those in flight were used last, so the first of them ends the search. */
+static void drop_longest_unused(struct eski_producer_index *index) {
+    while (index->numbered_count > windows_max(index)) {
+        struct eski_numbered *window =
+            ESK_CONTAINER(index->numbered.next, struct eski_numbered, in_shard);
+        if (window->in_flight > 0) {
+            return;
+        }
+        destroy_window(window);
+    }
+}
+
+bool eski_numbered_reap(struct eski_producers *producers, size_t most) {
+    for (; most > 0 && !esk_list_empty(&producers->numbered); most--) {
+        destroy_window(ESK_CONTAINER(producers->numbered.next, struct eski_numbered, in_partition));
+    }
+    return esk_list_empty(&producers->numbered);
+}
+
+static int compare_uses(const void *a, const void *b) {
+    const struct eski_numbered *left = *(struct eski_numbered *const *)a;
+    const struct eski_numbered *right = *(struct eski_numbered *const *)b;
+    if (left->used_ms != right->used_ms) {
+        return left->used_ms < right->used_ms ? -1 : 1;
+    }
+    return left->index < right->index ? -1 : left->index > right->index;
+}
+
+void eski_numbered_settle(struct eski_producer_index *index, bool is_last) {
+    size_t count = index->numbered_count;
+    if (!is_last && count / 2 <= windows_max(index)) {
+        return;
+    }
+    struct eski_numbered **windows = esk_alloc((count + 1) * sizeof(struct eski_numbered *));
+    struct esk_link *link = index->numbered.next;
+    for (size_t i = 0; i < count; i++, link = link->next) {
+        windows[i] = ESK_CONTAINER(link, struct eski_numbered, in_shard);
+    }
+    qsort(windows, count, sizeof(struct eski_numbered *), compare_uses);
+    for (size_t i = 0; i < count; i++) {
+        eski_numbered_use(windows[i]->producers, windows[i]->id);
+    }
+    free(windows);
+    drop_longest_unused(index);
+}
+
+/* --- batches --- */
+
+/* Behind 2^31 - 1 comes 0. */
+static int32_t sequence_after(int32_t sequence, int32_t steps) {
+    return (int32_t)(((uint32_t)sequence + (uint32_t)steps) & INT32_MAX);
+}
+
+static void remember_batch(struct eski_last_batches *last, const struct esk_batch_header *header,
+                           uint64_t base_offset, bool begins_anew) {
+    uint8_t count = begins_anew ? 0 : last->count;
+    memmove(last->batches + 1, last->batches, sizeof(last->batches) - sizeof(last->batches[0]));
+    last->batches[0] = (struct eski_last_batch){
+        .first_sequence = header->base_sequence,
+        .last_sequence = sequence_after(header->base_sequence, header->last_offset_delta),
+        .base_offset = base_offset,
+    };
+    last->count = count < ESKI_NUMBERED_BATCHES ? (uint8_t)(count + 1) : count;
+    last->epoch = header->producer_epoch;
+}
+
+static enum eski_batch_verdict judge_batch(const struct eski_last_batches *last,
+                                           const struct esk_batch_header *header,
+                                           uint64_t *original_offset) {
+    int32_t first = header->base_sequence;
+    if (last->count == 0) {
+        return ESKI_BATCH_BEGINS_ANEW;
+    }
+    if (header->producer_epoch < last->epoch) {
+        return ESKI_BATCH_OLD_EPOCH;
+    }
+    if (header->producer_epoch > last->epoch) {
+        return first == 0 ? ESKI_BATCH_BEGINS_ANEW : ESKI_BATCH_OUT_OF_ORDER;
+    }
+    if (first == sequence_after(last->batches[0].last_sequence, 1)) {
+        return ESKI_BATCH_CONTINUES;
+    }
+    for (uint8_t i = 0; i < last->count; i++) {
+        if (last->batches[i].first_sequence == first &&
+            last->batches[i].last_sequence == sequence_after(first, header->last_offset_delta)) {
+            *original_offset = last->batches[i].base_offset;
+            return ESKI_BATCH_REPEATS;
+        }
+    }
+    return ESKI_BATCH_OUT_OF_ORDER;
+}
+
+enum eski_batch_verdict eski_numbered_submit(struct eski_producers *producers,
+                                             const struct esk_batch_header *header,
+                                             uint64_t *base_offset) {
+    ESK_ASSERT(header->producer_id >= 0);
+    if (header->base_sequence < 0) {
+        return ESKI_BATCH_OUT_OF_ORDER;
+    }
+    struct eski_numbered *window =
+        esk_u64_map_get(&producers->numbered_by_id, (uint64_t)header->producer_id);
+    if (window == NULL) {
+        window = eski_numbered_use(producers, (uint64_t)header->producer_id);
+    }
+    enum eski_batch_verdict verdict = judge_batch(&window->submitted, header, base_offset);
+    if (ESK_MUTATED(REPEAT_WRITTEN_TWICE) && verdict == ESKI_BATCH_REPEATS) {
+        verdict = judge_batch(&window->applied, header, base_offset);
+    }
+    if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
+        remember_batch(&window->submitted, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW);
+        window->in_flight++;
+        esk_list_remove(&window->in_shard);
+        esk_list_append(&producers->index->numbered, &window->in_shard);
+        drop_longest_unused(producers->index);
+    }
+    return verdict;
+}
+
+void eski_numbered_apply(struct eski_producers *producers, const struct esk_batch_header *header,
+                         const struct eski_numbered_trailer *trailer, uint64_t index) {
+    struct eski_numbered *window = eski_numbered_use(producers, (uint64_t)header->producer_id);
+    if (index <= window->index) {
+        return; /* the snapshot was a little later than its checkpoint */
+    }
+    remember_batch(&window->applied, header, (uint64_t)header->base_offset, trailer->begins_anew);
+    window->index = index;
+    window->owner = trailer->owner;
+    window->used_ms = trailer->used_ms;
+    window->timestamp_ms = header->max_timestamp_ms;
+    if (window->in_flight > 0) {
+        window->in_flight--;
+    } else { /* replayed */
+        window->submitted = window->applied;
+    }
+    eski_producers_note_change(producers, index);
+}
+
+/* --- the end of unused ones --- */
+
+uint64_t eski_numbered_idle_index(const struct eski_producers *producers, int64_t now_ms) {
+    const struct esk_link *link = producers->numbered.next;
+    uint64_t index = 0;
+    for (size_t i = 0; i < ENDED_MAX && link != &producers->numbered; i++, link = link->next) {
+        const struct eski_numbered *window =
+            ESK_CONTAINER(link, struct eski_numbered, in_partition);
+        if (window->used_ms > now_ms - ESKI_NUMBERED_IDLE_MS) {
+            break;
+        }
+        index = window->index > index ? window->index : index;
+    }
+    return index;
+}
+
+void eski_numbered_end(struct eski_producers *producers, uint64_t idle_index) {
+    struct esk_link *link = producers->numbered.next;
+    while (link != &producers->numbered) {
+        struct eski_numbered *window = ESK_CONTAINER(link, struct eski_numbered, in_partition);
+        link = link->next;
+        if (window->index > idle_index) {
+            return;
+        }
+        window->applied.count = 0;
+        if (window->in_flight == 0) {
+            destroy_window(window);
+        }
+    }
+}
+
+void eski_numbered_view(const struct eski_numbered *window, struct esk_buffer *views) {
+    const struct esk_numbered_view view = {
+        .producer_id = window->id,
+        .group_id = window->producers->group_id,
+        .owner = window->owner,
+        .used_ms = window->used_ms,
+        .timestamp_ms = window->timestamp_ms,
+        .last_sequence = window->applied.batches[0].last_sequence,
+        .epoch = window->applied.epoch,
+    };
+    if (window->applied.count > 0) {
+        esk_buffer_append(views, &view, sizeof(view));
+    }
+}

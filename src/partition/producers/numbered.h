@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Windows of Kafka's producers, which have a number and no name. Such a producer counts its records
+ * in 31 bits within an epoch, and sends a batch again only whole, and only while it is among its
+ * last five.
+ *
+ * A window is there twice: as submitted, by which batches are judged, and as applied, which
+ * snapshots store. An entry says whether it continues its window or begins it anew, so a replay
+ * makes the same window whether or not the shard had dropped it for want of memory.
+ *
+ * In the shard's loop, or before the start in the thread that recovers. */
+#ifndef ESK_PARTITION_PRODUCERS_NUMBERED_H
+#define ESK_PARTITION_PRODUCERS_NUMBERED_H
+
+#include "model/record_batch.h"
+#include "partition/producers/windows.h"
+
+#define ESKI_NUMBERED_BATCHES 5        /* what Kafka's clients may have in flight */
+#define ESKI_NUMBERED_IDLE_MS 86400000 /* Kafka's producer.id.expiration.ms */
+#define ESKI_NUMBERED_KIND 2           /* in snapshots */
+
+struct eski_last_batches {
+    int16_t epoch;
+    uint8_t count;
+    struct eski_last_batch {
+        int32_t first_sequence, last_sequence;
+        uint64_t base_offset;
+    } batches[ESKI_NUMBERED_BATCHES]; /* the newest first */
+};
+
+struct eski_numbered {
+    struct eski_producers *producers;
+    uint64_t id;
+    struct esk_link in_partition, in_shard;
+    struct eski_last_batches submitted, applied;
+    uint32_t in_flight; /* entries; while there are any it stays */
+    /* of the last entry that was applied to it */
+    uint64_t index;
+    uint64_t owner;
+    int64_t used_ms;
+    int64_t timestamp_ms;
+};
+
+/* What an ESK_ENTRY_NUMBERED has behind its batch. */
+struct eski_numbered_trailer {
+    bool begins_anew;
+    int64_t used_ms;
+    uint64_t owner;
+};
+
+/* --- numbered.c --- */
+
+enum eski_batch_verdict {
+    ESKI_BATCH_CONTINUES,
+    ESKI_BATCH_BEGINS_ANEW,
+    ESKI_BATCH_REPEATS,
+    ESKI_BATCH_OUT_OF_ORDER,
+    ESKI_BATCH_OLD_EPOCH,
+};
+/* Judges a batch that would lie at *base_offset. One that continues or begins is in flight from
+ * here on; of a repeat *base_offset becomes the original's. */
+enum eski_batch_verdict eski_numbered_submit(struct eski_producers *producers,
+                                             const struct esk_batch_header *header,
+                                             uint64_t *base_offset);
+void eski_numbered_apply(struct eski_producers *producers, const struct esk_batch_header *header,
+                         const struct eski_numbered_trailer *trailer, uint64_t index);
+
+/* What an ESK_ENTRY_WINDOWS_END would have to say now; 0: no window is due. */
+uint64_t eski_numbered_idle_index(const struct eski_producers *producers, int64_t now_ms);
+/* Applies one. */
+void eski_numbered_end(struct eski_producers *producers, uint64_t idle_index);
+
+/* Finds or makes it; it becomes the one that was used last. */
+struct eski_numbered *eski_numbered_use(struct eski_producers *producers, uint64_t id);
+/* Frees up to `most`; false: there are more. */
+bool eski_numbered_reap(struct eski_producers *producers, size_t most);
+/* A recovery loads windows partition by partition: orders them by use, and drops what is too much.
+ * Blocks. Unless is_last, only when there are far too many. */
+void eski_numbered_settle(struct eski_producer_index *index, bool is_last);
+void eski_numbered_view(const struct eski_numbered *window, struct esk_buffer *views);
+
+/* --- numbered_format.c --- */
+
+/* Behind the block's size; returns how many bytes it took. */
+size_t eski_numbered_trailer_write(struct esk_block *block,
+                                   const struct eski_numbered_trailer *trailer);
+/* Of an entry's payload; looks at none of the records. */
+enum esk_err eski_numbered_entry_read(struct esk_slice payload, struct esk_batch_header *header,
+                                      struct eski_numbered_trailer *trailer,
+                                      struct esk_error *error);
+/* As eski_windows_encode. */
+bool eski_numbered_encode(struct eski_producers *producers, struct esk_buffer *buffer, size_t size);
+enum esk_err eski_numbered_decode(struct eski_producers *producers, struct esk_slice bytes,
+                                  struct esk_error *error);
+
+#endif

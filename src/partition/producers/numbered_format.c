@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The bytes of numbered windows: behind a batch in the journal, and in a partition's snapshot.
+ * docs/format-journal.md and docs/format-snapshot.md have them; tests/golden too. */
+#include "partition/producers/numbered.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+
+#define VERSION 1
+#define TRAILER_BYTES 18
+#define WINDOW_HEAD_BYTES 57
+#define BATCH_BYTES 16
+
+_Static_assert(TRAILER_BYTES <= ESK_SEQUENCE_TRAILER_BYTES, "submitters leave room for it");
+
+size_t eski_numbered_trailer_write(struct esk_block *block,
+                                   const struct eski_numbered_trailer *trailer) {
+    ESK_ASSERT(block->capacity - block->size >= TRAILER_BYTES);
+    uint8_t *at = block->data + block->size;
+    at[0] = VERSION;
+    at[1] = trailer->begins_anew;
+    esk_store_u64(at + 2, (uint64_t)trailer->used_ms);
+    esk_store_u64(at + 10, trailer->owner);
+    return TRAILER_BYTES;
+}
+
+enum esk_err eski_numbered_entry_read(struct esk_slice payload, struct esk_batch_header *header,
+                                      struct eski_numbered_trailer *trailer,
+                                      struct esk_error *error) {
+    enum esk_err err = esk_batch_parse(payload, header, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    const uint8_t *at = payload.data + header->size_bytes;
+    size_t size = payload.size - header->size_bytes;
+    if (size > 0 && at[0] != VERSION) {
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "a numbered entry has version %u; this program knows version 1", at[0]);
+    }
+    if (size != TRAILER_BYTES || at[1] > 1 || header->producer_id < 0 ||
+        header->base_sequence < 0) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a numbered entry is malformed");
+    }
+    *trailer = (struct eski_numbered_trailer){
+        .begins_anew = at[1] == 1,
+        .used_ms = (int64_t)esk_load_u64(at + 2),
+        .owner = esk_load_u64(at + 10),
+    };
+    return ESK_OK;
+}
+
+static void encode_window(struct esk_buffer *buffer, const struct eski_numbered *window) {
+    const struct eski_last_batches *last = &window->applied;
+    if (last->count == 0 || ESK_MUTATED(NUMBERED_NOT_IN_SNAPSHOT)) {
+        return;
+    }
+    esk_buffer_u32(buffer, WINDOW_HEAD_BYTES + (uint32_t)last->count * BATCH_BYTES);
+    esk_buffer_u8(buffer, ESKI_NUMBERED_KIND);
+    esk_buffer_u8(buffer, VERSION);
+    esk_buffer_u64(buffer, window->id);
+    esk_buffer_u64(buffer, window->index);
+    esk_buffer_u64(buffer, window->owner);
+    esk_buffer_u64(buffer, (uint64_t)window->used_ms);
+    esk_buffer_u64(buffer, (uint64_t)window->timestamp_ms);
+    esk_buffer_u64(buffer, UINT64_MAX); /* no open transaction, */
+    esk_buffer_u32(buffer, UINT32_MAX); /* nor a coordinator */
+    esk_buffer_u16(buffer, (uint16_t)last->epoch);
+    esk_buffer_u8(buffer, last->count);
+    for (uint8_t i = 0; i < last->count; i++) {
+        esk_buffer_u32(buffer, (uint32_t)last->batches[i].first_sequence);
+        esk_buffer_u32(buffer, (uint32_t)last->batches[i].last_sequence);
+        esk_buffer_u64(buffer, last->batches[i].base_offset);
+    }
+}
+
+bool eski_numbered_encode(struct eski_producers *producers, struct esk_buffer *buffer,
+                          size_t size) {
+    struct esk_link *link = producers->numbered_cursor;
+    for (; link != NULL && link != &producers->numbered; link = link->next) {
+        if (buffer->size >= size) {
+            producers->numbered_cursor = link;
+            return false;
+        }
+        encode_window(buffer, ESK_CONTAINER(link, struct eski_numbered, in_partition));
+    }
+    producers->numbered_cursor = NULL;
+    return true;
+}
+
+static bool read_batches(struct esk_reader *reader, struct eski_last_batches *last) {
+    last->epoch = (int16_t)esk_read_u16(reader);
+    last->count = esk_read_u8(reader);
+    bool fits = last->count > 0 && last->count <= ESKI_NUMBERED_BATCHES;
+    for (uint8_t i = 0; fits && i < last->count; i++) {
+        struct eski_last_batch *batch = &last->batches[i];
+        batch->first_sequence = (int32_t)esk_read_u32(reader);
+        batch->last_sequence = (int32_t)esk_read_u32(reader);
+        batch->base_offset = esk_read_u64(reader);
+        fits = batch->first_sequence >= 0 && batch->last_sequence >= 0 &&
+               batch->base_offset <= INT64_MAX;
+    }
+    return fits && !reader->failed && esk_reader_left(reader) == 0;
+}
+
+/* A window that was used while the snapshot was encoded is there again; the later one counts. */
+enum esk_err eski_numbered_decode(struct eski_producers *producers, struct esk_slice bytes,
+                                  struct esk_error *error) {
+    struct esk_reader reader = esk_reader(bytes);
+    esk_read_u16(&reader); /* kind and version */
+    struct eski_numbered *window = eski_numbered_use(producers, esk_read_u64(&reader));
+    window->index = esk_read_u64(&reader);
+    window->owner = esk_read_u64(&reader);
+    window->used_ms = (int64_t)esk_read_u64(&reader);
+    window->timestamp_ms = (int64_t)esk_read_u64(&reader);
+    uint64_t transaction_offset = esk_read_u64(&reader);
+    uint32_t coordinator_epoch = esk_read_u32(&reader);
+    if (!read_batches(&reader, &window->applied)) {
+        window->applied.count = 0;
+        return esk_fail(error, ESK_ERR_CORRUPT, "the window of producer %llu is malformed",
+                        (unsigned long long)window->id);
+    }
+    if (transaction_offset != UINT64_MAX || coordinator_epoch != UINT32_MAX) {
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "producer %llu uses transactions, which this program does not know",
+                        (unsigned long long)window->id);
+    }
+    window->submitted = window->applied;
+    if (window->index > producers->applied_index) {
+        producers->applied_index = window->index;
+    }
+    eski_numbered_settle(producers->index, false);
+    return ESK_OK;
+}

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Offsets by the records' own timestamps, which may come in any order. A segment knows its largest,
+ * so those before the record are passed over in memory; the index of the one that has it leads to
+ * within some kilobytes; batch heads to its batch; only that is inflated.
+ *
+ * After a start the open segment, and those with index files before version 3, do not know their
+ * largest: the first search that meets one has its batch heads read. */
+#include "partition/search/job_private.h"
+
+#define READ_BYTES (32u << 10)
+#define INFLATED_BYTES_MAX (64u << 20)
+
+/* A segment whose index is not in memory, for a helper. */
+struct cold_segment {
+    uint64_t base_offset, written;
+    uint32_t revision;
+    bool stored;
+    /* out */
+    int64_t largest_ms;
+    uint64_t offset_delta;
+    enum esk_err err;
+};
+
+struct time_job {
+    struct eski_search_job job;
+    int64_t wanted_ms;
+    uint64_t cursor;       /* what is wanted does not lie before it */
+    uint64_t end_offset;   /* of the log, when the search began */
+    uint64_t narrowed_end; /* of the last segment whose index was asked */
+    bool takes_later;      /* a record that is found only raises wanted_ms */
+    eski_search_step *after_load;
+    struct cold_segment cold;
+};
+
+/* --- indexes --- */
+
+static void load_index(struct eski_search_job *job) {
+    struct time_job *timed = (struct time_job *)job;
+    struct cold_segment *cold = &timed->cold;
+    const struct esk_storage *storage = job->partition->shard->options.storage;
+    uint64_t group_id = job->partition->group_id;
+    struct esk_error *error = &job->search->error;
+    struct esk_segment_summary summary;
+    struct esk_segment *file = NULL;
+    struct esk_index index;
+    esk_index_init(&index);
+    if (!cold->stored ||
+        esk_segment_load(storage, group_id, cold->base_offset, &summary, &index, error) != ESK_OK ||
+        summary.revision != cold->revision || index.has_clock_times) {
+        cold->err = esk_segment_open_revision(storage, group_id, cold->base_offset, cold->revision,
+                                              &file, error);
+        if (cold->err == ESK_OK) {
+            cold->err = esk_index_build(file, cold->base_offset, cold->written, &index, error);
+            esk_segment_release(file);
+        }
+    }
+    if (cold->err == ESK_OK) {
+        cold->largest_ms = index.timestamp_ms;
+        cold->offset_delta = esk_index_find_time(&index, timed->wanted_ms);
+    }
+    esk_index_fini(&index);
+}
+
+static void narrow_to(struct time_job *timed, const struct eski_segment *segment,
+                      uint64_t offset_delta) {
+    uint64_t offset = segment->base_offset + offset_delta;
+    timed->cursor = offset > timed->cursor ? offset : timed->cursor;
+    timed->narrowed_end = segment->end_offset;
+}
+
+static void index_loaded(struct eski_search_job *job) {
+    struct time_job *timed = (struct time_job *)job;
+    const struct cold_segment *cold = &timed->cold;
+    struct eski_segment *segment = eski_segment_at(job->partition, cold->base_offset);
+    bool is_same = segment->base_offset == cold->base_offset && segment->revision == cold->revision;
+    if (is_same && cold->err != ESK_OK) {
+        job->err = cold->err;
+        eski_search_finish(job);
+        return;
+    }
+    if (is_same) {
+        segment->largest_unknown = false;
+        segment->largest_ms =
+            cold->largest_ms > segment->largest_ms ? cold->largest_ms : segment->largest_ms;
+        narrow_to(timed, segment, cold->offset_delta);
+    }
+    timed->after_load(job);
+}
+
+static void ask_cold_index(struct time_job *timed, const struct eski_segment *segment,
+                           eski_search_step *next) {
+    timed->cold = (struct cold_segment){
+        .base_offset = segment->base_offset,
+        .written = segment->written,
+        .revision = segment->revision,
+        .stored = segment->stored,
+    };
+    timed->after_load = next;
+    eski_search_in_helper(&timed->job, load_index, index_loaded);
+}
+
+/* --- records, in a helper --- */
+
+static bool is_answered(const struct time_job *timed) {
+    const struct esk_search *search = timed->job.search;
+    return search->is_found && (!timed->takes_later || search->timestamp_ms == INT64_MAX);
+}
+
+static void scan_records(struct time_job *timed, const struct esk_batch_header *header,
+                         struct esk_slice records) {
+    struct esk_search *search = timed->job.search;
+    struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
+    struct esk_record record;
+    while (!is_answered(timed) && esk_record_next(&iterator, &record)) {
+        uint64_t offset = (uint64_t)header->base_offset + (uint32_t)record.offset_delta;
+        int64_t timestamp_ms = esk_record_timestamp_ms(header, &record);
+        if (offset >= timed->cursor && timestamp_ms >= timed->wanted_ms) {
+            search->is_found = true;
+            search->offset = offset;
+            search->timestamp_ms = timestamp_ms;
+            search->leader_epoch = header->leader_epoch;
+            timed->wanted_ms = timestamp_ms + (timestamp_ms < INT64_MAX);
+        }
+    }
+}
+
+static void scan_batches(struct eski_search_job *job) {
+    struct time_job *timed = (struct time_job *)job;
+    struct eski_read_walk walk = {0};
+    struct esk_buffer inflated;
+    struct esk_slice records;
+    esk_buffer_init(&inflated);
+    while (job->err == ESK_OK && !is_answered(timed) && eski_read_walk_next(&walk, &job->read)) {
+        if (walk.header.max_timestamp_ms < timed->wanted_ms) {
+            continue;
+        }
+        job->err = esk_batch_records(walk.batch, &walk.header, INFLATED_BYTES_MAX, &inflated,
+                                     &records, &job->search->error);
+        if (job->err == ESK_OK) {
+            scan_records(timed, &walk.header, records);
+        }
+    }
+    esk_buffer_fini(&inflated);
+    timed->cursor = job->read.next_offset;
+}
+
+/* --- from segment to segment --- */
+
+static void seek_time(struct eski_search_job *job);
+
+static void scan_in_helper(struct eski_search_job *job) {
+    eski_search_in_helper(job, scan_batches, seek_time);
+}
+
+/* Moves the cursor to the next segment that may hold what is wanted; NULL: there is none. */
+static const struct eski_segment *skip_earlier_segments(struct time_job *timed) {
+    const struct esk_partition *partition = timed->job.partition;
+    timed->cursor = timed->cursor > partition->log_start ? timed->cursor : partition->log_start;
+    while (timed->cursor < timed->end_offset) {
+        const struct eski_segment *segment = eski_segment_at(partition, timed->cursor);
+        if (segment->largest_unknown || segment->largest_ms >= timed->wanted_ms) {
+            return segment;
+        }
+        timed->cursor = segment->end_offset;
+    }
+    return NULL;
+}
+
+/* Begins again, for the largest timestamp of the segments that begin at `from` or later. */
+static void want_largest(struct time_job *timed, uint64_t from) {
+    const struct esk_partition *partition = timed->job.partition;
+    timed->wanted_ms = 0;
+    timed->cursor = timed->narrowed_end = 0;
+    timed->end_offset = partition->next_offset;
+    for (size_t i = 0; i < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (segment->base_offset >= from && segment->largest_ms > timed->wanted_ms) {
+            timed->wanted_ms = segment->largest_ms;
+        }
+    }
+}
+
+static void seek_time(struct eski_search_job *job) {
+    struct time_job *timed = (struct time_job *)job;
+    const struct eski_segment *segment = is_answered(timed) ? NULL : skip_earlier_segments(timed);
+    if (segment == NULL && job->search->kind == ESK_SEARCH_LARGEST_TIME && !job->search->is_found &&
+        !timed->takes_later) {
+        /* It lay before the log's start: the rest of the first segment has to be looked through. */
+        timed->takes_later = true;
+        want_largest(timed, job->partition->log_start);
+        segment = skip_earlier_segments(timed);
+    }
+    if (segment == NULL) {
+        eski_search_finish(job);
+        return;
+    }
+    if (timed->cursor >= timed->narrowed_end) {
+        if (segment->largest_unknown || !segment->index_ready || segment->index.has_clock_times) {
+            ask_cold_index(timed, segment, seek_time);
+            return;
+        }
+        narrow_to(timed, segment, esk_index_find_time(&segment->index, timed->wanted_ms));
+    }
+    eski_search_read(job, timed->cursor, READ_BYTES, scan_in_helper);
+}
+
+static void learn_largest(struct eski_search_job *job) {
+    struct time_job *timed = (struct time_job *)job;
+    const struct esk_partition *partition = job->partition;
+    for (size_t i = 0; i < partition->segment_count; i++) {
+        if (partition->segments[i]->largest_unknown) {
+            ask_cold_index(timed, partition->segments[i], learn_largest);
+            return;
+        }
+    }
+    want_largest(timed, 0);
+    seek_time(job);
+}
+
+void eski_search_by_time(struct esk_partition *partition, struct esk_search *search) {
+    struct time_job *timed = esk_alloc_zeroed(1, sizeof(*timed));
+    timed->wanted_ms = search->value > 0 ? search->value : 0;
+    timed->end_offset = partition->next_offset;
+    eski_search_begin(&timed->job, partition, search,
+                      search->kind == ESK_SEARCH_TIME ? seek_time : learn_largest);
+}

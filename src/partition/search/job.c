@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "partition/search/job_private.h"
+
+#include <stdlib.h>
+
+void eski_search_finish(struct eski_search_job *job) {
+    esk_read_release(&job->read);
+    job->search->done(job->search, job->err);
+    eski_partition_release(job->partition);
+    free(job);
+}
+
+static void run_step(struct esk_mail *mail) {
+    struct eski_search_job *job = ESK_CONTAINER(mail, struct eski_search_job, mail);
+    if (job->partition->removed) {
+        job->err = ESK_ERR_NOT_FOUND;
+    } else if (!job->partition->serving || job->partition->shard->no_waits) {
+        job->err = ESK_ERR_UNAVAILABLE;
+    }
+    if (job->err == ESK_OK) {
+        job->next(job);
+    } else {
+        eski_search_finish(job);
+    }
+}
+
+static void post_step(struct eski_search_job *job) {
+    job->mail.run = run_step;
+    esk_post(&job->partition->shard->loop->executor, &job->mail);
+}
+
+void eski_search_begin(struct eski_search_job *job, struct esk_partition *partition,
+                       struct esk_search *search, eski_search_step *first) {
+    *job = (struct eski_search_job){.partition = partition, .search = search, .next = first};
+    eski_partition_retain(partition);
+    post_step(job);
+}
+
+static void batches_read(struct esk_read *read, enum esk_err err) {
+    struct eski_search_job *job = ESK_CONTAINER(read, struct eski_search_job, read);
+    job->err = err;
+    job->search->error = read->error;
+    job->partition->records_out -= read->records; /* no consumer got them */
+    job->partition->bytes_out -= read->bytes;
+    post_step(job);
+}
+
+void eski_search_read(struct eski_search_job *job, uint64_t offset, uint64_t bytes,
+                      eski_search_step *next) {
+    esk_read_release(&job->read);
+    job->read = (struct esk_read){
+        .offset = offset,
+        .bytes_max = bytes,
+        .records_max = (uint32_t)(bytes / ESK_READ_OVERHEAD_BYTES),
+        .done = batches_read,
+    };
+    job->next = next;
+    esk_partition_read(job->partition, &job->read);
+}
+
+static void run_work(struct esk_mail *mail) {
+    struct eski_search_job *job = ESK_CONTAINER(mail, struct eski_search_job, mail);
+    job->work(job);
+    post_step(job);
+}
+
+void eski_search_in_helper(struct eski_search_job *job, eski_search_step *work,
+                           eski_search_step *next) {
+    job->work = work;
+    job->next = next;
+    job->mail.run = run_work;
+    esk_post(job->partition->shard->options.helpers, &job->mail);
+}
+
+bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *read) {
+    if (walk->part == read->part_count) {
+        return false;
+    }
+    const struct esk_read_part *part = &read->parts[walk->part];
+    const uint8_t *at = part->block->data + part->position + walk->position;
+    ESK_ASSERT(esk_batch_frame(at, part->size - walk->position, &walk->header) == NULL);
+    walk->batch = esk_slice(at, walk->header.size_bytes);
+    walk->end_offset =
+        (uint64_t)walk->header.base_offset + (uint64_t)walk->header.last_offset_delta + 1;
+    walk->position += walk->header.size_bytes;
+    if (walk->position == part->size) {
+        walk->part++;
+        walk->position = 0;
+    }
+    return true;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sparse index of a segment: from offsets to positions, and from times to offsets. */
+#ifndef ESK_STORAGE_INDEX_H
+#define ESK_STORAGE_INDEX_H
+
+#include "base/error.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct esk_segment;
+
+#define ESK_INDEX_INTERVAL_BYTES 4096 /* batch bytes between two entries, as Kafka's default */
+
+struct esk_index_entry {
+    uint32_t offset_delta; /* first record of a batch, from the segment's base offset */
+    uint32_t position;     /* of that batch */
+    int64_t timestamp_ms;  /* newest record up to and including that batch */
+};
+
+/* An index of one segment; grows with the open segment. One owner at a time. */
+struct esk_index {
+    struct esk_index_entry *entries;
+    size_t count;
+    size_t capacity;
+    int64_t timestamp_ms; /* newest record it was told of; -1: none */
+    bool has_clock_times; /* of a file before version 3: its times are not the records' own */
+};
+void esk_index_init(struct esk_index *index);
+void esk_index_fini(struct esk_index *index);
+/* Tells it of a batch and its largest timestamp; keeps an entry per ESK_INDEX_INTERVAL_BYTES. */
+void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t position,
+                   int64_t timestamp_ms);
+/* Position at or before the batch that holds base + offset_delta. */
+uint64_t esk_index_find(const struct esk_index *index, uint64_t offset_delta);
+/* An offset delta before which no record has this timestamp or a later one. */
+uint64_t esk_index_find_time(const struct esk_index *index, int64_t timestamp_ms);
+/* The index of batch bytes 0 .. bytes_end, by reading batch headers (first read after a restart).
+ */
+enum esk_err esk_index_build(struct esk_segment *segment, uint64_t base_offset, uint64_t bytes_end,
+                             struct esk_index *index, struct esk_error *error);
+
+#endif
