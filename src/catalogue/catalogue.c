@@ -41,6 +41,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
         return esk_producers_apply(&catalogue->producers, change, error);
     case ESK_CATALOGUE_KEY_CREATED:
         return esk_keys_apply_created(&catalogue->keys, &change->key_created, error);
+    case ESK_CATALOGUE_KEY_EDITED:
+        return esk_keys_apply_edited(&catalogue->keys, &change->key_edited, error);
     case ESK_CATALOGUE_KEY_REVOKED:
         return esk_keys_apply_revoked(&catalogue->keys, change->key_revoked.key_id, error);
     case ESK_CATALOGUE_SCHEMA_REGISTERED:

@@ -9,6 +9,7 @@ void esk_keys_init(struct esk_keys *keys) {
     *keys = (struct esk_keys){0};
     esk_u64_map_init(&keys->by_id);
     esk_u64_map_init(&keys->by_hash);
+    esk_map_init(&keys->by_name);
 }
 
 void esk_keys_fini(struct esk_keys *keys) {
@@ -20,6 +21,7 @@ void esk_keys_fini(struct esk_keys *keys) {
     }
     esk_u64_map_fini(&keys->by_id);
     esk_u64_map_fini(&keys->by_hash);
+    esk_map_fini(&keys->by_name);
     if (!keys->shares_usages) {
         esk_usage_registry_destroy(keys->usages);
     }
@@ -47,6 +49,24 @@ struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
                                                                                          : NULL;
 }
 
+enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice user,
+                                struct esk_key **key, struct esk_error *error) {
+    uint64_t id;
+    *key = esk_key_id_parse(user, &id) ? esk_keys_find(keys, id) : NULL;
+    if (*key != NULL) {
+        return ESK_OK;
+    }
+    struct esk_key *named = esk_map_get(&keys->by_name, user);
+    if (named == NULL) {
+        return esk_fail(error, ESK_ERR_NOT_FOUND, "no key has this name or id");
+    }
+    if (!esk_list_empty(&named->namesakes)) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "several keys have this name: use the key's id");
+    }
+    *key = named;
+    return ESK_OK;
+}
+
 bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SECRET_HASH_BYTES]) {
     return esk_u64_map_get(&keys->by_hash, hash_prefix(hash)) != NULL;
 }
@@ -71,14 +91,44 @@ const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *coun
 
 /* --- entries --- */
 
-struct esk_catalogue_change esk_keys_creation(const struct esk_key_description *description,
-                                              struct esk_buffer *grants) {
+static void write_verifiers(const struct esk_scram_verifier *verifiers, struct esk_buffer *room) {
+    for (uint8_t hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        const struct esk_scram_verifier *verifier = &verifiers[hash];
+        if (verifier->iterations != 0) {
+            esk_buffer_u8(room, hash);
+            esk_buffer_u32(room, verifier->iterations);
+            esk_buffer_u8(room, verifier->salt_bytes);
+            esk_buffer_append(room, verifier->salt, verifier->salt_bytes);
+            esk_buffer_append(room, verifier->stored_key, esk_scram_digest_bytes(hash));
+            esk_buffer_append(room, verifier->server_key, esk_scram_digest_bytes(hash));
+        }
+    }
+}
+
+struct esk_catalogue_change esk_keys_edition(const struct esk_key_description *description,
+                                             struct esk_buffer *room) {
+    (void)esk_buffer_grow(room, 1); /* a key may have neither grants nor verifiers */
     for (uint32_t i = 0; i < description->grant_count; i++) {
         const struct esk_grant *grant = &description->grants[i];
-        esk_buffer_u8(grants, (uint8_t)grant->action);
-        esk_buffer_u16(grants, (uint16_t)grant->prefix.size);
-        esk_buffer_append(grants, grant->prefix.data, grant->prefix.size);
+        esk_buffer_u8(room, (uint8_t)grant->action);
+        esk_buffer_u16(room, (uint16_t)grant->prefix.size);
+        esk_buffer_append(room, grant->prefix.data, grant->prefix.size);
     }
+    size_t grant_bytes = room->size;
+    write_verifiers(description->verifiers, room);
+    return (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_KEY_EDITED,
+        .key_edited = {.key_id = description->id,
+                       .produce_bytes_per_sec = description->produce_bytes_per_sec,
+                       .consume_bytes_per_sec = description->consume_bytes_per_sec,
+                       .grants = esk_slice(room->data, grant_bytes),
+                       .verifiers = esk_slice(room->data + grant_bytes, room->size - grant_bytes)},
+    };
+}
+
+struct esk_catalogue_change esk_keys_creation(const struct esk_key_description *description,
+                                              struct esk_buffer *room) {
+    const struct esk_catalogue_key_edited terms = esk_keys_edition(description, room).key_edited;
     return (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_KEY_CREATED,
         .key_created =
@@ -91,7 +141,8 @@ struct esk_catalogue_change esk_keys_creation(const struct esk_key_description *
                 .consume_bytes_per_sec = description->consume_bytes_per_sec,
                 .name = description->name,
                 .hash = esk_slice(description->hash, ESK_SECRET_HASH_BYTES),
-                .grants = esk_buffer_slice(grants),
+                .grants = terms.grants,
+                .verifiers = terms.verifiers,
             },
     };
 }
@@ -102,8 +153,9 @@ static enum esk_err misfit(struct esk_error *error, const char *what, uint64_t i
                     (unsigned long long)id);
 }
 
-/* Their number, or 0: not as they should be. */
-static uint32_t read_grants(struct esk_slice bytes, struct esk_grant grants[ESK_KEY_GRANTS_MAX]) {
+/* Into `grants`, which the description then refers to; false: not as they should be. */
+static bool read_grants(struct esk_slice bytes, struct esk_grant grants[ESK_KEY_GRANTS_MAX],
+                        struct esk_key_description *description) {
     struct esk_reader reader = esk_reader(bytes);
     uint32_t count = 0;
     while (esk_reader_left(&reader) > 0 && count < ESK_KEY_GRANTS_MAX) {
@@ -112,10 +164,73 @@ static uint32_t read_grants(struct esk_slice bytes, struct esk_grant grants[ESK_
         grant->prefix = esk_read_bytes(&reader, esk_read_u16(&reader));
         grant->action = (enum esk_action)action;
         if (reader.failed || action > ESK_ACTION_ADMIN || esk_grant_check(grant, NULL) != ESK_OK) {
-            return 0;
+            return false;
         }
     }
-    return esk_reader_left(&reader) > 0 ? 0 : count;
+    description->grants = grants;
+    description->grant_count = count;
+    return esk_reader_left(&reader) == 0;
+}
+
+static bool read_verifiers(struct esk_slice bytes, struct esk_key_description *description) {
+    struct esk_reader reader = esk_reader(bytes);
+    memset(description->verifiers, 0, sizeof(description->verifiers));
+    while (esk_reader_left(&reader) > 0) {
+        uint8_t hash = esk_read_u8(&reader);
+        uint32_t iterations = esk_read_u32(&reader);
+        struct esk_slice salt = esk_read_bytes(&reader, esk_read_u8(&reader));
+        if (hash >= ESK_SCRAM_HASHES || iterations < ESK_SCRAM_ITERATIONS_MIN ||
+            salt.size > ESK_SCRAM_SALT_BYTES_MAX) {
+            return false;
+        }
+        size_t size = esk_scram_digest_bytes(hash);
+        struct esk_slice both = esk_read_bytes(&reader, 2 * size);
+        if (reader.failed) {
+            return false;
+        }
+        struct esk_scram_verifier *verifier = &description->verifiers[hash];
+        verifier->iterations = iterations;
+        verifier->salt_bytes = (uint8_t)salt.size;
+        memcpy(verifier->salt, salt.data, salt.size);
+        memcpy(verifier->stored_key, both.data, size);
+        memcpy(verifier->server_key, both.data + size, size);
+    }
+    return true;
+}
+
+static struct esk_key *make_key(struct esk_keys *keys, const struct esk_key_description *about) {
+    if (keys->usages == NULL) {
+        keys->usages = esk_usage_registry_create();
+    }
+    return esk_key_create(about,
+                          esk_usage_find(keys->usages, about->id, about->produce_bytes_per_sec,
+                                         about->consume_bytes_per_sec));
+}
+
+static void enter_key(struct esk_keys *keys, struct esk_key *key) {
+    struct esk_key *namesake = esk_map_get(&keys->by_name, key->about.name);
+    if (namesake != NULL) {
+        esk_list_append(&namesake->namesakes, &key->namesakes);
+    } else {
+        esk_map_put(&keys->by_name, key->about.name, key);
+    }
+    esk_u64_map_put(&keys->by_id, key->about.id, key);
+    esk_u64_map_put(&keys->by_hash, hash_prefix(key->about.hash), key);
+    keys->admins += key->admin;
+}
+
+static void withdraw_key(struct esk_keys *keys, struct esk_key *key) {
+    struct esk_key *namesake = ESK_CONTAINER(key->namesakes.next, struct esk_key, namesakes);
+    esk_list_remove(&key->namesakes);
+    esk_map_remove(&keys->by_name, key->about.name);
+    if (namesake != key) {
+        esk_map_put(&keys->by_name, namesake->about.name, namesake);
+    }
+    esk_u64_map_remove(&keys->by_id, key->about.id);
+    esk_u64_map_remove(&keys->by_hash, hash_prefix(key->about.hash));
+    keys->admins -= key->admin;
+    esk_key_revoke(key);
+    esk_key_release(key);
 }
 
 enum esk_err esk_keys_apply_created(struct esk_keys *keys,
@@ -133,10 +248,6 @@ enum esk_err esk_keys_apply_created(struct esk_keys *keys,
         return misfit(error, "not a key's name", id);
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
-    uint32_t grant_count = read_grants(created->grants, grants);
-    if (grant_count == 0) {
-        return misfit(error, "no valid grants", id);
-    }
     struct esk_key_description description = {
         .id = id,
         .owner = created->owner,
@@ -145,32 +256,48 @@ enum esk_err esk_keys_apply_created(struct esk_keys *keys,
         .produce_bytes_per_sec = created->produce_bytes_per_sec,
         .consume_bytes_per_sec = created->consume_bytes_per_sec,
         .name = created->name,
-        .grants = grants,
-        .grant_count = grant_count,
     };
     memcpy(description.hash, created->hash.data, ESK_SECRET_HASH_BYTES);
-    if (keys->usages == NULL) {
-        keys->usages = esk_usage_registry_create();
+    if (!read_grants(created->grants, grants, &description) ||
+        !read_verifiers(created->verifiers, &description)) {
+        return misfit(error, "no valid grants or verifiers", id);
     }
-    struct esk_key *key = esk_key_create(
-        &description, esk_usage_find(keys->usages, id, created->produce_bytes_per_sec,
-                                     created->consume_bytes_per_sec));
-    esk_u64_map_put(&keys->by_id, id, key);
-    esk_u64_map_put(&keys->by_hash, hash_prefix(key->about.hash), key);
-    keys->admins += key->admin;
+    enter_key(keys, make_key(keys, &description));
+    return ESK_OK;
+}
+
+enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
+                                   const struct esk_catalogue_key_edited *edited,
+                                   struct esk_error *error) {
+    struct esk_key *key = esk_keys_find(keys, edited->key_id);
+    if (key == NULL) {
+        return misfit(error, "no such key to edit", edited->key_id);
+    }
+    struct esk_grant grants[ESK_KEY_GRANTS_MAX];
+    struct esk_key_description description = key->about;
+    description.produce_bytes_per_sec = edited->produce_bytes_per_sec;
+    description.consume_bytes_per_sec = edited->consume_bytes_per_sec;
+    if (!read_grants(edited->grants, grants, &description) ||
+        !read_verifiers(edited->verifiers, &description)) {
+        return misfit(error, "no valid grants or verifiers", edited->key_id);
+    }
+    esk_usage_set_rates(key->usage, edited->produce_bytes_per_sec, edited->consume_bytes_per_sec);
+    if (esk_key_can_become(key, &description)) {
+        esk_key_update(key, &description);
+    } else {
+        struct esk_key *successor = make_key(keys, &description);
+        withdraw_key(keys, key);
+        enter_key(keys, successor);
+    }
     return ESK_OK;
 }
 
 enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error) {
-    struct esk_key *key = esk_u64_map_remove(&keys->by_id, id);
+    struct esk_key *key = esk_keys_find(keys, id);
     if (key == NULL) {
         return misfit(error, "no such key to revoke", id);
     }
-    esk_u64_map_remove(&keys->by_hash, hash_prefix(key->about.hash));
-    keys->admins -= key->admin;
-    keys->generation++;
-    esk_key_revoke(key);
-    esk_key_release(key);
+    withdraw_key(keys, key);
     return ESK_OK;
 }
 

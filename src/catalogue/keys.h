@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The keys of the catalogue: the part of its state that entries key_created and key_revoked make.
+/* The keys of the catalogue: the part of its state that the entries key_... make.
  * One owner per copy, as the catalogue; the copies share the keys' usage (security/usage.h). */
 #ifndef ESK_CATALOGUE_KEYS_H
 #define ESK_CATALOGUE_KEYS_H
@@ -15,8 +15,8 @@
 struct esk_keys {
     struct esk_u64_map by_id;
     struct esk_u64_map by_hash; /* of the hash its first 8 bytes: no two keys have the same */
+    struct esk_map by_name;     /* one of each ring of namesakes */
     uint32_t admins;
-    uint64_t generation; /* one more with each revocation */
     struct esk_usage_registry *usages;
     bool shares_usages;
 };
@@ -30,20 +30,32 @@ void esk_keys_share(struct esk_keys *keys, struct esk_usage_registry *usages);
 struct esk_key *esk_keys_find(const struct esk_keys *keys, uint64_t id);
 struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
                                    const uint8_t hash[ESK_SECRET_HASH_BYTES]);
+/* The key with this id, else the only one with this name. ESK_ERR_NOT_FOUND; ESK_ERR_CONFLICT:
+ * several have the name. */
+enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice user,
+                                struct esk_key **key, struct esk_error *error);
 /* Whether a key with another hash stands in the way of this one. */
 bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SECRET_HASH_BYTES]);
 /* All of them by id; owned, free(). */
 const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *count);
 
-/* The entry that makes this key; borrows from the description, and from `grants`, an empty buffer
+/* The entry that makes this key; borrows from the description, and from `room`, an empty buffer
  * of the caller's. */
 struct esk_catalogue_change esk_keys_creation(const struct esk_key_description *description,
-                                              struct esk_buffer *grants);
+                                              struct esk_buffer *room);
+/* Likewise the one that gives an existing key these grants, quotas and verifiers. */
+struct esk_catalogue_change esk_keys_edition(const struct esk_key_description *description,
+                                             struct esk_buffer *room);
 
 /* ESK_ERR_CORRUPT: the entry does not fit the state, or is none that the broker makes. */
 enum esk_err esk_keys_apply_created(struct esk_keys *keys,
                                     const struct esk_catalogue_key_created *created,
                                     struct esk_error *error);
+/* Where the key's users cannot go on (esk_key_can_become) they see it revoked, and a new struct
+ * serves those who authenticate from then on: so nothing in flight outlives a grant. */
+enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
+                                   const struct esk_catalogue_key_edited *edited,
+                                   struct esk_error *error);
 enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error);
 /* Emits the payloads that make the same keys anew, in order of their ids. */
 void esk_keys_snapshot(const struct esk_keys *keys,

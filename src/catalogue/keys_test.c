@@ -85,9 +85,7 @@ static void a_key_is_found_by_its_hash_until_it_is_revoked(void **state) {
     assert_true(esk_keys_hash_taken(&catalogue->keys, near));
 
     esk_key_retain(key); /* a request in flight */
-    assert_int_equal(catalogue->keys.generation, 0);
     assert_int_equal(revoke(catalogue, 2), ESK_OK);
-    assert_int_equal(catalogue->keys.generation, 1);
     assert_true(key->revoked);
     assert_null(esk_keys_find_hash(&catalogue->keys, two.hash));
     esk_key_release(key);
@@ -103,7 +101,7 @@ static void what_does_not_fit_is_damage(void **state) {
     key.id = 2;
     assert_int_equal(create(catalogue, &key), ESK_ERR_CORRUPT); /* the hash is */
     key = described(2, &reads);
-    key.grant_count = 0;
+    key.verifiers[ESK_SCRAM_SHA_256].iterations = 1;
     assert_int_equal(create(catalogue, &key), ESK_ERR_CORRUPT);
     key = described(2, &reads);
     key.name = esk_slice_text("a\nb");

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#define PAYLOAD_BYTES_MAX 160
+#define PAYLOAD_BYTES_MAX 240
 
 #define GOLDEN_1 "tests/golden/entries-v1.txt"
 #define GOLDEN_2 "tests/golden/entries-v2.txt"
@@ -156,7 +156,8 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check("catalogue.topic_deleted");
     check("catalogue.topic_gone");
     check("catalogue.next_group");
-    check("catalogue.key_created");
+    check_in(GOLDEN_2, "catalogue.key_created");
+    check("catalogue.key_edited");
     check("catalogue.key_revoked");
     check("catalogue.producer_block");
     check("catalogue.producer_ids");

@@ -41,9 +41,15 @@ bool esk_budget_take(struct esk_budget *budget, uint64_t rate, uint64_t bytes, u
     return true;
 }
 
-/* Never below zero: a draw moves the time on by at least its own cost, a part's is no higher. */
+/* Stops at zero: the rate may have changed since the draw. */
 void esk_budget_return(struct esk_budget *budget, uint64_t rate, uint64_t bytes) {
-    atomic_fetch_sub_explicit(&budget->paid_until, cost(rate, bytes), memory_order_relaxed);
+    uint64_t price = cost(rate, bytes);
+    uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
+    uint64_t end;
+    do {
+        end = later(paid, price) - price;
+    } while (!atomic_compare_exchange_weak_explicit(&budget->paid_until, &paid, end,
+                                                    memory_order_relaxed, memory_order_relaxed));
 }
 
 void esk_budget_charge(struct esk_budget *budget, uint64_t rate, uint64_t bytes, uint64_t now_ns) {

@@ -77,3 +77,11 @@ bool esk_grants_allow(const struct esk_grant *grants, uint32_t count, enum esk_a
     }
     return false;
 }
+
+bool esk_grants_have_admin(const struct esk_grant *grants, uint32_t count) {
+    return esk_grants_allow(grants, count, ESK_ACTION_ADMIN, esk_slice_text("*"));
+}
+
+bool esk_grant_equal(const struct esk_grant *a, const struct esk_grant *b) {
+    return a->action == b->action && esk_slice_equal(a->prefix, b->prefix);
+}

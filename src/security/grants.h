@@ -34,5 +34,7 @@ bool esk_prefix_covers(struct esk_slice prefix, struct esk_slice topic);
 
 bool esk_grants_allow(const struct esk_grant *grants, uint32_t count, enum esk_action action,
                       struct esk_slice topic);
+bool esk_grants_have_admin(const struct esk_grant *grants, uint32_t count);
+bool esk_grant_equal(const struct esk_grant *a, const struct esk_grant *b);
 
 #endif

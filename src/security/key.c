@@ -1,10 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "security/key.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "security/usage.h"
 
 #include <stdlib.h>
+
+/* Constant. Another thread may still read an earlier set, so those stay as long as the key; each
+ * has fewer grants than the next, which bounds them. */
+struct eski_grant_set {
+    struct eski_grant_set *earlier;
+    uint32_t count;
+    struct esk_grant grants[]; /* then their prefixes */
+};
 
 static struct esk_slice copy_behind(uint8_t **at, struct esk_slice bytes) {
     struct esk_slice copy = esk_slice(*at, bytes.size);
@@ -15,24 +24,32 @@ static struct esk_slice copy_behind(uint8_t **at, struct esk_slice bytes) {
     return copy;
 }
 
+static void publish_grants(struct esk_key *key, const struct esk_grant *grants, uint32_t count) {
+    size_t size = sizeof(struct eski_grant_set) + count * sizeof(*grants);
+    for (uint32_t i = 0; i < count; i++) {
+        size += grants[i].prefix.size;
+    }
+    struct eski_grant_set *set = esk_alloc(size);
+    uint8_t *at = (uint8_t *)(set->grants + count);
+    set->earlier = atomic_load(&key->grant_set);
+    set->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        set->grants[i] = (struct esk_grant){grants[i].action, copy_behind(&at, grants[i].prefix)};
+    }
+    key->about.grants = set->grants;
+    key->about.grant_count = count;
+    atomic_store(&key->grant_set, set);
+}
+
 struct esk_key *esk_key_create(const struct esk_key_description *description,
                                struct esk_usage *usage) {
-    size_t size = sizeof(struct esk_key) + description->grant_count * sizeof(struct esk_grant) +
-                  description->name.size;
-    for (uint32_t i = 0; i < description->grant_count; i++) {
-        size += description->grants[i].prefix.size;
-    }
-    struct esk_key *key = esk_alloc_zeroed(1, size);
-    struct esk_grant *grants = (struct esk_grant *)(void *)(key + 1);
-    uint8_t *at = (uint8_t *)(grants + description->grant_count);
+    struct esk_key *key = esk_alloc_zeroed(1, sizeof(*key) + description->name.size);
+    uint8_t *at = (uint8_t *)(key + 1);
     key->about = *description;
     key->about.name = copy_behind(&at, description->name);
-    key->about.grants = grants;
-    for (uint32_t i = 0; i < description->grant_count; i++) {
-        grants[i].action = description->grants[i].action;
-        grants[i].prefix = copy_behind(&at, description->grants[i].prefix);
-        key->admin |= grants[i].action == ESK_ACTION_ADMIN;
-    }
+    publish_grants(key, description->grants, description->grant_count);
+    key->admin = esk_grants_have_admin(description->grants, description->grant_count);
+    esk_list_init(&key->namesakes);
     key->uses = 1;
     esk_list_init(&key->watches);
     key->usage = usage;
@@ -42,8 +59,38 @@ struct esk_key *esk_key_create(const struct esk_key_description *description,
 void esk_key_release(struct esk_key *key) {
     if (key != NULL && --key->uses == 0) {
         esk_usage_release(key->usage);
+        for (struct eski_grant_set *set = atomic_load(&key->grant_set); set != NULL;) {
+            struct eski_grant_set *earlier = set->earlier;
+            free(set);
+            set = earlier;
+        }
         free(key);
     }
+}
+
+bool esk_key_allows(const struct esk_key *key, enum esk_action action, struct esk_slice topic) {
+    const struct eski_grant_set *set = atomic_load(&key->grant_set);
+    return esk_grants_allow(set->grants, set->count, action, topic);
+}
+
+bool esk_key_can_become(const struct esk_key *key, const struct esk_key_description *description) {
+    for (uint32_t i = 0; i < key->about.grant_count; i++) {
+        if (i == description->grant_count ||
+            !esk_grant_equal(&key->about.grants[i], &description->grants[i])) {
+            return false;
+        }
+    }
+    return key->admin == esk_grants_have_admin(description->grants, description->grant_count);
+}
+
+void esk_key_update(struct esk_key *key, const struct esk_key_description *description) {
+    ESK_ASSERT(esk_key_can_become(key, description));
+    if (description->grant_count > key->about.grant_count) {
+        publish_grants(key, description->grants, description->grant_count);
+    }
+    key->about.produce_bytes_per_sec = description->produce_bytes_per_sec;
+    key->about.consume_bytes_per_sec = description->consume_bytes_per_sec;
+    memcpy(key->about.verifiers, description->verifiers, sizeof(key->about.verifiers));
 }
 
 void esk_key_watch(struct esk_key *key, struct esk_key_watch *watch) {

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A key as one shard sees it. Its fields are constant but for `revoked`, `uses` and `watches`,
- * which belong to the shard's loop; what all shards count together is in `usage`. */
+/* A key as one shard sees it. It belongs to the shard's loop; while it is in use, any thread may
+ * read its id, owner and name and ask esk_key_allows. What all shards count together is in `usage`.
+ */
 #ifndef ESK_SECURITY_KEY_H
 #define ESK_SECURITY_KEY_H
 
 #include "base/list.h"
 #include "security/grants.h"
+#include "security/scram.h"
 #include "security/secret.h"
+
+#include <stdatomic.h>
 
 struct esk_usage;
 
@@ -21,10 +25,13 @@ struct esk_key_description {
     const struct esk_grant *grants;
     uint32_t grant_count;
     uint8_t hash[ESK_SECRET_HASH_BYTES];
+    struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
 };
 
 struct esk_key {
-    struct esk_key_description about; /* slices and grants point into this allocation */
+    struct esk_key_description about; /* its name and grants are the key's own */
+    _Atomic(struct eski_grant_set *) grant_set;
+    struct esk_link namesakes; /* the catalogue's ring of keys with this name */
     bool admin;
     bool revoked;  /* refused from now on; the struct stays while it is in use */
     uint32_t uses; /* the catalogue's one, connections, requests */
@@ -40,6 +47,14 @@ static inline struct esk_key *esk_key_retain(struct esk_key *key) {
     return key;
 }
 void esk_key_release(struct esk_key *key); /* NULL does nothing */
+
+bool esk_key_allows(const struct esk_key *key, enum esk_action action, struct esk_slice topic);
+
+/* Whether those who use the key can go on under this description: it keeps every grant, in order,
+ * and makes no new admin. */
+bool esk_key_can_become(const struct esk_key *key, const struct esk_key_description *description);
+/* Takes over grants, quotas and verifiers of such a description. */
+void esk_key_update(struct esk_key *key, const struct esk_key_description *description);
 
 /* Who waits on behalf of a key hears of its revocation, so as to end the wait. Zeroed before its
  * first use. */

@@ -59,3 +59,12 @@ void esk_usage_release(struct esk_usage *usage) {
         free(usage);
     }
 }
+
+void esk_usage_set_rates(struct esk_usage *usage, uint64_t produce_rate, uint64_t consume_rate) {
+    if (atomic_exchange(&usage->produce_rate, produce_rate) != produce_rate) {
+        atomic_store(&usage->produce.paid_until, 0);
+    }
+    if (atomic_exchange(&usage->consume_rate, consume_rate) != consume_rate) {
+        atomic_store(&usage->consume.paid_until, 0);
+    }
+}

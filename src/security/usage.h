@@ -14,13 +14,13 @@ struct esk_usage_registry;
 
 struct esk_usage {
     uint64_t key_id;
-    uint64_t produce_rate; /* bytes a second; 0: no quota */
-    uint64_t consume_rate;
+    atomic_uint_fast64_t produce_rate; /* bytes a second; 0: no quota */
+    atomic_uint_fast64_t consume_rate;
     struct esk_budget produce;
     struct esk_budget consume;
     atomic_uint_fast64_t produced_bytes; /* relaxed, as the next two */
     atomic_uint_fast64_t consumed_bytes;
-    atomic_uint_fast64_t throttled; /* requests refused for a quota */
+    atomic_uint_fast64_t throttled; /* requests refused or delayed for a quota */
     atomic_uint_fast64_t refused[ESK_REFUSAL_COUNT];
     unsigned references; /* under the registry's lock */
     struct esk_usage_registry *registry;
@@ -34,5 +34,7 @@ void esk_usage_registry_destroy(struct esk_usage_registry *registry);
 struct esk_usage *esk_usage_find(struct esk_usage_registry *registry, uint64_t key_id,
                                  uint64_t produce_rate, uint64_t consume_rate);
 void esk_usage_release(struct esk_usage *usage);
+/* A budget whose rate changes is full again. */
+void esk_usage_set_rates(struct esk_usage *usage, uint64_t produce_rate, uint64_t consume_rate);
 
 #endif

@@ -52,8 +52,7 @@ static struct esk_key *find_key(struct esk_broker_shard *shard, struct esk_slice
             if (!place->key->revoked) {
                 return place->key;
             }
-            place_clear(place);
-            return NULL;
+            place_clear(place); /* it may live on with other grants */
         }
     }
     uint8_t hash[ESK_SECRET_HASH_BYTES];
@@ -86,15 +85,18 @@ enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_
     if (key == NULL) {
         return esk_caller_revoked_error(error);
     }
-    *caller = (struct esk_caller){
+    *caller = esk_broker_caller_of(shard, key);
+    return ESK_OK;
+}
+
+struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, struct esk_key *key) {
+    if (!shard->broker->options.auth_required) {
+        return (struct esk_caller){.admin = true};
+    }
+    return (struct esk_caller){
         .key_id = key->about.id,
         .owner = key->about.owner,
         .admin = key->admin,
         .key = esk_key_retain(key),
     };
-    return ESK_OK;
-}
-
-uint64_t esk_broker_key_generation(const struct esk_broker_shard *shard) {
-    return shard->catalogue.keys.generation;
 }

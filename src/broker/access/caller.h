@@ -27,6 +27,8 @@ bool esk_broker_auth_required(const struct esk_broker_shard *shard);
  * UNAUTHENTICATED: no such key, or none (size 0). Well under 1 us for a token seen lately. */
 enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_slice token,
                                      struct esk_caller *caller, struct esk_error *error);
+/* The caller of a key whose possession was proved otherwise; to be released. */
+struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, struct esk_key *key);
 /* One more of the same, to be released, too. */
 struct esk_caller esk_caller_retain(const struct esk_caller *caller);
 void esk_caller_release(struct esk_caller *caller); /* it may do nothing afterwards */
@@ -37,16 +39,11 @@ static inline bool esk_caller_is_revoked(const struct esk_caller *caller) {
 /* ESK_ERR_UNAUTHENTICATED, with its text. */
 enum esk_err esk_caller_revoked_error(struct esk_error *error);
 
-/* Changes whenever a key is revoked in this shard's copy. */
-uint64_t esk_broker_key_generation(const struct esk_broker_shard *shard);
-
 /* Whether its grants allow the action on the topic, which need not exist; or on a schema's subject.
  */
 static inline bool esk_caller_may(const struct esk_caller *caller, enum esk_action action,
                                   struct esk_slice topic) {
-    return caller->admin ||
-           (caller->key != NULL && esk_grants_allow(caller->key->about.grants,
-                                                    caller->key->about.grant_count, action, topic));
+    return caller->admin || (caller->key != NULL && esk_key_allows(caller->key, action, topic));
 }
 /* ESK_ERR_FORBIDDEN with a text that does not tell whether the topic exists. */
 enum esk_err esk_caller_check(const struct esk_caller *caller, enum esk_action action,

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creating, revoking and listing keys. A secret is made in the client's shard; its hash is all that
- * leaves it. */
+/* Creating, revoking and listing keys. A secret is made on a helper; its hash and its verifiers are
+ * all that reach the catalogue. */
 #include "broker/access/keys_private.h"
 
 #include <stdlib.h>
+
+#define SALT_BYTES 24
 
 static enum esk_err unknown_key(uint64_t id, struct esk_error *error) {
     char text[ESK_KEY_ID_BYTES];
@@ -12,6 +14,19 @@ static enum esk_err unknown_key(uint64_t id, struct esk_error *error) {
 }
 
 /* --- create --- */
+
+enum esk_err eski_keys_check_room(const struct esk_keys *keys,
+                                  const struct esk_key_description *description,
+                                  struct esk_error *error) {
+    if (keys->by_id.count >= ESK_KEYS_MAX) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "there are %d keys: revoke some", ESK_KEYS_MAX);
+    }
+    if (esk_keys_find(keys, description->id) != NULL ||
+        esk_keys_hash_taken(keys, description->hash)) { /* once in the life of a universe */
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "two keys would be the same; try again");
+    }
+    return ESK_OK;
+}
 
 static enum esk_err create_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
@@ -29,6 +44,7 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
         .grant_count = creation->grant_count,
     };
     memcpy(description.hash, creation->hash, sizeof(description.hash));
+    memcpy(description.verifiers, creation->verifiers, sizeof(description.verifiers));
     if (creation->replaces != 0) {
         const struct esk_key *replaced = esk_keys_find(keys, creation->replaces);
         if (replaced == NULL) {
@@ -36,12 +52,9 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
         }
         description.owner = replaced->about.owner;
     }
-    if (keys->by_id.count >= ESK_KEYS_MAX) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "there are %d keys: revoke some", ESK_KEYS_MAX);
-    }
-    if (esk_keys_find(keys, description.id) != NULL ||
-        esk_keys_hash_taken(keys, description.hash)) { /* once in the life of a universe */
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "two keys would be the same; try again");
+    enum esk_err err = eski_keys_check_room(keys, &description, error);
+    if (err != ESK_OK) {
+        return err;
     }
     *entry = esk_keys_creation(&description, &creation->grant_bytes);
     entry->key_created.hash =
@@ -66,6 +79,12 @@ void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_cr
     esk_secret_format(bits, creation->secret);
     esk_secret_wipe(bits, sizeof(bits));
     esk_secret_hash(esk_slice_text(creation->secret), creation->hash);
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        uint8_t salt[SALT_BYTES];
+        esk_random_bytes(platform, salt, sizeof(salt));
+        esk_scram_from_password(hash, esk_slice_text(creation->secret),
+                                esk_slice(salt, sizeof(salt)), &creation->verifiers[hash]);
+    }
     do {
         esk_random_bytes(platform, &creation->key_id, sizeof(creation->key_id));
     } while (creation->key_id == 0);
@@ -84,12 +103,26 @@ static enum esk_err refuse_decide(struct esk_change *change, const struct esk_ca
     return esk_key_creation_check(creation, error);
 }
 
-void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation) {
-    eski_key_creation_prepare(shard, creation);
-    if (esk_key_creation_check(creation, NULL) != ESK_OK) {
+static void submit_creation(struct esk_mail *mail) {
+    struct esk_key_creation *creation = ESK_CONTAINER(mail, struct esk_key_creation, mail);
+    if (esk_key_creation_check(creation, &creation->error) != ESK_OK) {
         creation->change.decide = refuse_decide;
     }
-    esk_change_submit(shard, &creation->change);
+    eski_operation_end(creation->shard);
+    esk_change_submit(creation->shard, &creation->change);
+}
+
+static void prepare_on_helper(struct esk_mail *mail) {
+    struct esk_key_creation *creation = ESK_CONTAINER(mail, struct esk_key_creation, mail);
+    eski_key_creation_prepare(creation->shard, creation);
+    eski_post(creation->shard, mail, submit_creation);
+}
+
+void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation) {
+    creation->shard = shard;
+    creation->mail.run = prepare_on_helper;
+    eski_operation_begin(shard);
+    esk_post(shard->broker->helpers, &creation->mail);
 }
 
 /* --- revoke --- */
@@ -122,7 +155,12 @@ void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revoca
     esk_change_submit(shard, &revocation->change);
 }
 
-/* --- list --- */
+/* --- find and list --- */
+
+enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
+                                 struct esk_key **key, struct esk_error *error) {
+    return esk_keys_find_user(&shard->catalogue.keys, user, key, error);
+}
 
 static int compare_names(const void *a, const void *b) {
     const struct esk_key *const *left = a;

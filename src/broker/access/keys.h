@@ -21,6 +21,9 @@ struct esk_key_creation {
     struct esk_error error;
     /* internal */
     uint8_t hash[ESK_SECRET_HASH_BYTES];
+    struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
+    struct esk_broker_shard *shard;
+    struct esk_mail mail;
     struct esk_buffer grant_bytes;
     struct esk_change change;
 };
@@ -42,8 +45,12 @@ struct esk_key_revocation {
  */
 void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation);
 
-/* All keys of this shard's copy by name, then id, each held: they stay as they are until the list
- * is given back, in the same loop. */
+/* As esk_keys_find_user, in this shard's copy; borrowed for this turn of the loop. */
+enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
+                                 struct esk_key **key, struct esk_error *error);
+
+/* All keys of this shard's copy by name, then id, each retained until the list is given back, in
+ * the same loop. */
 struct esk_key_list {
     struct esk_key **keys;
     size_t count;

@@ -5,7 +5,12 @@
 #include "broker/access/keys.h"
 #include "broker/shards/broker_private.h"
 
-/* keys.c: makes id, secret and hash; what follows is esk_change_submit. */
+/* keys.c: whether the catalogue can take one more key, this one. */
+enum esk_err eski_keys_check_room(const struct esk_keys *keys,
+                                  const struct esk_key_description *description,
+                                  struct esk_error *error);
+/* Makes id, secret, hash and verifiers, which takes milliseconds: not in a loop. What follows is
+ * esk_change_submit. */
 void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_creation *creation);
 
 /* keys_bootstrap.c: the first key, where keys are required and there is none. The main thread, once

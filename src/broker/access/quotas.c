@@ -51,8 +51,9 @@ void esk_quota_settle_produce(const struct esk_caller *caller, uint64_t taken, u
     if (usage == NULL) {
         return;
     }
-    if (usage->produce_rate != 0 && written < taken) {
-        esk_budget_return(&usage->produce, usage->produce_rate, taken - written);
+    uint64_t rate = usage->produce_rate;
+    if (rate != 0 && written < taken) {
+        esk_budget_return(&usage->produce, rate, taken - written);
     }
     count(&usage->produced_bytes, written);
 }
@@ -74,8 +75,31 @@ void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, u
     if (usage == NULL || bytes == 0) {
         return;
     }
-    if (usage->consume_rate != 0) {
-        esk_budget_charge(&usage->consume, usage->consume_rate, bytes, now_ns);
+    uint64_t rate = usage->consume_rate;
+    if (rate != 0) {
+        esk_budget_charge(&usage->consume, rate, bytes, now_ns);
     }
     count(&usage->consumed_bytes, bytes);
+}
+
+uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
+                               uint64_t bytes, uint64_t now_ns) {
+    struct esk_usage *usage = usage_of(caller);
+    if (usage == NULL) {
+        return 0;
+    }
+    bool produces = quota == ESK_QUOTA_PRODUCE;
+    struct esk_budget *budget = produces ? &usage->produce : &usage->consume;
+    uint64_t rate = produces ? usage->produce_rate : usage->consume_rate;
+    uint64_t wait_ns;
+    count(produces ? &usage->produced_bytes : &usage->consumed_bytes, bytes);
+    if (rate == 0) {
+        return 0;
+    }
+    esk_budget_charge(budget, rate, bytes, now_ns);
+    if (esk_budget_has(budget, now_ns, &wait_ns)) {
+        return 0;
+    }
+    count(&usage->throttled, 1);
+    return (uint32_t)(wait_ns / 1000000 + 1);
 }

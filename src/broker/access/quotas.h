@@ -22,4 +22,10 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
 /* After it, for the records that go to the client. */
 void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, uint64_t now_ns);
 
+enum esk_quota { ESK_QUOTA_PRODUCE, ESK_QUOTA_CONSUME };
+/* For a door that delays where others refuse: draws bytes as they were on the wire, into debt if
+ * need be. Returns the milliseconds until the debt is paid; 0: there is none. */
+uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
+                               uint64_t bytes, uint64_t now_ns);
+
 #endif

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An edit is applied to the key as it is at the change's turn, and the entry has the result: edits
+ * that meet lose nothing of each other. */
+#include "broker/access/key_edit.h"
+
+#include "broker/access/keys_private.h"
+#include "broker/access/quotas.h"
+#include "model/names.h"
+
+/* The key's grants lie in `grants` afterwards. */
+static enum esk_err edit_grants(const struct esk_key_edit *edit, struct esk_key_description *key,
+                                struct esk_grant *grants, struct esk_error *error) {
+    bool adds = edit->kind == ESK_KEY_ADD_GRANT;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < key->grant_count; i++) {
+        if (!esk_grant_equal(&key->grants[i], &edit->grant)) {
+            grants[count++] = key->grants[i];
+        } else if (adds) {
+            return ESK_OK;
+        }
+    }
+    if (adds && count == ESK_KEY_GRANTS_MAX) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "a key has at most %d grants", ESK_KEY_GRANTS_MAX);
+    }
+    if (adds) {
+        grants[count++] = edit->grant;
+    }
+    key->grants = grants;
+    key->grant_count = count;
+    return esk_grant_check(&edit->grant, error);
+}
+
+static enum esk_err edit_description(const struct esk_key_edit *edit,
+                                     struct esk_key_description *key, struct esk_grant *grants,
+                                     struct esk_error *error) {
+    switch (edit->kind) {
+    case ESK_KEY_ADD_GRANT:
+    case ESK_KEY_REMOVE_GRANT:
+        return edit_grants(edit, key, grants, error);
+    case ESK_KEY_SET_QUOTAS:
+        if (edit->rates[ESK_QUOTA_PRODUCE] != ESK_QUOTA_UNCHANGED) {
+            key->produce_bytes_per_sec = edit->rates[ESK_QUOTA_PRODUCE];
+        }
+        if (edit->rates[ESK_QUOTA_CONSUME] != ESK_QUOTA_UNCHANGED) {
+            key->consume_bytes_per_sec = edit->rates[ESK_QUOTA_CONSUME];
+        }
+        break;
+    case ESK_KEY_SET_VERIFIER:
+        key->verifiers[edit->hash] = *edit->verifier;
+        break;
+    case ESK_KEY_REMOVE_VERIFIER:
+        if (key->verifiers[edit->hash].iterations == 0) {
+            return esk_fail(error, ESK_ERR_NOT_FOUND, "the key has no such credential");
+        }
+        key->verifiers[edit->hash].iterations = 0;
+        break;
+    }
+    return ESK_OK;
+}
+
+static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct esk_keys *keys,
+                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_key_edit *edit = editing->edit;
+    struct esk_key_description *key = &editing->key;
+    *key = (struct esk_key_description){.name = edit->user,
+                                        .created_ms = esk_wall_ms(editing->platform)};
+    while (key->id == 0) {
+        esk_random_bytes(editing->platform, &key->id, sizeof(key->id));
+    }
+    key->owner = key->id;
+    esk_random_bytes(editing->platform, key->hash, sizeof(key->hash)); /* of no known secret */
+    key->verifiers[edit->hash] = *edit->verifier;
+    enum esk_err err = esk_id_check(key->name, "name", error);
+    if (err == ESK_OK) {
+        err = eski_keys_check_room(keys, key, error);
+    }
+    if (err == ESK_OK && !edit->is_dry_run) {
+        *entry = esk_keys_creation(key, &editing->room);
+    }
+    return err;
+}
+
+static enum esk_err decide_edit(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_key_editing *editing = ESK_CONTAINER(change, struct esk_key_editing, change);
+    const struct esk_key_edit *edit = editing->edit;
+    struct esk_key *key;
+    enum esk_err err = esk_keys_find_user(&catalogue->keys, edit->user, &key, error);
+    if (err == ESK_ERR_NOT_FOUND && edit->kind == ESK_KEY_SET_VERIFIER) {
+        return decide_new_key(editing, &catalogue->keys, entry, error);
+    }
+    if (err != ESK_OK) {
+        return err;
+    }
+    struct esk_grant grants[ESK_KEY_GRANTS_MAX];
+    struct esk_key_description edited = key->about;
+    err = edit_description(edit, &edited, grants, error);
+    if (key->admin && catalogue->keys.admins == 1 &&
+        !esk_grants_have_admin(edited.grants, edited.grant_count)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "it is the last admin key: create another one first");
+    }
+    if (err == ESK_OK && !edit->is_dry_run) {
+        *entry = esk_keys_edition(&edited, &editing->room);
+    }
+    return err;
+}
+
+static void edit_done(struct esk_change *change, enum esk_err err) {
+    struct esk_key_editing *editing = ESK_CONTAINER(change, struct esk_key_editing, change);
+    esk_buffer_fini(&editing->room);
+    editing->done(editing, err);
+}
+
+void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing *editing) {
+    enum esk_key_edit_kind kind = editing->edit->kind;
+    editing->platform = shard->broker->options.platform;
+    esk_buffer_init(&editing->room);
+    editing->change = (struct esk_change){
+        .decide = decide_edit,
+        .done = edit_done,
+        /* As a revocation: a full disk must not keep anybody in. */
+        .frees_room = kind == ESK_KEY_REMOVE_GRANT || kind == ESK_KEY_REMOVE_VERIFIER,
+    };
+    esk_change_submit(shard, &editing->change);
+}

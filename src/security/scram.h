@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The arithmetic of SCRAM (RFC 5802, 7677). A verifier can check a client's proof and cannot make
+ * one. Any thread. */
+#ifndef ESK_SECURITY_SCRAM_H
+#define ESK_SECURITY_SCRAM_H
+
+#include "base/bytes.h"
+
+enum esk_scram_hash { ESK_SCRAM_SHA_256, ESK_SCRAM_SHA_512 };
+
+#define ESK_SCRAM_HASHES 2
+#define ESK_SCRAM_DIGEST_BYTES_MAX 64
+#define ESK_SCRAM_SALT_BYTES_MAX 128
+#define ESK_SCRAM_ITERATIONS_MIN 4096  /* clients refuse fewer */
+#define ESK_SCRAM_ITERATIONS_MAX 16384 /* as in Kafka */
+
+struct esk_scram_verifier {
+    uint32_t iterations; /* 0: there is none */
+    uint8_t salt_bytes;
+    uint8_t salt[ESK_SCRAM_SALT_BYTES_MAX];
+    uint8_t stored_key[ESK_SCRAM_DIGEST_BYTES_MAX];
+    uint8_t server_key[ESK_SCRAM_DIGEST_BYTES_MAX];
+};
+
+size_t esk_scram_digest_bytes(enum esk_scram_hash hash);
+
+/* From a password that a client has salted. */
+void esk_scram_from_salted(enum esk_scram_hash hash, struct esk_slice salted, struct esk_slice salt,
+                           uint32_t iterations, struct esk_scram_verifier *verifier);
+/* From a password, with the fewest iterations. Takes milliseconds: not in a loop. */
+void esk_scram_from_password(enum esk_scram_hash hash, struct esk_slice password,
+                             struct esk_slice salt, struct esk_scram_verifier *verifier);
+
+/* `transcript` is the RFC's AuthMessage. */
+bool esk_scram_is_proof(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,
+                        struct esk_slice transcript, struct esk_slice proof);
+void esk_scram_sign(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,
+                    struct esk_slice transcript, uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX]);
+
+#endif
