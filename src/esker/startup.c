@@ -223,6 +223,7 @@ static void make_kafka(struct startup *startup) {
         .connections_per_address_max =
             (uint32_t)number(startup, ESK_OPTION_KAFKA_MAX_CONNECTIONS_PER_IP),
         .idle_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_IDLE_TIMEOUT),
+        .session_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_SESSION_LIFETIME),
     };
     startup->kafka = esk_kafka_create(&options);
     for (uint32_t i = 0; i < startup->shard_count; i++) {

@@ -12,6 +12,16 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"ApiVersions", 0, 5, ESK_KAFKA_ANYONE, esk_kafka_api_versions},
 
     /* access */
+    {"SaslHandshake", 0, 1, ESK_KAFKA_ANYONE, esk_kafka_sasl_handshake},
+    {"SaslAuthenticate", 0, 2, ESK_KAFKA_ANYONE, esk_kafka_sasl_authenticate},
+    {"DescribeAcls", 0, 3, ESK_KAFKA_ADMIN, esk_kafka_describe_acls},
+    {"CreateAcls", 0, 3, ESK_KAFKA_KEY, esk_kafka_create_acls},
+    {"DeleteAcls", 0, 3, ESK_KAFKA_KEY, esk_kafka_delete_acls},
+    {"DescribeClientQuotas", 0, 1, ESK_KAFKA_ADMIN, esk_kafka_describe_client_quotas},
+    {"AlterClientQuotas", 0, 1, ESK_KAFKA_KEY, esk_kafka_alter_client_quotas},
+    {"DescribeUserScramCredentials", 0, 0, ESK_KAFKA_ADMIN,
+     esk_kafka_describe_user_scram_credentials},
+    {"AlterUserScramCredentials", 0, 0, ESK_KAFKA_KEY, esk_kafka_alter_user_scram_credentials},
 
     /* groups */
 

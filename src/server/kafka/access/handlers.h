@@ -5,4 +5,14 @@
 
 #include "server/kafka/protocol/call.h"
 
+void esk_kafka_sasl_handshake(struct esk_kafka_call *call);
+void esk_kafka_sasl_authenticate(struct esk_kafka_call *call);
+void esk_kafka_describe_acls(struct esk_kafka_call *call);
+void esk_kafka_create_acls(struct esk_kafka_call *call);
+void esk_kafka_delete_acls(struct esk_kafka_call *call);
+void esk_kafka_describe_client_quotas(struct esk_kafka_call *call);
+void esk_kafka_alter_client_quotas(struct esk_kafka_call *call);
+void esk_kafka_describe_user_scram_credentials(struct esk_kafka_call *call);
+void esk_kafka_alter_user_scram_credentials(struct esk_kafka_call *call);
+
 #endif

@@ -35,7 +35,8 @@ struct esk_kafka_options {
     const char *advertised;           /* "HOST:PORT", borrowed; NULL: each connection's own */
     uint32_t auto_create_partitions;  /* 0: Metadata creates no topic */
     uint32_t connections_per_address_max;
-    uint32_t idle_ms; /* without a request */
+    uint32_t idle_ms;    /* without a request */
+    uint32_t session_ms; /* until a client has to authenticate again; 0: never */
 };
 
 struct esk_kafka;

@@ -153,6 +153,12 @@ static enum esk_err check_api(const struct eski_kafka_client *client, int16_t ke
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
                         "%s before authentication; a key is required, by SASL", api->name);
     }
+    if (client->session.expires_ns != 0 && api->grant != ESK_KAFKA_ANYONE &&
+        esk_loop_now_ns(client->shard->loop) >= client->session.expires_ns) {
+        return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
+                        "%s after the session's end; the client has to authenticate again",
+                        api->name);
+    }
     return ESK_OK;
 }
 

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* SaslHandshake names a mechanism; its tokens then come in SaslAuthenticate, or as bare frames
+ * after version 0. Any failure ends the connection. A later handshake ends the session and begins
+ * another, which must be of the same key or of one in its line of replacements. */
+#include "server/kafka/access/handlers.h"
+
+#include "server/kafka/access/sasl_private.h"
+#include "server/kafka/protocol/door.h"
+
+#include <stdlib.h>
+
+#define MS_NS UINT64_C(1000000)
+#define REFUSAL_DELAY_MS 100 /* as in Kafka: clients that try again do so at once */
+
+static const struct mechanism {
+    const char *name;
+    enum esk_err (*step)(struct eski_sasl_step *step);
+    enum esk_scram_hash hash;
+} mechanisms[] = {
+    {.name = "PLAIN", .step = eski_sasl_plain},
+    {"SCRAM-SHA-256", eski_sasl_scram, ESK_SCRAM_SHA_256},
+    {"SCRAM-SHA-512", eski_sasl_scram, ESK_SCRAM_SHA_512},
+    {.name = "OAUTHBEARER", .step = eski_sasl_bearer},
+};
+#define MECHANISM_COUNT (sizeof mechanisms / sizeof *mechanisms)
+
+/* session->sasl, from the handshake to the last token. */
+struct exchange {
+    const struct mechanism *mechanism;
+    struct eski_scram scram;
+};
+
+struct refusal {
+    struct esk_timer delay;
+    struct esk_kafka_call *call;
+    struct esk_kafka_sasl_authenticate_response response;
+};
+
+static void send_refusal(struct esk_timer *delay) {
+    struct refusal *refusal = ESK_CONTAINER(delay, struct refusal, delay);
+    bool is_bare = refusal->call->session->bare_handler != NULL; /* it has no form for errors */
+    esk_kafka_answer(refusal->call, is_bare ? NULL : &refusal->response);
+}
+
+static void refuse_token(struct esk_kafka_call *call, int16_t code, const char *reason) {
+    struct esk_loop *loop = esk_broker_shard_loop(call->broker);
+    struct refusal *refusal = esk_kafka_alloc(call, 1, sizeof *refusal);
+    refusal->call = call;
+    refusal->response.error_code = code;
+    refusal->response.error_message = esk_kafka_format(call, "Authentication failed: %s", reason);
+    refusal->response.auth_bytes = esk_slice_text("");
+    refusal->delay.run = send_refusal;
+    (void)esk_kafka_fail(call, ESK_ERR_UNAUTHENTICATED, reason);
+    esk_kafka_close_behind(call, reason);
+    esk_timer_start(loop, &refusal->delay, esk_loop_now_ns(loop) + REFUSAL_DELAY_MS * MS_NS);
+}
+
+static enum esk_err begin_session(struct eski_sasl_step *step) {
+    struct esk_kafka_session *session = step->call->session;
+    if (session->is_admitted && session->caller.owner != step->caller.owner) {
+        esk_caller_release(&step->caller);
+        return esk_fail(&step->error, ESK_ERR_UNAUTHENTICATED,
+                        "a connection stays with its key and those that replace it");
+    }
+    uint64_t lifetime_ns = step->call->options->session_ms * MS_NS;
+    uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(step->call->broker));
+    free(session->sasl);
+    session->sasl = NULL;
+    session->bare_handler = NULL;
+    session->expires_ns = lifetime_ns != 0 ? now_ns + lifetime_ns : 0;
+    esk_kafka_session_admit(session, &step->caller);
+    return ESK_OK;
+}
+
+static void answer_token(struct esk_kafka_call *call, struct esk_slice token) {
+    struct exchange *exchange = call->session->sasl;
+    bool is_bare = call->session->bare_handler != NULL;
+    struct eski_sasl_step step = {.call = call,
+                                  .token = token,
+                                  .hash = exchange->mechanism->hash,
+                                  .scram = &exchange->scram,
+                                  .reply = esk_slice_text("")};
+    enum esk_err err = token.size <= ESKI_SASL_TOKEN_BYTES_MAX
+                           ? exchange->mechanism->step(&step)
+                           : esk_fail(&step.error, ESK_ERR_INVALID, "a token has at most %d bytes",
+                                      ESKI_SASL_TOKEN_BYTES_MAX);
+    if (err == ESK_OK && step.is_last) {
+        err = begin_session(&step);
+    }
+    if (err != ESK_OK) {
+        refuse_token(call, ESK_KAFKA_ERR_SASL_AUTHENTICATION_FAILED, step.error.text);
+        return;
+    }
+    const struct esk_kafka_sasl_authenticate_response response = {
+        .auth_bytes = step.reply,
+        .session_lifetime_ms = step.is_last ? call->options->session_ms : 0,
+    };
+    esk_kafka_answer(call, is_bare ? (const void *)&step.reply : &response);
+}
+
+static void answer_bare_token(struct esk_kafka_call *call) {
+    answer_token(call, *(const struct esk_slice *)call->request);
+}
+
+void esk_kafka_sasl_authenticate(struct esk_kafka_call *call) {
+    const struct esk_kafka_sasl_authenticate_request *request = call->request;
+    if (call->session->sasl == NULL) {
+        refuse_token(call, ESK_KAFKA_ERR_ILLEGAL_SASL_STATE, "a token without a SaslHandshake");
+    } else {
+        answer_token(call, request->auth_bytes);
+    }
+}
+
+void esk_kafka_sasl_handshake(struct esk_kafka_call *call) {
+    const struct esk_kafka_sasl_handshake_request *request = call->request;
+    struct esk_kafka_session *session = call->session;
+    const struct mechanism *chosen = NULL;
+    struct esk_slice names[MECHANISM_COUNT];
+    for (size_t i = 0; i < MECHANISM_COUNT; i++) {
+        names[i] = esk_slice_text(mechanisms[i].name);
+        chosen = esk_slice_equal(names[i], request->mechanism) ? &mechanisms[i] : chosen;
+    }
+    struct esk_kafka_sasl_handshake_response response = {.mechanisms = {names, MECHANISM_COUNT}};
+    if (session->sasl != NULL) {
+        response.error_code = ESK_KAFKA_ERR_ILLEGAL_SASL_STATE;
+        esk_kafka_close_behind(call, "a SaslHandshake in the middle of an authentication");
+    } else if (chosen == NULL) {
+        response.error_code = ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM;
+        esk_kafka_close_behind(call, "a SASL mechanism that is not PLAIN, SCRAM or OAUTHBEARER");
+    } else {
+        struct exchange *exchange = esk_alloc_zeroed(1, sizeof *exchange);
+        exchange->mechanism = chosen;
+        session->sasl = exchange;
+        session->bare_handler = call->version == 0 ? answer_bare_token : NULL;
+        session->expires_ns = esk_loop_now_ns(esk_broker_shard_loop(call->broker));
+    }
+    esk_kafka_answer(call, &response);
+}

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The messages of SCRAM (RFC 5802), without channel binding:
+ *
+ *     client   n,[a=USER],n=USER,r=NONCE[,extensions]
+ *     broker   r=NONCE+OURS,s=SALT,i=ITERATIONS
+ *     client   c=HEADER,r=NONCE+OURS[,extensions],p=PROOF
+ *     broker   v=SIGNATURE */
+#include "server/kafka/access/sasl_private.h"
+
+#include "broker/access/keys.h"
+#include "server/kafka/protocol/door.h"
+#include "wire/json/base64.h"
+
+#define NONCE_BYTES 24
+
+static enum esk_err refuse_form(struct eski_sasl_step *step, const char *what) {
+    return esk_fail(&step->error, ESK_ERR_INVALID, "the SCRAM message has %s", what);
+}
+
+static enum esk_err refuse_credentials(struct eski_sasl_step *step) {
+    return esk_fail(
+        &step->error, ESK_ERR_UNAUTHENTICATED,
+        "wrong user or password; the user is a key's id, or its name if no other key has that");
+}
+
+static struct esk_slice to_base64(struct esk_kafka_call *call, struct esk_slice bytes) {
+    size_t size = esk_base64_encoded_size(bytes.size);
+    uint8_t *text = esk_kafka_alloc(call, size + 1, 1); /* with a NUL */
+    esk_base64_encode(bytes, text);
+    return esk_slice(text, size);
+}
+
+static struct esk_slice concatenate(struct esk_kafka_call *call, struct esk_slice a,
+                                    const char *between, struct esk_slice b) {
+    size_t size = a.size + strlen(between) + b.size;
+    uint8_t *text = esk_kafka_alloc(call, size, 1);
+    memcpy(mempcpy(mempcpy(text, a.data, a.size), between, strlen(between)), b.data, b.size);
+    return esk_slice(text, size);
+}
+
+static struct esk_slice unescape_user(struct esk_kafka_call *call, struct esk_slice text) {
+    uint8_t *name = esk_kafka_alloc(call, text.size + 1, 1);
+    size_t size = 0;
+    while (text.size > 0) {
+        if (eski_sasl_take_prefix(&text, "=2C")) {
+            name[size++] = ',';
+        } else if (eski_sasl_take_prefix(&text, "=3D")) {
+            name[size++] = '=';
+        } else {
+            name[size++] = *text.data++;
+            text.size--;
+        }
+    }
+    return esk_slice(name, size);
+}
+
+/* Replies, and keeps what the proof will cover. */
+static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key *key,
+                              size_t header_bytes, struct esk_slice client_nonce) {
+    struct esk_kafka_call *call = step->call;
+    struct eski_scram *scram = step->scram;
+    const struct esk_scram_verifier *verifier = &key->about.verifiers[step->hash];
+    uint8_t bits[NONCE_BYTES];
+    esk_random_bytes(call->options->platform, bits, sizeof bits);
+    struct esk_slice nonce =
+        concatenate(call, client_nonce, "", to_base64(call, esk_slice(bits, sizeof bits)));
+    struct esk_slice salt = to_base64(call, esk_slice(verifier->salt, verifier->salt_bytes));
+    struct esk_slice terms =
+        esk_kafka_format(call, "s=%s,i=%u", (const char *)salt.data, verifier->iterations);
+    step->reply = concatenate(call, esk_slice_text("r"), "=", concatenate(call, nonce, ",", terms));
+    struct esk_slice both = concatenate(call, step->token, ",", step->reply);
+    if (both.size > sizeof scram->text) {
+        return refuse_form(step, "too long a nonce or extension");
+    }
+    memcpy(scram->text, both.data, both.size);
+    scram->key_id = key->about.id;
+    scram->header = esk_slice(scram->text, header_bytes);
+    scram->transcript = esk_slice(scram->text + header_bytes, both.size - header_bytes);
+    scram->nonce = esk_slice(scram->text + step->token.size + strlen(",r="), nonce.size);
+    return ESK_OK;
+}
+
+static enum esk_err answer_first(struct eski_sasl_step *step) {
+    struct esk_slice rest = step->token;
+    if (!eski_sasl_take_prefix(&rest, "n,") && !eski_sasl_take_prefix(&rest, "y,")) {
+        return refuse_form(step, "no header, or one that asks for channel binding");
+    }
+    struct esk_slice acts_as = eski_sasl_take_field(&rest, ',');
+    size_t header_bytes = step->token.size - rest.size;
+    struct esk_slice user = eski_sasl_take_field(&rest, ',');
+    struct esk_slice nonce = eski_sasl_take_field(&rest, ',');
+    if (!eski_sasl_take_prefix(&user, "n=") || !eski_sasl_take_prefix(&nonce, "r=") ||
+        nonce.size == 0) {
+        return refuse_form(step, "no user or no nonce");
+    }
+    if (acts_as.size > 0 &&
+        !(eski_sasl_take_prefix(&acts_as, "a=") && esk_slice_equal(acts_as, user))) {
+        return refuse_form(step, "a user that would act as another");
+    }
+    struct esk_key *key;
+    if (esk_broker_key_find(step->call->broker, unescape_user(step->call, user), &key, NULL) !=
+        ESK_OK) {
+        return refuse_credentials(step);
+    }
+    if (key->about.verifiers[step->hash].iterations == 0) {
+        return esk_fail(&step->error, ESK_ERR_UNAUTHENTICATED,
+                        "the key has no credential for this mechanism: replace the key, give it "
+                        "one, or use PLAIN");
+    }
+    return challenge(step, key, header_bytes, nonce);
+}
+
+/* librdkafka before 2.6.1 puts its own nonce in front once more. */
+static bool is_our_nonce(struct esk_slice given, struct esk_slice ours) {
+    return given.size >= ours.size &&
+           memcmp(given.data + given.size - ours.size, ours.data, ours.size) == 0;
+}
+
+static enum esk_err answer_final(struct eski_sasl_step *step) {
+    struct esk_kafka_call *call = step->call;
+    const struct eski_scram *scram = step->scram;
+    struct esk_slice rest = step->token;
+    struct esk_slice header = eski_sasl_take_field(&rest, ',');
+    struct esk_slice nonce = eski_sasl_take_field(&rest, ',');
+    if (!eski_sasl_take_prefix(&header, "c=") ||
+        !esk_slice_equal(header, to_base64(call, scram->header)) ||
+        !eski_sasl_take_prefix(&nonce, "r=") || !is_our_nonce(nonce, scram->nonce)) {
+        return refuse_form(step, "another header or nonce than before");
+    }
+    while (rest.size > 0 && !eski_sasl_take_prefix(&rest, "p=")) {
+        (void)eski_sasl_take_field(&rest, ',');
+    }
+    uint8_t *proof = esk_kafka_alloc(call, rest.size + 1, 1);
+    size_t proof_bytes;
+    if (rest.size == 0 || !esk_base64_decode(rest, proof, &proof_bytes)) {
+        return refuse_form(step, "no proof in base64");
+    }
+    struct esk_slice proved =
+        esk_slice(step->token.data, step->token.size - rest.size - strlen(",p="));
+    struct esk_slice transcript = concatenate(call, scram->transcript, ",", proved);
+    char id[ESK_KEY_ID_BYTES];
+    struct esk_key *key;
+    esk_key_id_format(scram->key_id, id);
+    if (esk_broker_key_find(call->broker, esk_slice_text(id), &key, NULL) != ESK_OK ||
+        !esk_scram_is_proof(step->hash, &key->about.verifiers[step->hash], transcript,
+                            esk_slice(proof, proof_bytes))) {
+        return refuse_credentials(step);
+    }
+    uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX];
+    esk_scram_sign(step->hash, &key->about.verifiers[step->hash], transcript, signature);
+    step->reply =
+        concatenate(call, esk_slice_text("v"), "=",
+                    to_base64(call, esk_slice(signature, esk_scram_digest_bytes(step->hash))));
+    step->is_last = true;
+    step->caller = esk_broker_caller_of(call->broker, key);
+    return ESK_OK;
+}
+
+enum esk_err eski_sasl_scram(struct eski_sasl_step *step) {
+    return step->scram->key_id == 0 ? answer_first(step) : answer_final(step);
+}

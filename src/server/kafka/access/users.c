@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each edit is a change of the catalogue of its own: as in Kafka, one that fails leaves the others
+ * of its request alone. */
+#include "server/kafka/access/users_private.h"
+
+#include "model/names.h"
+#include "server/kafka/protocol/door.h"
+
+struct queued_edit {
+    struct esk_link link;
+    struct esk_key_edit edit;
+    struct eski_verdict verdict;
+};
+
+struct edits {
+    struct esk_kafka_call *call;
+    struct esk_link queue;
+    struct esk_key_editing editing; /* of the queue's first */
+    const char *api;
+    const void *response;
+};
+
+struct esk_slice eski_user_id(struct esk_kafka_call *call, const struct esk_key *key) {
+    char *id = esk_kafka_alloc(call, ESK_KEY_ID_BYTES, 1);
+    esk_key_id_format(key->about.id, id);
+    return esk_slice_text(id);
+}
+
+struct esk_slice eski_user_name(struct esk_kafka_call *call, const struct esk_key *key) {
+    struct esk_key *found;
+    (void)esk_broker_key_find(call->broker, key->about.name, &found, NULL);
+    return found == key ? esk_arena_copy(&call->arena, key->about.name) : eski_user_id(call, key);
+}
+
+void eski_verdict_refuse(struct eski_verdict verdict, int16_t code, const char *text) {
+    if (*verdict.code == 0) {
+        *verdict.code = code;
+        *verdict.message = esk_slice_text(text);
+    }
+}
+
+void eski_verdict_require_admin(struct esk_kafka_call *call, struct eski_verdict verdict) {
+    static const char text[] = "this needs a key with the grant admin";
+    if (!call->caller->admin || esk_caller_is_revoked(call->caller)) {
+        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, text);
+        eski_verdict_refuse(verdict, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED, text);
+    }
+}
+
+bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most) {
+    if (count > most) {
+        struct esk_error error;
+        esk_fail(&error, ESK_ERR_TOO_LARGE, "a request about users with %d entries; allowed are %d",
+                 count, most);
+        esk_kafka_close_behind(call, error.text);
+        esk_kafka_answer(call, NULL);
+    }
+    return count <= most;
+}
+
+/* --- edits --- */
+
+static struct edits *open_edits(struct esk_kafka_call *call) {
+    struct edits *edits = call->state;
+    if (edits == NULL) {
+        call->state = ESK_KAFKA_NEW(call, edits, 1);
+        edits->call = call;
+        esk_list_init(&edits->queue);
+    }
+    return edits;
+}
+
+struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call, struct eski_verdict verdict) {
+    struct queued_edit *queued = esk_kafka_alloc(call, 1, sizeof *queued);
+    queued->verdict = verdict;
+    esk_list_append(&open_edits(call)->queue, &queued->link);
+    return &queued->edit;
+}
+
+static void audit_edit(const struct edits *edits, struct esk_slice user, enum esk_err err) {
+    struct esk_kafka_call *call = edits->call;
+    const struct esk_key *key = call->caller->key;
+    bool is_name = esk_id_check(user, "user", NULL) == ESK_OK;
+    ESK_LOG(call->options->log, ESK_LOG_INFO, "audit",
+            err == ESK_OK ? "an administrative act" : "an administrative act was refused or failed",
+            esk_field_text("key", key ? (const char *)eski_user_id(call, key).data : "none"),
+            esk_field_text("name", key ? esk_arena_text(&call->arena, key->about.name) : ""),
+            esk_field_text("operation", edits->api),
+            esk_field_text("target", is_name ? esk_arena_text(&call->arena, user) : ""),
+            esk_field_u64("status", (uint64_t)(err == ESK_OK ? 200 : esk_err_http_status(err))));
+}
+
+static void run_next_edit(struct edits *edits) {
+    struct esk_link *first;
+    while ((first = esk_list_first(&edits->queue)) != NULL) {
+        struct queued_edit *queued = ESK_CONTAINER(first, struct queued_edit, link);
+        eski_verdict_require_admin(edits->call, queued->verdict); /* still */
+        if (*queued->verdict.code == 0) {
+            edits->editing.edit = &queued->edit;
+            esk_broker_key_edit(edits->call->broker, &edits->editing);
+            return;
+        }
+        esk_list_remove(first);
+    }
+    esk_kafka_answer(edits->call, edits->response);
+}
+
+static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
+    struct edits *edits = ESK_CONTAINER(editing, struct edits, editing);
+    struct queued_edit *queued = ESK_CONTAINER(edits->queue.next, struct queued_edit, link);
+    if (err != ESK_OK) {
+        const char *text = editing->change.error.text;
+        int16_t code = esk_kafka_fail(edits->call, err, text);
+        if (err == ESK_ERR_NOT_FOUND) { /* the usual codes of these two speak of topics */
+            code = ESK_KAFKA_ERR_RESOURCE_NOT_FOUND;
+        } else if (err == ESK_ERR_CONFLICT) {
+            code = ESK_KAFKA_ERR_INVALID_REQUEST;
+        }
+        *queued->verdict.code = code;
+        *queued->verdict.message = esk_kafka_format(edits->call, "%s", text);
+    }
+    if (!queued->edit.is_dry_run) {
+        audit_edit(edits, queued->edit.user, err);
+    }
+    esk_list_remove(&queued->link);
+    run_next_edit(edits);
+}
+
+void eski_edits_run(struct esk_kafka_call *call, const char *api, const void *response) {
+    struct edits *edits = open_edits(call);
+    edits->api = api;
+    edits->response = response;
+    edits->editing.done = on_edited;
+    esk_kafka_charge(call, call->arena.bytes);
+    if (!call->caller->admin) {
+        audit_edit(edits, esk_slice_text(""), ESK_ERR_FORBIDDEN);
+    }
+    run_next_edit(edits);
+}

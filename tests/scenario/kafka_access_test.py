@@ -1,0 +1,366 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keys through the Kafka door: SASL, ACLs, quotas and SCRAM credentials, in every version."""
+import hashlib
+import hmac
+import struct
+import time
+from base64 import b64decode, b64encode
+
+import pytest
+
+from data.stored import Stored
+from harness.broker import ROOT, TIMEOUT_S
+from harness.kafka import versions
+
+MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
+ANY = 1
+TOPIC, GROUP, CLUSTER = MATCH, LITERAL, PREFIXED = ALL, READ, WRITE = 2, 3, 4
+EVERY_ACL = {"ResourceTypeFilter": ANY, "ResourceNameFilter": None, "PatternTypeFilter": ANY,
+             "PrincipalFilter": None, "HostFilter": None, "Operation": ANY, "PermissionType": ANY}
+
+
+class Refused(Exception):
+    """Its text has the error code and the message."""
+
+
+def exchange(kafka, token, version=2):
+    """version None: a bare frame."""
+    token = token.encode()
+    if version is None:
+        kafka.raw.send(struct.pack(">i", len(token)) + token)
+        return kafka.read_frame().decode()
+    answer = kafka.call("SaslAuthenticate", version, AuthBytes=token)
+    if answer["ErrorCode"]:
+        assert is_closed(kafka)
+        raise Refused(f"{answer['ErrorCode']} {answer['ErrorMessage']}")
+    return answer["AuthBytes"].decode()
+
+
+def log_in(kafka, password, mechanism="PLAIN", user="anyone", version=2, final=lambda text: text):
+    answer = kafka.call("SaslHandshake", int(version is not None), Mechanism=mechanism)
+    assert answer == {"ErrorCode": 0, "Mechanisms": MECHANISMS}
+    if "SCRAM" not in mechanism:
+        token = f"\0{user}\0{password}" if mechanism == "PLAIN" else \
+            f"n,,\1more=1\1auth=Bearer {password}\1\1"
+        assert exchange(kafka, token, version) == ""
+        return kafka
+    digest = "sha" + mechanism[-3:]
+    first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r=mine"
+    challenge = exchange(kafka, "n,," + first, version)
+    nonce, salt, iterations = (field[2:] for field in challenge.split(","))
+    assert nonce.startswith("mine")
+    salted = hashlib.pbkdf2_hmac(digest, password.encode(), b64decode(salt), int(iterations))
+    last = final(f"c=biws,r={nonce}")
+    transcript = f"{first},{challenge},{last}".encode()
+    key = hmac.digest(salted, b"Client Key", digest)
+    mask = hmac.digest(hashlib.new(digest, key).digest(), transcript, digest)
+    proof = b64encode(bytes(a ^ b for a, b in zip(key, mask, strict=True))).decode()
+    signature = hmac.digest(hmac.digest(salted, b"Server Key", digest), transcript, digest)
+    assert exchange(kafka, f"{last},p={proof}", version) == "v=" + b64encode(signature).decode()
+    return kafka
+
+
+def is_closed(kafka):
+    return kafka.raw.read_to_end() == b""
+
+
+def is_admin(kafka):
+    return {0: True, 31: False}[kafka.call("DescribeClientQuotas", 1)["ErrorCode"]]
+
+
+def make_key(broker, name="alice", action="read", **fields):
+    acls = [{"action": action, "topic_prefix": "orders"}]
+    answer = broker.admin().post("/admin/keys", {"name": name, "acls": acls, **fields})
+    assert answer.status == 201, answer
+    return answer.json["key_id"], answer.json["secret"]
+
+
+def codes(results):
+    return [result["ErrorCode"] for result in results]
+
+
+@pytest.fixture
+def guarded(make_broker):
+    return make_broker("--auth", "required", "--shards", "2")
+
+
+@pytest.fixture
+def admin(guarded):
+    return log_in(guarded.kafka(), guarded.bootstrap_key())
+
+
+# SASL
+
+
+def test_every_mechanism_in_every_version(guarded):
+    key_id, secret = make_key(guarded, "a=b,ü")
+    for mechanism in MECHANISMS:
+        for version in [None, *versions("SaslAuthenticate")]:
+            for user in (key_id, "a=b,ü"):
+                assert not is_admin(log_in(guarded.kafka(), secret, mechanism, user, version))
+        assert is_admin(log_in(guarded.kafka(), guarded.bootstrap_key(), mechanism, "bootstrap"))
+        with pytest.raises(Refused, match="58"):
+            log_in(guarded.kafka(), secret + "x", mechanism, key_id)
+    with pytest.raises(ConnectionError):
+        log_in(guarded.kafka(), "wrong", version=None)
+    assert secret not in guarded.log_text()
+
+
+def test_steps_out_of_order_end_the_connection(guarded, admin):
+    with pytest.raises(ConnectionError):
+        is_admin(guarded.kafka())
+    with pytest.raises(Refused, match="34"):
+        exchange(guarded.kafka(), "\0a\0b")
+    for names, code in ((["GSSAPI"], 33), (["PLAIN", "PLAIN"], 34)):
+        kafka = guarded.kafka()
+        assert codes(kafka.call("SaslHandshake", 1, Mechanism=name) for name in names)[-1] == code
+        assert is_closed(kafka)
+    admin.call("SaslHandshake", 1, Mechanism="PLAIN")
+    with pytest.raises(ConnectionError):
+        is_admin(admin)
+
+
+def test_a_malformed_token_is_refused_with_its_cause(guarded):
+    secret = guarded.bootstrap_key()
+    for mechanism, token, cause in [
+            ("PLAIN", "", "no password"), ("PLAIN", f"b\0a\0{secret}", "act as"),
+            ("PLAIN", "x" * 5000, "at most"), ("OAUTHBEARER", "n,,\1auth=Basic x", "no bearer"),
+            ("SCRAM-SHA-256", "p=tls-unique,,n=a,r=b", "channel binding"),
+            ("SCRAM-SHA-256", "n,", "no user"), ("SCRAM-SHA-256", "n,a=b,n=a,r=b", "act as"),
+            ("SCRAM-SHA-256", "n,,n=bootstrap,r=" + "x" * 2000, "too long")]:
+        kafka = guarded.kafka()
+        kafka.call("SaslHandshake", 1, Mechanism=mechanism)
+        with pytest.raises(Refused, match=f"58.*{cause}"):
+            exchange(kafka, token)
+    for final, cause in [(lambda text: text + "x", "nonce"), (lambda text: text + ",p=", "proof"),
+                         (lambda text: text.replace("biws", "eSws"), "header")]:
+        with pytest.raises(Refused, match=cause):
+            log_in(guarded.kafka(), secret, "SCRAM-SHA-256", "bootstrap", final=final)
+
+
+def test_a_connection_moves_to_the_replacing_key_and_to_no_other(guarded):
+    old_id, old = make_key(guarded)
+    _, new = make_key(guarded, replaces=old_id)
+    with pytest.raises(Refused, match="no other key has"):
+        log_in(guarded.kafka(), old, "SCRAM-SHA-256", "alice")
+    stays, moves = log_in(guarded.kafka(), old), log_in(log_in(guarded.kafka(), old), new)
+
+    def revoke_before_the_proof(text):
+        guarded.admin().delete(f"/admin/keys/{old_id}")
+        return text
+
+    with pytest.raises(Refused, match="58"):
+        log_in(guarded.kafka(), old, "SCRAM-SHA-256", old_id, final=revoke_before_the_proof)
+    assert is_closed(stays)
+    assert not is_admin(log_in(moves, new, "SCRAM-SHA-256", "alice"))
+    with pytest.raises(Refused, match="stays with its key"):
+        log_in(moves, guarded.bootstrap_key())
+
+
+def test_a_session_ends_after_its_lifetime(make_broker):
+    broker = make_broker("--auth", "required", "--kafka-session-lifetime", "200ms")
+    kafka, began = broker.kafka(), time.monotonic()
+    kafka.call("SaslHandshake", 1, Mechanism="PLAIN")
+    answer = kafka.call("SaslAuthenticate", 1, AuthBytes=f"\0a\0{broker.bootstrap_key()}")
+    assert answer["SessionLifetimeMs"] == 200
+    with pytest.raises(ConnectionError):
+        while time.monotonic() < began + TIMEOUT_S:
+            assert is_admin(kafka)
+    assert time.monotonic() - began > 0.19
+
+
+def test_a_key_from_before_scram_says_what_to_do(make_broker, data_root):
+    stored = Stored(ROOT / "tests" / "data" / "v1")
+    stored.unpack(data_root / "stored")
+    broker = make_broker("--auth", "required", data_dir=data_root / "stored")
+    secret = stored.load()["keys"]["admin"]
+    assert is_admin(log_in(broker.kafka(), secret))
+    key_id = broker.client(key=secret).get("/admin/keys").json["keys"][0]["key_id"]
+    with pytest.raises(Refused, match="replace the key"):
+        log_in(broker.kafka(), secret, "SCRAM-SHA-512", key_id)
+
+
+# ACLs
+
+
+def acl(name="logs.", operation=READ, **fields):
+    return {"ResourceType": TOPIC, "ResourceName": name, "ResourcePatternType": PREFIXED,
+            "Principal": "User:alice", "Host": "*", "Operation": operation,
+            "PermissionType": 3} | fields
+
+
+ADMIN_ACL = acl("kafka-cluster", ALL, ResourceType=CLUSTER, ResourcePatternType=LITERAL)
+
+
+def create(kafka, *acls, version=3):
+    return kafka.call("CreateAcls", version, Creations=acls)["Results"]
+
+
+def delete(kafka, version=3, **fields):
+    return kafka.call("DeleteAcls", version, Filters=[EVERY_ACL | fields])["FilterResults"][0]
+
+
+def listed(kafka, version=3, **fields):
+    resources = kafka.call("DescribeAcls", version, **EVERY_ACL | fields)["Resources"]
+    return sorted((row["Principal"][5:], resource["ResourceName"], row["Operation"])
+                  for resource in resources for row in resource["Acls"])
+
+
+def test_with_auth_off_any_secret_passes_and_there_are_no_acls(broker):
+    kafka = log_in(broker.kafka(), "anything")
+    described = kafka.call("DescribeAcls", 3, **EVERY_ACL)
+    assert codes([described, *create(kafka, acl()), delete(kafka)]) == [54] * 3
+
+
+def test_acls_come_and_go_in_every_version(guarded, admin):
+    make_key(guarded)
+    for version in versions("CreateAcls"):
+        everything = acl("*", WRITE, ResourcePatternType=LITERAL)
+        assert codes(create(admin, everything, everything, version=version)) == [0, 0]
+        prefixed = [("alice", "orders", READ)] if version else []  # version 0 knows no patterns
+        assert listed(admin, version) == [
+            ("alice", "*", WRITE), *prefixed, ("bootstrap", "kafka-cluster", ALL)]
+        assert codes(delete(admin, version, Operation=WRITE)["MatchingAcls"]) == [0]
+        assert listed(admin, ResourceTypeFilter=TOPIC) == [("alice", "orders", READ)]
+
+
+def test_filters_and_namesakes(guarded, admin):
+    both = sorted((make_key(guarded)[0], "orders", READ) for _ in range(2))
+    assert listed(admin, PrincipalFilter="User:alice") == both
+    assert listed(admin, PrincipalFilter=f"User:{both[0][0]}") == both[:1]
+    assert listed(admin, PatternTypeFilter=MATCH, ResourceNameFilter="orders.eu") == both
+    for nothing in ({"ResourceNameFilter": "orders.eu"}, {"HostFilter": "h"}, {"PermissionType": 2},
+                    {"PatternTypeFilter": MATCH, "ResourceNameFilter": "orders2"},
+                    {"PrincipalFilter": ""}, {"ResourceTypeFilter": GROUP}):
+        assert listed(admin, **nothing) == []
+    assert "several keys" in create(admin, acl())[0]["ErrorMessage"]
+    assert codes(delete(admin)["MatchingAcls"]) == [0, 0, 42]  # its own stays
+    assert listed(admin) == [("bootstrap", "kafka-cluster", ALL)]
+
+
+def test_what_no_grant_can_say_is_refused_by_name(guarded, admin):
+    make_key(guarded)
+    for word, wrong in {
+            "ALLOW": acl(PermissionType=2), "host": acl(Host="h"), "GROUP": acl(ResourceType=GROUP),
+            "principal": acl(Principal="User:*"), "PREFIXED": acl(ResourcePatternType=LITERAL),
+            "LITERAL *": acl("*"), "operation": acl(operation=ALL), "letters": acl("a b"),
+            "cluster": ADMIN_ACL | {"Operation": READ}, "resource": acl(ResourceType=5)}.items():
+        (result,) = create(admin, wrong)
+        assert result["ErrorCode"] == 42 and word in result["ErrorMessage"]
+    assert codes(create(admin, acl(Principal="User:nobody"))) == [91]
+    assert codes(create(admin, *(acl(f"t{i}") for i in range(100)))) == [0] * 99 + [42]
+    with pytest.raises(ConnectionError):
+        admin.call("DeleteAcls", 3, Filters=[EVERY_ACL] * 1001)
+
+
+def test_an_edit_counts_at_once_on_other_doors(guarded, admin):
+    guarded.admin().create_topic("logs.web")
+    _, secret = make_key(guarded)
+    kafka, https = log_in(guarded.kafka(), secret), [guarded.client(key=secret) for _ in range(4)]
+
+    def statuses():
+        return {http.get("/topics/logs.web/consume?partition=0&offset=0").status for http in https}
+
+    assert statuses() == {403}
+    create(admin, acl())
+    assert statuses() == {200} and not is_admin(kafka)
+    delete(admin, ResourceNameFilter="logs.")
+    assert statuses() == {403} and is_closed(kafka)
+    create(admin, ADMIN_ACL)
+    assert is_admin(kafka := log_in(guarded.kafka(), secret))
+    delete(admin, PrincipalFilter="User:alice")
+    assert statuses() == {403} and is_closed(kafka)
+    guarded.wait_for_event("audit", operation="CreateAcls", name="bootstrap", target="alice")
+
+
+# Quotas and credentials
+
+
+def set_quotas(kafka, user="alice", kind="user", version=1, dry=False, **rates):
+    entity = [{"EntityType": kind, "EntityName": user}]
+    ops = [{"Key": key, "Value": rate or 0, "Remove": rate is None} for key, rate in rates.items()]
+    (entry,) = kafka.call("AlterClientQuotas", version, ValidateOnly=dry,
+                          Entries=[{"Entity": entity, "Ops": ops}])["Entries"]
+    assert entry["Entity"] == entity
+    return entry["ErrorCode"]
+
+
+def quotas(kafka, *components, version=1):
+    answer = kafka.call("DescribeClientQuotas", version, Components=[
+        {"EntityType": kind, "MatchType": how, "Match": name} for kind, how, name in components])
+    return answer["ErrorCode"] or {
+        entry["Entity"][0]["EntityName"]: {row["Key"]: row["Value"] for row in entry["Values"]}
+        for entry in answer["Entries"]}
+
+
+def credential(name="alice", **fields):
+    return {"Name": name, "Mechanism": 2, "Iterations": 5000, "Salt": b"salt",
+            "SaltedPassword": hashlib.pbkdf2_hmac("sha512", b"sesame", b"salt", 5000)} | fields
+
+
+def alter(kafka, *upsertions, deletions=()):
+    return codes(kafka.call("AlterUserScramCredentials", 0, Upsertions=upsertions,
+                            Deletions=deletions)["Results"])
+
+
+def credentials(kafka, *users):
+    answer = kafka.call("DescribeUserScramCredentials", 0,
+                        Users=[{"Name": user} for user in users] or None)
+    return answer["ErrorCode"] or {
+        row["User"]: row["ErrorCode"] or dict(map(dict.values, row["CredentialInfos"]))
+        for row in answer["Results"]}
+
+
+def test_quotas_are_those_of_the_key(guarded, admin):
+    guarded.admin().create_topic("orders")
+    _, secret = make_key(guarded, action="write", consume_bytes_per_sec=7)
+    http, body = guarded.client(key=secret), {"records": [{"value": "x" * 100}]}
+    for version in versions("AlterClientQuotas"):
+        assert set_quotas(admin, version=version, producer_byte_rate=50) == 0
+        assert set_quotas(admin, dry=True, producer_byte_rate=60) == 0
+        for components in ([], [("user", 0, "alice")], [("user", 2, None)]):
+            assert quotas(admin, *components, version=version) == {
+                "alice": {"producer_byte_rate": 50, "consumer_byte_rate": 7}}
+        assert http.post("/topics/orders/produce", body).status == 413
+        assert set_quotas(admin, producer_byte_rate=None) == 0
+        assert http.post("/topics/orders/produce", body).status == 200
+    assert quotas(admin, ("user", 1, None)) == quotas(admin, ("client-id", 2, None)) == {}
+    assert quotas(admin, ("user", 0, None)) == quotas(admin, *[("ip", 2, None)] * 2) == 42
+    for rate in (0, -1, 1.5, 1e30, float("nan")):
+        assert set_quotas(admin, producer_byte_rate=rate) == 42
+    assert [set_quotas(admin, None), set_quotas(admin, kind="client-id"),
+            set_quotas(admin, request_percentage=5), set_quotas(admin, "bob")] == [42, 42, 42, 91]
+
+
+def test_a_user_made_through_this_door_outlives_kill_and_stop(guarded, admin):
+    assert alter(admin, credential(), credential("bob")) == [0, 0]
+    assert alter(admin, deletions=[credential("bob")]) == [0]
+    create(admin, acl())
+    set_quotas(admin, consumer_byte_rate=9)
+    for end in (guarded.kill9, guarded.stop):
+        end()
+        admin = log_in(guarded.start().kafka(), guarded.bootstrap_key())
+        assert not is_admin(log_in(guarded.kafka(), "sesame", "SCRAM-SHA-512", "alice"))
+        assert credentials(admin) == {"alice": {2: 5000}, "bootstrap": {1: 4096, 2: 4096}}
+        assert listed(admin, ResourceTypeFilter=TOPIC) == [("alice", "logs.", READ)]
+        assert quotas(admin) == {"alice": {"consumer_byte_rate": 9}}
+    assert "bob" in guarded.esk("--key", guarded.bootstrap_key(), "key", "list").stdout
+    with pytest.raises(Refused, match="no credential"):
+        log_in(guarded.kafka(), "sesame", "SCRAM-SHA-512", "bob")
+
+
+def test_wrong_credentials_change_nothing(admin):
+    for wrong in ({"Name": ""}, {"Iterations": 4095}, {"Iterations": 16385}, {"Salt": bytes(129)},
+                  {"Mechanism": 1}):
+        assert alter(admin, credential(**wrong)) == [93]
+    assert alter(admin, credential("a\nb"), deletions=[credential(Mechanism=3)]) == [33, 42]
+    assert alter(admin, credential(), credential()) == [92]
+    assert alter(admin, deletions=[credential()]) == [91]
+    assert credentials(admin, "alice", "bootstrap", "bootstrap") == {"alice": 91, "bootstrap": 92}
+
+
+def test_only_an_admin_sees_and_changes_users(guarded):
+    kafka = log_in(guarded.kafka(), make_key(guarded)[1])
+    assert delete(kafka)["MatchingAcls"] == listed(kafka) == []
+    assert [*codes([delete(kafka), *create(kafka, ADMIN_ACL)]), set_quotas(kafka), quotas(kafka),
+            *alter(kafka, credential("bootstrap")), credentials(kafka)] == [31] * 6
