@@ -27,11 +27,12 @@ struct esk_producer {
 struct esk_producers {
     struct esk_map by_name;
     struct esk_u64_map by_id;
-    struct esk_u64_map owned; /* by owner: how many, as a pointer */
-    struct esk_link recent;   /* the longest unused first */
-    struct esk_link touched;  /* this shard's */
-    uint64_t next_block;      /* the first id of the next block */
-    uint64_t next_id, end_id; /* what is left of the block that names take theirs from */
+    struct esk_u64_map owned;     /* by owner: how many, as a pointer */
+    struct esk_link recent;       /* the longest unused first */
+    struct esk_link touched;      /* this shard's */
+    uint64_t next_block;          /* the first id of the next block */
+    uint64_t next_id, end_id;     /* what is left of the block that names take theirs from */
+    uint64_t spare_id, spare_end; /* likewise for those without a name; shard 0's, not stored */
 };
 
 void esk_producers_init(struct esk_producers *producers);

@@ -31,8 +31,12 @@ static void fuzz_index(const uint8_t *bytes, size_t size) {
         ESK_OK) {
         struct esk_buffer again;
         esk_buffer_init(&again);
-        eski_index_encode(&again, group, &summary, &index);
-        ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&again), esk_slice(bytes, size)));
+        if (!index.has_clock_times &&
+            (summary.revision > 0 ||
+             summary.horizon_ms == ESK_HORIZON_NONE)) { /* else none that is written today */
+            eski_index_encode(&again, group, &summary, &index);
+            ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&again), esk_slice(bytes, size)));
+        }
         esk_buffer_fini(&again);
         ESK_ASSERT(index.count == 0 || esk_index_find(&index, UINT64_MAX) < summary.bytes);
     } else {

@@ -154,7 +154,7 @@ static enum esk_err find_group(const struct esk_broker_shard *shard,
     if (query->kind == ESK_OFFSET_TRIM && topic->config.cleanup_policy == ESK_CLEANUP_COMPACT) {
         return ESK_ERR_POLICY;
     }
-    query->group_id = topic->first_group + query->partition;
+    query->group_id = esk_partition_group(&topic->groups, query->partition);
     return ESK_OK;
 }
 

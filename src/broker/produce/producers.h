@@ -14,14 +14,14 @@ struct esk_producer_partition {
     uint64_t last_sequence;
 };
 struct esk_producer_entry {
-    const char *producer_id; /* with a NUL */
+    const char *producer_id; /* with a NUL; NULL: Kafka's, which has no name */
     uint64_t numeric_id;
     uint64_t owner;       /* the first key of those that replaced each other; 0: nobody's */
     int64_t last_used_ms; /* since 1970 */
     const struct esk_producer_partition *partitions; /* by topic, then partition */
     size_t partition_count;
 };
-/* All producers, by name. */
+/* All producers by name, then those without one by number. */
 struct esk_producer_list {
     void (*done)(struct esk_producer_list *list, enum esk_err err);
     struct esk_producer_entry *producers; /* out; freed by esk_producer_list_fini */

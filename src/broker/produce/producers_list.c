@@ -9,6 +9,7 @@
 
 #define WINDOWS_PER_TURN 2000 /* about 0.1 us each */
 #define VIEWS 64
+#define NUMBERED_MAX 50000 /* windows of a shard that are listed, those used last: 2 ms */
 
 struct window {
     size_t producer; /* which of the names */
@@ -20,7 +21,8 @@ struct share {
     size_t from; /* of that one's windows */
     struct window *windows;
     size_t count, capacity;
-    int64_t *seen_ms; /* by name */
+    int64_t *seen_ms;           /* by name */
+    struct esk_buffer numbered; /* of struct esk_numbered_view */
 };
 
 struct name {
@@ -59,8 +61,15 @@ struct kept {
 /* --- on a helper --- */
 
 static int compare_entries(const void *a, const void *b) {
-    return strcmp(((const struct esk_producer_entry *)a)->producer_id,
-                  ((const struct esk_producer_entry *)b)->producer_id);
+    const struct esk_producer_entry *left = a;
+    const struct esk_producer_entry *right = b;
+    if (left->producer_id != NULL && right->producer_id != NULL) {
+        return strcmp(left->producer_id, right->producer_id);
+    }
+    if (left->producer_id != right->producer_id) {
+        return left->producer_id == NULL ? 1 : -1;
+    }
+    return left->numeric_id < right->numeric_id ? -1 : left->numeric_id > right->numeric_id;
 }
 
 static int compare_partitions(const void *a, const void *b) {
@@ -125,6 +134,42 @@ static void add_windows(struct gathering *gathering, const struct share *share) 
     }
 }
 
+/* Kafka's producers are known by their windows alone: each id gets an entry behind the names. */
+static void add_numbered(struct gathering *gathering) {
+    struct esk_producer_list *list = gathering->list;
+    uint32_t shard_count = gathering->home->broker->shard_count;
+    struct esk_u64_map entries;
+    size_t most = list->count + 1;
+    for (uint32_t s = 0; s < shard_count; s++) {
+        most += gathering->shares[s].numbered.size / sizeof(struct esk_numbered_view);
+    }
+    list->producers = esk_realloc(list->producers, most * sizeof(*list->producers));
+    esk_u64_map_init(&entries);
+    for (uint32_t s = 0; s < shard_count; s++) {
+        struct share *share = &gathering->shares[s];
+        const struct esk_numbered_view *view = (const void *)share->numbered.data;
+        size_t count = share->numbered.size / sizeof(*view);
+        share->windows =
+            esk_realloc(share->windows, (share->count + count + 1) * sizeof(*share->windows));
+        for (; count > 0; count--, view++) {
+            struct esk_producer_entry *entry = esk_u64_map_get(&entries, view->producer_id);
+            if (entry == NULL) {
+                entry = &list->producers[list->count++];
+                *entry = (struct esk_producer_entry){.numeric_id = view->producer_id};
+                esk_u64_map_put(&entries, view->producer_id, entry);
+            }
+            if (view->used_ms > entry->last_used_ms) {
+                entry->last_used_ms = view->used_ms;
+                entry->owner = view->owner;
+            }
+            share->windows[share->count++] = (struct window){
+                (size_t)(entry - list->producers), {view->group_id, (uint64_t)view->last_sequence}};
+        }
+        esk_buffer_fini(&share->numbered);
+    }
+    esk_u64_map_fini(&entries);
+}
+
 static void back(struct esk_mail *mail) {
     struct gathering *gathering = ESK_CONTAINER(mail, struct gathering, mail);
     struct esk_producer_list *list = gathering->list;
@@ -154,6 +199,7 @@ static void merge(struct esk_mail *mail) {
             }
         }
     }
+    add_numbered(gathering);
     for (uint32_t s = 0; s < shard_count; s++) {
         windows += gathering->shares[s].count;
     }
@@ -206,7 +252,12 @@ static enum eski_visited gather_some(struct eski_visits *visits, struct esk_brok
             share->from = 0;
         }
     }
-    return share->at == gathering->name_count ? ESKI_VISIT_DONE : ESKI_VISIT_AGAIN;
+    if (share->at < gathering->name_count) {
+        return ESKI_VISIT_AGAIN;
+    }
+    esk_buffer_init(&share->numbered);
+    esk_shard_numbered_views(shard->log, NUMBERED_MAX, &share->numbered);
+    return ESKI_VISIT_DONE;
 }
 
 static void all_gathered(struct eski_visits *visits) {

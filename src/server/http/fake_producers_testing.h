@@ -4,6 +4,7 @@
 #ifndef ESK_SERVER_HTTP_FAKE_PRODUCERS_TESTING_H
 #define ESK_SERVER_HTTP_FAKE_PRODUCERS_TESTING_H
 
+#include "broker/offsets/queries.h"
 #include "broker/produce/producers.h"
 #include "server/http/fake_broker_testing.h"
 
@@ -27,6 +28,24 @@ void esk_broker_producer_remove(struct esk_broker_shard *shard,
     answer_later(shard, removal,
                  esk_fail(&removal->error, ESK_ERR_NOT_FOUND, "producer does not exist"),
                  producer_removed);
+}
+
+/* Offsets by time and trims have scenarios: here no partition is found. */
+static inline void offsets_queried(void *context, enum esk_err err) {
+    struct esk_offset_queries *queries = context;
+    for (size_t i = 0; i < queries->count; i++) {
+        queries->items[i].err = err;
+    }
+    queries->done(queries);
+}
+void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_queries *queries) {
+    answer_later(shard, queries, ESK_ERR_NOT_FOUND, offsets_queried);
+}
+enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
+                                      const struct esk_offset_query *query,
+                                      struct esk_error *error) {
+    (void)shard;
+    return esk_fail(error, query->err, "unknown topic");
 }
 
 #endif

@@ -26,6 +26,12 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     /* groups */
 
     /* offsets */
+    {"ListOffsets", 0, 11, ESK_KAFKA_KEY, esk_kafka_list_offsets},
+    {"OffsetForLeaderEpoch", 0, 4, ESK_KAFKA_KEY, esk_kafka_offset_for_leader_epoch},
+    {"DeleteRecords", 0, 2, ESK_KAFKA_KEY, esk_kafka_delete_records},
+    {"InitProducerId", 0, 5, ESK_KAFKA_KEY, esk_kafka_init_producer_id},
+    {"AllocateProducerIds", 0, 0, ESK_KAFKA_ADMIN, esk_kafka_allocate_producer_ids},
+    {"DescribeProducers", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_producers},
 
     /* records */
 

@@ -3,6 +3,7 @@
 #include "broker/access/quotas.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/consume_encoder_private.h"
+#include "server/http/calls/from_time_private.h"
 
 #include "model/limits.h"
 #include "model/names.h"
@@ -12,6 +13,7 @@ struct consume_call {
     struct esk_consume consume;
     struct esk_offset_fetch fetch; /* of a group */
     struct eski_consume_encoder encoder;
+    int64_t timestamp_ms; /* to begin at; -1: none */
     bool is_base64;
 };
 
@@ -21,7 +23,7 @@ static struct esk_request *request_of(struct esk_consume *consume) {
 
 /* --- parameters --- */
 
-enum { PARTITION, OFFSET, TOPIC, MAX_RECORDS, MAX_BYTES, WAIT_MS, ENCODING, PARAMETER_COUNT };
+enum { PARTITION, OFFSET, TIME, TOPIC, MAX_RECORDS, MAX_BYTES, WAIT_MS, ENCODING, PARAMETER_COUNT };
 
 static uint64_t clamp(int64_t value, uint64_t most) {
     return (uint64_t)value < most ? (uint64_t)value : most;
@@ -34,6 +36,7 @@ static enum esk_err read_parameters(struct esk_request *request,
     const struct esk_query_parameter parameters[PARAMETER_COUNT] = {
         [PARTITION] = {.name = "partition", .high = INT32_MAX},
         [OFFSET] = {.name = "offset", .high = INT64_MAX},
+        [TIME] = {.name = "timestamp_ms", .high = INT64_MAX},
         [TOPIC] = {.name = "topic", .is_text = true},
         [MAX_RECORDS] = {.name = "max_records",
                          .low = 1,
@@ -147,7 +150,10 @@ enum esk_err eski_consume_read(struct esk_request *request, const struct esk_jso
     if (err == ESK_OK) {
         err = read_parameters(request, given, error);
     }
-    if (err == ESK_OK && !given[OFFSET].is_given) {
+    if (err == ESK_OK) {
+        err = eski_from_time_read(&given[OFFSET], &given[TIME], &call->timestamp_ms, error);
+    }
+    if (err == ESK_OK && !given[OFFSET].is_given && !given[TIME].is_given) {
         err = esk_body_missing("offset", error);
     }
     call->consume.topic = request->parameters[0];
@@ -155,7 +161,8 @@ enum esk_err eski_consume_read(struct esk_request *request, const struct esk_jso
 }
 
 void eski_consume_run(struct esk_request *request) {
-    start(request);
+    struct consume_call *call = esk_request_call(request, sizeof *call);
+    eski_from_time_run(request, &call->consume, call->timestamp_ms, start);
 }
 
 /* --- from a group's commit --- */

@@ -20,7 +20,11 @@ static void write_producer(struct esk_json_writer *writer, const struct esk_prod
     char key_id[ESK_KEY_ID_BYTES];
     esk_json_open_object(writer);
     esk_json_write_key(writer, "producer_id");
-    esk_json_write_text(writer, entry->producer_id);
+    if (entry->producer_id != NULL) {
+        esk_json_write_text(writer, entry->producer_id);
+    } else {
+        esk_json_write_null(writer);
+    }
     esk_json_write_key(writer, "numeric_id");
     esk_json_write_uint64(writer, entry->numeric_id);
     esk_json_write_key(writer, "key_id");

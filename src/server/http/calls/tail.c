@@ -13,6 +13,7 @@
 #include "broker/access/quotas.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/consume_encoder_private.h"
+#include "server/http/calls/from_time_private.h"
 
 #include "base/assert.h"
 
@@ -29,6 +30,7 @@ struct tail_call {
     struct esk_timer timer;
     uint64_t offset; /* to begin with, unless */
     bool is_at_end;
+    int64_t timestamp_ms; /* to begin at; -1: none */
     bool is_base64;
     bool has_records; /* the encoder has more, or may have */
     bool is_over;
@@ -46,7 +48,7 @@ static struct esk_loop *loop_of(const struct esk_request *request) {
 
 /* --- parameters --- */
 
-enum { PARTITION, OFFSET, ENCODING, PARAMETER_COUNT };
+enum { PARTITION, OFFSET, TIME, ENCODING, PARAMETER_COUNT };
 
 /* The header that a browser sends when it comes back: the `id` of the last event that it got. */
 static enum esk_err read_last_event(struct esk_request *request, struct esk_error *error) {
@@ -65,6 +67,7 @@ static enum esk_err read_last_event(struct esk_request *request, struct esk_erro
     if (text.size > 0) {
         call->consume.offset = value;
         call->is_at_end = false;
+        call->timestamp_ms = -1;
     }
     return ESK_OK;
 }
@@ -76,6 +79,7 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     struct esk_query_parameter given[PARAMETER_COUNT] = {
         [PARTITION] = {.name = "partition", .high = INT32_MAX},
         [OFFSET] = {.name = "offset", .high = INT64_MAX},
+        [TIME] = {.name = "timestamp_ms", .high = INT64_MAX},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     enum esk_err err = esk_request_topic(request, error);
@@ -84,6 +88,9 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     }
     if (err == ESK_OK && !given[PARTITION].is_given) {
         err = esk_body_missing("partition", error);
+    }
+    if (err == ESK_OK) {
+        err = eski_from_time_read(&given[OFFSET], &given[TIME], &call->timestamp_ms, error);
     }
     if (err) {
         return err;
@@ -95,7 +102,7 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     call->consume.topic = request->parameters[0];
     call->consume.partition = (uint32_t)given[PARTITION].number;
     call->consume.offset = (uint64_t)given[OFFSET].number;
-    call->is_at_end = !given[OFFSET].is_given;
+    call->is_at_end = !given[OFFSET].is_given && !given[TIME].is_given;
     return read_last_event(request, error);
 }
 
@@ -345,7 +352,7 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     }
 }
 
-void eski_tail_run(struct esk_request *request) {
+static void find_end(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_consume *consume = &call->consume;
     call->offset = consume->offset;
@@ -355,4 +362,9 @@ void eski_tail_run(struct esk_request *request) {
     consume->caller = &request->caller;
     consume->done = found;
     esk_broker_consume(request->broker, consume);
+}
+
+void eski_tail_run(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    eski_from_time_run(request, &call->consume, call->timestamp_ms, find_end);
 }

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Only blocks are entries of the catalogue. Who wants one id and finds none spare has a block
+ * written and takes its first; shard 0 keeps the rest in memory, so a restart passes over them. */
+#include "broker/produce/producer_ids.h"
+
+#include "broker/shards/broker_private.h"
+
+static enum esk_err decide_ids(struct esk_change *change, const struct esk_catalogue *catalogue,
+                               struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_producer_ids *ids = ESK_CONTAINER(change, struct esk_producer_ids, change);
+    struct esk_producers *producers = &ids->shard->broker->shards[0].catalogue.producers;
+    (void)error;
+    if (!ids->is_block && producers->spare_id < producers->spare_end) {
+        ids->first = producers->spare_id++;
+        return ESK_OK;
+    }
+    ids->first = catalogue->producers.next_block;
+    entry->kind = ESK_CATALOGUE_PRODUCER_BLOCK;
+    entry->producer_block =
+        (struct esk_catalogue_producer_block){ids->first, ESK_PRODUCER_BLOCK, 0};
+    return ESK_OK;
+}
+
+static void keep_spare_ids(struct esk_broker_shard *shard,
+                           const struct esk_catalogue_change *entry) {
+    if (shard->index == 0) {
+        shard->catalogue.producers.spare_id = entry->producer_block.first + 1;
+        shard->catalogue.producers.spare_end =
+            entry->producer_block.first + entry->producer_block.count;
+    }
+}
+
+static void ids_taken(struct esk_change *change, enum esk_err err) {
+    struct esk_producer_ids *ids = ESK_CONTAINER(change, struct esk_producer_ids, change);
+    ids->done(ids, err);
+}
+
+void esk_broker_take_producer_ids(struct esk_broker_shard *shard, struct esk_producer_ids *ids) {
+    static const struct esk_change_work keeps_rest = {.in_copy = keep_spare_ids};
+    ids->shard = shard;
+    ids->change = (struct esk_change){
+        .decide = decide_ids,
+        .work = ids->is_block ? NULL : &keeps_rest,
+        .done = ids_taken,
+    };
+    esk_change_submit(shard, &ids->change);
+}

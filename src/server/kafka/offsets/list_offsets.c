@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ListOffsets. Without transactions the last stable offset is the end, under either isolation
+ * level. */
+#include "server/kafka/offsets/asking_private.h"
+
+typedef struct esk_kafka_list_offsets_response_list_offsets_topic_response topic_answer;
+typedef struct esk_kafka_list_offsets_response_list_offsets_partition_response partition_answer;
+typedef struct esk_kafka_list_offsets_request_list_offsets_topic asked_topic;
+typedef struct esk_kafka_list_offsets_request_list_offsets_partition asked_partition;
+
+/* What the times from -1 downwards stand for. */
+static const struct special_time {
+    int16_t since_version;
+    enum esk_offset_kind kind;
+    bool is_remote; /* about tiered storage, which has nothing */
+} special_times[] = {
+    {0, ESK_OFFSET_END, false},          /* latest */
+    {0, ESK_OFFSET_START, false},        /* earliest */
+    {7, ESK_OFFSET_LARGEST_TIME, false}, /* KIP-734 */
+    {8, ESK_OFFSET_START, false},        /* earliest local, KIP-405 */
+    {9, ESK_OFFSET_END, true},           /* latest tiered, KIP-1005 */
+    {11, ESK_OFFSET_END, true},          /* earliest pending upload, KIP-1023 */
+};
+#define SPECIAL_TIMES ((int64_t)(sizeof(special_times) / sizeof(special_times[0])))
+#define EPOCHS_SINCE_VERSION 4
+
+static const struct special_time *special_time_of(int64_t timestamp) {
+    return timestamp < 0 && timestamp >= -SPECIAL_TIMES ? &special_times[-timestamp - 1] : NULL;
+}
+
+static struct esk_offset_query query_of(int16_t version, struct esk_slice topic,
+                                        const asked_partition *asked) {
+    const struct special_time *special = special_time_of(asked->timestamp);
+    struct esk_offset_query query = {
+        .topic = topic,
+        .partition = (uint32_t)asked->partition_index,
+        .kind = special == NULL ? ESK_OFFSET_TIME : special->kind,
+        .value = asked->timestamp,
+        .checks_epoch = version >= EPOCHS_SINCE_VERSION,
+        .current_epoch = asked->current_leader_epoch,
+    };
+    if (query.kind == ESK_OFFSET_START && version >= EPOCHS_SINCE_VERSION) {
+        query.kind = ESK_OFFSET_EPOCH_END; /* of the one before all: the start with its epoch */
+        query.value = -1;
+    }
+    if (asked->timestamp < 0 && (special == NULL || version < special->since_version)) {
+        query.err = ESK_ERR_UNSUPPORTED;
+    }
+    return query;
+}
+
+/* Version 0 lists offsets to begin at, descending, and no times: the one found, and the start. */
+static void list_old_style(struct esk_kafka_call *call, const asked_partition *asked,
+                           const struct esk_offset_query *result, partition_answer *answer) {
+    int64_t *offsets = esk_kafka_alloc(call, 2, sizeof(*offsets));
+    offsets[0] = (int64_t)result->offset;
+    offsets[1] = (int64_t)result->start_offset;
+    answer->old_style_offsets.items = offsets;
+    answer->old_style_offsets.count =
+        (asked->max_num_offsets > 0) + (asked->max_num_offsets > 1 && offsets[1] < offsets[0]);
+}
+
+static partition_answer listed_offset(struct esk_kafka_call *call, const asked_partition *asked,
+                                      const struct esk_offset_query *result) {
+    const struct special_time *special = special_time_of(asked->timestamp);
+    partition_answer answer = {
+        .partition_index = asked->partition_index,
+        .error_code = eski_asking_code(call, result),
+        .timestamp = -1,
+        .offset = -1,
+        .leader_epoch = -1,
+    };
+    if (result->err != ESK_OK || (special != NULL && special->is_remote)) {
+        return answer;
+    }
+    if (call->version == 0) {
+        list_old_style(call, asked, result, &answer);
+    } else if (result->is_found) {
+        answer.timestamp = result->timestamp_ms;
+        answer.offset =
+            (int64_t)(result->kind == ESK_OFFSET_EPOCH_END ? result->start_offset : result->offset);
+        answer.leader_epoch = call->version >= EPOCHS_SINCE_VERSION ? result->leader_epoch : -1;
+    }
+    return answer;
+}
+
+static void answer_list_offsets(struct esk_kafka_call *call, struct esk_offset_query *results) {
+    const struct esk_kafka_list_offsets_request *request = call->request;
+    topic_answer *topics;
+    ESK_KAFKA_NEW(call, topics, request->topics.count);
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        int32_t count = request->topics.items[t].partitions.count;
+        partition_answer *partitions;
+        ESK_KAFKA_NEW(call, partitions, count);
+        for (int32_t p = 0; p < count; p++) {
+            partitions[p] =
+                listed_offset(call, &request->topics.items[t].partitions.items[p], results++);
+        }
+        topics[t] = (topic_answer){.name = request->topics.items[t].name,
+                                   .partitions = {partitions, count}};
+    }
+    const struct esk_kafka_list_offsets_response response = {
+        .topics = {topics, request->topics.count}};
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_list_offsets(struct esk_kafka_call *call) {
+    const struct esk_kafka_list_offsets_request *request = call->request;
+    size_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        count += (size_t)request->topics.items[t].partitions.count;
+    }
+    if (!eski_asking_begin(call, count)) {
+        return;
+    }
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        const asked_topic *topic = &request->topics.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            const struct esk_offset_query query =
+                query_of(call->version, topic->name, &topic->partitions.items[p]);
+            eski_asking_add(call, ESK_ACTION_READ, query);
+        }
+    }
+    eski_asking_refuse_repeats(call);
+    eski_asking_send(call, answer_list_offsets);
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* InitProducerId and AllocateProducerIds. */
+#include "server/kafka/offsets/handlers.h"
+
+#include "broker/produce/producer_ids.h"
+
+struct ids_call {
+    struct esk_producer_ids ids;
+    struct esk_kafka_call *call;
+};
+
+static void take_ids(struct esk_kafka_call *call, bool is_block,
+                     void (*done)(struct esk_producer_ids *ids, enum esk_err err)) {
+    struct ids_call *state = esk_kafka_alloc(call, 1, sizeof(*state));
+    state->call = call;
+    state->ids.is_block = is_block;
+    state->ids.done = done;
+    esk_broker_take_producer_ids(call->broker, &state->ids);
+}
+
+static void answer_init(struct esk_kafka_call *call, int16_t code, int64_t producer_id) {
+    const struct esk_kafka_init_producer_id_response response = {
+        .error_code = code,
+        .producer_id = producer_id,
+        .producer_epoch = (int16_t)(producer_id < 0 ? -1 : 0),
+        .ongoing_txn_producer_id = -1,
+        .ongoing_txn_producer_epoch = -1,
+    };
+    esk_kafka_answer(call, &response);
+}
+
+static void refuse_init(struct esk_kafka_call *call, enum esk_err err, int16_t code,
+                        const char *text) {
+    (void)esk_kafka_fail(call, err, text);
+    answer_init(call, code, -1);
+}
+
+static void id_taken(struct esk_producer_ids *ids, enum esk_err err) {
+    struct esk_kafka_call *call = ESK_CONTAINER(ids, struct ids_call, ids)->call;
+    if (err == ESK_OK) {
+        answer_init(call, ESK_KAFKA_ERR_NONE, (int64_t)ids->first);
+    } else { /* a code after which clients ask again */
+        refuse_init(call, err, ESK_KAFKA_ERR_COORDINATOR_LOAD_IN_PROGRESS, ids->change.error.text);
+    }
+}
+
+static bool may_write_somewhere(const struct esk_caller *caller) {
+    for (uint32_t i = 0; caller->key != NULL && i < caller->key->about.grant_count; i++) {
+        if (caller->key->about.grants[i].action >= ESK_ACTION_WRITE) {
+            return true;
+        }
+    }
+    return caller->admin;
+}
+
+void esk_kafka_init_producer_id(struct esk_kafka_call *call) {
+    const struct esk_kafka_init_producer_id_request *request = call->request;
+    bool is_transactional = request->transactional_id.data != NULL;
+    if (request->transactional_id.size > 0) {
+        refuse_init(call, ESK_ERR_INVALID, ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                    "there are no transactions");
+    } else if (!may_write_somewhere(call->caller)) {
+        refuse_init(call, ESK_ERR_FORBIDDEN, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED,
+                    "this key may write to no topic");
+    } else if (is_transactional ||
+               (request->producer_id == -1) != (request->producer_epoch == -1)) {
+        refuse_init(call, ESK_ERR_INVALID, ESK_KAFKA_ERR_INVALID_REQUEST,
+                    "an empty transactional id, or one of producer id and epoch alone");
+    } else {
+        take_ids(call, false, id_taken);
+    }
+}
+
+static void block_taken(struct esk_producer_ids *ids, enum esk_err err) {
+    struct esk_kafka_call *call = ESK_CONTAINER(ids, struct ids_call, ids)->call;
+    struct esk_kafka_allocate_producer_ids_response response = {0};
+    if (err == ESK_OK) {
+        response.producer_id_start = (int64_t)ids->first;
+        response.producer_id_len = ESK_PRODUCER_BLOCK;
+    } else {
+        response.error_code = esk_kafka_fail(call, err, ids->change.error.text);
+    }
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_allocate_producer_ids(struct esk_kafka_call *call) {
+    take_ids(call, true, block_taken);
+}
