@@ -1,13 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What frames ask for, by their opcode: its name, what the client needs for it, and who does it. */
-#include "server/es01/es01_private.h"
+#include "server/es01/query_private.h"
 
 const struct eski_es01_call eski_es01_calls[ESKI_ES01_CALL_COUNT] = {
     {ESK_ES01_PRODUCE, "produce", true, ESK_ACTION_WRITE, eski_es01_produce,
-     eski_es01_produce_packed},
-    {ESK_ES01_CONSUME, "consume", true, ESK_ACTION_READ, eski_es01_consume, NULL},
-    {ESK_ES01_PING, "ping", false, ESK_ACTION_READ, eski_es01_ping, eski_es01_ping_packed},
-    {0, "none", false, ESK_ACTION_READ, NULL, NULL},
+     eski_es01_produce_packed, NULL},
+    {ESK_ES01_CONSUME, "consume", true, ESK_ACTION_READ, eski_es01_consume, NULL, NULL},
+    {ESK_ES01_PING, "ping", false, ESK_ACTION_READ, eski_es01_ping, eski_es01_ping_packed, NULL},
+    {ESK_ES01_APPEND, "append", true, ESK_ACTION_WRITE, eski_es01_produce, eski_es01_produce_packed,
+     NULL},
+    {ESK_ES01_FETCH, "fetch", true, ESK_ACTION_READ, eski_es01_consume, NULL, NULL},
+    {ESK_ES01_DESCRIBE, "describe", true, ESK_ACTION_READ, eski_es01_query, NULL,
+     eski_es01_describe},
+    {ESK_ES01_WATCH, "watch", true, ESK_ACTION_READ, eski_es01_query, NULL, eski_es01_watch},
+    {ESK_ES01_COMMIT, "commit", true, ESK_ACTION_READ, eski_es01_query, NULL, eski_es01_commit},
+    {ESK_ES01_OFFSETS, "offsets", true, ESK_ACTION_READ, eski_es01_query, NULL, eski_es01_offsets},
+    {ESK_ES01_JOIN, "join", true, ESK_ACTION_READ, eski_es01_query, NULL, eski_es01_join},
+    {ESK_ES01_HEARTBEAT, "heartbeat", false, ESK_ACTION_READ, eski_es01_query, NULL,
+     eski_es01_heartbeat},
+    {ESK_ES01_LEAVE, "leave", false, ESK_ACTION_READ, eski_es01_query, NULL, eski_es01_leave},
+    {0, "none", false, ESK_ACTION_READ, NULL, NULL, NULL},
 };
-_Static_assert(ESK_ES01_PRODUCE == 1 && ESK_ES01_CONSUME == 2 && ESK_ES01_PING == 3,
-               "an opcode is one more than its place in the table");
+_Static_assert(ESK_ES01_PING + (ESK_ES01_LEAVE - ESK_ES01_APPEND + 1) + 1 == ESKI_ES01_CALL_COUNT,
+               "a row for each opcode, and one for the unknown ones");

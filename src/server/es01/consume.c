@@ -1,41 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Consume: the limits are clamped as on HTTP. What a client's reads may come to hold at once is
- * bounded; the next ones wait until it has taken their predecessors' answers. */
-#include "server/es01/es01_private.h"
+/* Consume and fetch: the limits are clamped as on HTTP. What a client's reads may come to hold at
+ * once is bounded; the next ones wait until it has taken their predecessors' answers. A fetch that
+ * finds nothing gives its share back while it waits for records, then reads once more. */
+#include "server/es01/wait_private.h"
 
 #include "base/assert.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "runtime/loop.h"
 
-#include <inttypes.h>
+static void admit(struct eski_es01_request *request);
 
 static struct eski_es01_request *request_of(struct esk_consume *consume) {
     return ESK_CONTAINER(consume, struct eski_es01_request, consume);
 }
 
-/* The texts are those of HTTP's fields. */
-static enum esk_err out_of_range(const char *name, int64_t low, int64_t high,
-                                 struct esk_error *error) {
-    return esk_fail(error, ESK_ERR_INVALID, "%s must be an integer from %" PRId64 " to %" PRId64,
-                    name, low, high);
-}
-
-static enum esk_err check(const struct esk_es01_consume *asked, struct esk_error *error) {
+static enum esk_err check(const struct esk_es01_consume *asked, uint32_t wait_ms,
+                          struct esk_error *error) {
     enum esk_err err = esk_topic_name_check(asked->topic, error);
     if (err != ESK_OK) {
         return err;
     }
     if (asked->partition > INT32_MAX) {
-        return out_of_range("partition", 0, INT32_MAX, error);
+        return eski_es01_out_of_range("partition", 0, INT32_MAX, error);
     }
     if (asked->offset > INT64_MAX) {
-        return out_of_range("offset", 0, INT64_MAX, error);
+        return eski_es01_out_of_range("offset", 0, INT64_MAX, error);
+    }
+    if (wait_ms > ESK_FETCH_WAIT_MS_MAX) {
+        return eski_es01_out_of_range("wait_ms", 0, ESK_FETCH_WAIT_MS_MAX, error);
     }
     if (asked->max_records == 0) {
-        return out_of_range("max_records", 1, INT64_MAX, error);
+        return eski_es01_out_of_range("max_records", 1, INT64_MAX, error);
     }
-    return asked->max_bytes == 0 ? out_of_range("max_bytes", 1, INT64_MAX, error) : ESK_OK;
+    return asked->max_bytes == 0 ? eski_es01_out_of_range("max_bytes", 1, INT64_MAX, error)
+                                 : ESK_OK;
+}
+
+static void waited(struct eski_es01_wait *wait, enum esk_err err) {
+    struct eski_es01_request *request = wait->request;
+    if (err != ESK_OK) {
+        eski_es01_fail(request, err, request->error.text);
+    } else if (request->client->is_closed) {
+        eski_es01_request_destroy(request);
+    } else {
+        admit(request);
+    }
+}
+
+static void wait_for_records(struct eski_es01_request *request) {
+    struct esk_consume *consume = &request->consume;
+    uint32_t wait_ms = request->wait_ms;
+    request->wait_ms = 0;
+    request->client->read_bytes -= request->read_bytes;
+    request->read_bytes = 0;
+    eski_es01_client_wake(request->client); /* for reads that wait for that room */
+    esk_consume_fini(consume);
+    if (consume->offset > consume->high_watermark) {
+        consume->offset = consume->high_watermark; /* what comes from now on is wanted */
+    } else if (consume->offset < consume->start_offset) {
+        consume->offset = consume->start_offset;
+    }
+    struct eski_es01_wait *wait = eski_es01_wait_create(request, 1);
+    eski_es01_wait_place(wait, 0, consume->topic, consume->partition, consume->offset);
+    eski_es01_wait_start(wait, wait_ms, waited);
 }
 
 static void consumed(struct esk_consume *consume, enum esk_err err) {
@@ -48,6 +76,10 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
     if (esk_caller_is_revoked(&request->client->caller)) {
         err = esk_caller_revoked_error(&error);
         eski_es01_fail(request, err, error.text);
+        return;
+    }
+    if (consume->part_count == 0 && request->wait_ms) {
+        wait_for_records(request);
         return;
     }
     uint64_t bytes = 0;
@@ -113,20 +145,34 @@ void eski_es01_consume_waiting(struct eski_es01_client *client) {
     }
 }
 
-static void begin_consume(struct eski_es01_client *client, uint32_t id, struct esk_slice payload) {
+static void admit(struct eski_es01_request *request) {
+    struct eski_es01_client *client = request->client;
+    if (!esk_list_empty(&client->consumes) || !has_room(client, request->consume.bytes_max)) {
+        request->state = ESKI_ES01_WAITING;
+        esk_list_append(&client->consumes, &request->link);
+        return;
+    }
+    start(request);
+}
+
+static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                          struct esk_slice payload) {
     struct esk_es01_consume asked;
     struct esk_error error;
-    enum esk_err err = esk_es01_consume_parse(payload, &asked, &error);
+    uint32_t wait_ms = 0;
+    enum esk_err err = opcode == ESK_ES01_FETCH
+                           ? esk_es01_fetch_parse(payload, &asked, &wait_ms, &error)
+                           : esk_es01_consume_parse(payload, &asked, &error);
     client->is_ending |= err != ESK_OK; /* a length lied */
     if (err == ESK_OK) {
-        err = check(&asked, &error);
+        err = check(&asked, wait_ms, &error);
     }
     if (err != ESK_OK) {
-        eski_es01_answer_error(client, id, ESK_ES01_CONSUME, err, error.text);
+        eski_es01_answer_error(client, id, opcode, err, error.text);
         return;
     }
     const struct esk_broker_options *limits = esk_broker_shard_options(client->shard->broker);
-    struct eski_es01_request *request = eski_es01_request_create(client, id, ESK_ES01_CONSUME);
+    struct eski_es01_request *request = eski_es01_request_create(client, id, opcode);
     err = eski_es01_set_topic(request, asked.topic, &error);
     ESK_ASSERT(err == ESK_OK); /* checked above */
     request->consume = (struct esk_consume){
@@ -138,17 +184,13 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, struct e
         .bytes_max =
             asked.max_bytes < limits->fetch_bytes_max ? asked.max_bytes : limits->fetch_bytes_max,
     };
-    if (!esk_list_empty(&client->consumes) || !has_room(client, request->consume.bytes_max)) {
-        request->state = ESKI_ES01_WAITING;
-        esk_list_append(&client->consumes, &request->link);
-        return;
-    }
-    start(request);
+    request->wait_ms = wait_ms;
+    admit(request);
 }
 
-void eski_es01_consume(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                       struct eski_es01_request *request) {
-    begin_consume(client, id, payload);
+void eski_es01_consume(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                       struct esk_slice payload, struct eski_es01_request *request) {
+    begin_consume(client, id, opcode, payload);
     if (request) {
         eski_es01_request_destroy(request); /* the frame was collected in it */
     }

@@ -3,7 +3,7 @@
  *
  * A client's struct is made with its connection and outlives it until the last of its requests is
  * back. What a client that hung up had sent is still done; nobody gets the answers. */
-#include "server/es01/es01_private.h"
+#include "server/es01/wait_private.h"
 
 #include "base/assert.h"
 #include "model/limits.h"
@@ -68,6 +68,7 @@ static void on_opened(struct esk_connection *connection) {
     client->peer = esk_connection_peer(connection);
     esk_list_init(&client->produces);
     esk_list_init(&client->consumes);
+    esk_list_init(&client->waits);
     esk_list_init(&client->answers);
     esk_connection_set_data(connection, client);
     esk_connection_retain(connection);
@@ -108,6 +109,7 @@ static void on_closed(struct esk_connection *connection) {
     }
     destroy_all(&client->answers);
     destroy_all(&client->consumes);
+    eski_es01_waits_review(client);
     eski_es01_client_done(client);
 }
 
@@ -212,6 +214,7 @@ static void on_serve(struct esk_connection *connection) {
     if (client->is_welcome) {
         eski_es01_consume_waiting(client);
         eski_es01_frames_take(client);
+        eski_es01_waits_review(client);
         uint32_t in_flight = client->in_flight;
         eski_es01_answers_write(client);
         if (client->in_flight < in_flight) {

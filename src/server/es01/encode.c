@@ -54,6 +54,21 @@ static struct esk_es01_fetched_record fetched_record(const struct eski_es01_requ
     };
 }
 
+static bool shows_headers(const struct eski_es01_request *request) {
+    return request->opcode == ESK_ES01_FETCH;
+}
+
+/* Those of the walk's record, as they are stored. */
+static struct esk_slice headers_of(const struct eski_es01_request *request) {
+    const struct esk_reader *headers = &request->walk.record.headers;
+    return esk_slice(headers->at, esk_reader_left(headers));
+}
+
+/* What they take in the answer. */
+static size_t headers_bytes(const struct eski_es01_request *request) {
+    return shows_headers(request) ? ESK_ES01_HEADERS_LENGTH_BYTES + headers_of(request).size : 0;
+}
+
 /* What is left of `bytes` behind the first *skip of them, as far as it fits. */
 static uint8_t *put_rest(uint8_t *at, const uint8_t *end, struct esk_slice bytes, size_t *skip) {
     if (*skip >= bytes.size) {
@@ -70,8 +85,8 @@ static uint8_t *put_rest(uint8_t *at, const uint8_t *end, struct esk_slice bytes
 /* The walk's record from record_position on; true: to its end. */
 static bool put_record(struct eski_es01_request *request, uint8_t **at, uint8_t *end) {
     struct esk_es01_fetched_record record = fetched_record(request);
-    size_t size = esk_es01_fetched_record_bytes(&record);
-    if (request->record_position == 0 && size <= (size_t)(end - *at)) {
+    size_t size = esk_es01_fetched_record_bytes(&record) + headers_bytes(request);
+    if (!shows_headers(request) && request->record_position == 0 && size <= (size_t)(end - *at)) {
         *at = esk_es01_fetched_record_write(*at, &record);
         return true;
     }
@@ -85,6 +100,11 @@ static bool put_record(struct eski_es01_request *request, uint8_t **at, uint8_t 
     *at = put_rest(*at, end, record.key, &skip);
     *at = put_rest(*at, end, esk_slice(length, sizeof length), &skip);
     *at = put_rest(*at, end, record.value, &skip);
+    if (shows_headers(request)) {
+        esk_store_u32(length, (uint32_t)headers_of(request).size);
+        *at = put_rest(*at, end, esk_slice(length, sizeof length), &skip);
+        *at = put_rest(*at, end, headers_of(request), &skip);
+    }
     request->record_position += (size_t)(*at - start);
     if (request->record_position < size) {
         return false;
@@ -157,12 +177,19 @@ static void piece_put_record(struct piece *piece, const struct esk_es01_fetched_
     piece->bytes += esk_es01_fetched_record_bytes(record);
 }
 
+static void piece_put_headers(struct piece *piece, struct esk_slice headers) {
+    esk_store_u32(piece->at, (uint32_t)headers.size);
+    piece->at += ESK_ES01_HEADERS_LENGTH_BYTES;
+    piece_put(piece, headers);
+    piece->bytes += ESK_ES01_HEADERS_LENGTH_BYTES + headers.size;
+}
+
 void eski_es01_lend_records(struct eski_es01_request *request, struct esk_block *block) {
     struct piece piece = {.connection = request->client->connection,
                           .start = block->data,
                           .at = block->data + block->size};
     const uint8_t *end =
-        block->data + block->capacity - 2 * (ESK_ES01_FETCHED_RECORD_BYTES_MIN + LENT_BYTES_MIN);
+        block->data + block->capacity - 3 * (ESK_ES01_FETCHED_RECORD_BYTES_MIN + LENT_BYTES_MIN);
     if (request->written_bytes == 0) {
         esk_es01_fetched_write(piece.at, &request->fetched);
         piece.at += ESK_ES01_FETCHED_BYTES;
@@ -175,6 +202,9 @@ void eski_es01_lend_records(struct eski_es01_request *request, struct esk_block 
         }
         struct esk_es01_fetched_record record = fetched_record(request);
         piece_put_record(&piece, &record);
+        if (shows_headers(request)) {
+            piece_put_headers(&piece, headers_of(request));
+        }
         request->has_record = false;
     }
     request->written_bytes += piece.bytes;
@@ -191,7 +221,8 @@ enum esk_err eski_es01_measure(struct eski_es01_request *request, struct esk_err
     enum esk_err err;
     esk_consume_walk_begin(walk, &request->consume);
     while ((err = esk_consume_walk_next(walk, &found, error)) == ESK_OK && found) {
-        size += ESK_ES01_FETCHED_RECORD_BYTES_MIN + walk->record.key.size + walk->record.value.size;
+        size += ESK_ES01_FETCHED_RECORD_BYTES_MIN + walk->record.key.size +
+                walk->record.value.size + headers_bytes(request);
         request->record_bytes += esk_record_size(&walk->record);
         count++;
     }

@@ -16,25 +16,31 @@
 
 /* --- calls.c --- */
 
+typedef void eski_es01_run(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                           struct esk_slice payload, struct eski_es01_request *request);
+struct eski_es01_query;
 struct eski_es01_call {
     uint8_t opcode;
     const char *name; /* the metrics' */
     bool has_topic;   /* its payload begins with one, for which the client needs the grant */
     enum esk_action grant;
-    /* A whole and authorised frame. The payload is as it was sent if there is no topic in it, else
-     * inflated. It lies in request->body, or anywhere until this returns; the request (or NULL) is
-     * taken. NULL: no frame of this opcode is known. */
-    void (*run)(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                struct eski_es01_request *request);
+    /* A whole and authorised frame. The payload is inflated, but a ping's is as it was sent. It
+     * lies in request->body, or anywhere until this returns; the request (or NULL) is taken. NULL:
+     * no frame of this opcode is known. */
+    eski_es01_run *run;
     /* The same, of which shard->inflated has only the beginning; request->packed is the rest. NULL:
      * nothing of this kind is that large. */
     void (*run_packed)(struct eski_es01_request *request);
+    void (*ask)(struct eski_es01_query *query); /* of a query, once it is checked */
 };
-/* By opcode, the first being 1; the last row is for unknown ones, and for what was no frame. */
+/* By opcode, without gaps; the last row is for unknown ones, and for what was no frame. */
 extern const struct eski_es01_call eski_es01_calls[ESKI_ES01_CALL_COUNT];
 static inline uint32_t eski_es01_call_number(uint8_t opcode) {
-    uint32_t number = (uint32_t)opcode - 1;
-    return number < ESKI_ES01_CALL_COUNT ? number : ESKI_ES01_CALL_COUNT - 1;
+    if (opcode >= ESK_ES01_PRODUCE && opcode <= ESK_ES01_PING) {
+        return opcode - ESK_ES01_PRODUCE;
+    }
+    bool is_addition = opcode >= ESK_ES01_APPEND && opcode <= ESK_ES01_LEAVE;
+    return is_addition ? ESK_ES01_PING + (opcode - ESK_ES01_APPEND) : ESKI_ES01_CALL_COUNT - 1;
 }
 static inline const struct eski_es01_call *eski_es01_call(uint8_t opcode) {
     return &eski_es01_calls[eski_es01_call_number(opcode)];
@@ -49,6 +55,8 @@ void eski_es01_request_destroy(struct eski_es01_request *request);
 /* Takes more of the budget for it; false: over the budget. Any thread. */
 bool eski_es01_request_charge(struct eski_es01_request *request, uint64_t bytes);
 enum esk_err eski_es01_out_of_memory(struct esk_error *error);
+enum esk_err eski_es01_out_of_range(const char *name, int64_t low, int64_t high,
+                                    struct esk_error *error);
 /* To the helper, where `run` runs, and from there back, where `back` runs. */
 void eski_es01_request_to_helper(struct eski_es01_request *request,
                                  void (*run)(struct esk_mail *mail));
@@ -108,26 +116,27 @@ enum esk_err eski_es01_peek_topic(struct eski_es01_client *client, struct esk_sl
 
 /* --- produce.c --- */
 
-void eski_es01_produce(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                       struct eski_es01_request *request);
+eski_es01_run eski_es01_produce;
 void eski_es01_produce_packed(struct eski_es01_request *request);
-/* esk_produce_put of a record as it was sent, whose sequence is none or not negative. Inline, so
+/* The broker's form of a record as it was sent, whose sequence is none or not negative. Inline, so
  * that what was read of it stays in registers. */
-static inline enum esk_err eski_es01_put(struct esk_produce *produce,
-                                         const struct esk_es01_record *sent) {
-    const struct esk_produce_record record = {
+static inline struct esk_produce_record eski_es01_record(const struct esk_es01_record *sent) {
+    return (struct esk_produce_record){
         .key = sent->key,
         .value = sent->value,
         .partition = sent->partition,
         .sequence = sent->sequence == ESK_ES01_SEQUENCE_NONE ? ESK_SEQUENCE_NONE : sent->sequence,
     };
+}
+static inline enum esk_err eski_es01_put(struct esk_produce *produce,
+                                         const struct esk_es01_record *sent) {
+    const struct esk_produce_record record = eski_es01_record(sent);
     return esk_produce_put(produce, &record);
 }
 
 /* --- ping.c --- */
 
-void eski_es01_ping(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                    struct eski_es01_request *request);
+eski_es01_run eski_es01_ping;
 void eski_es01_ping_packed(struct eski_es01_request *request);
 
 /* --- merge.c --- */
@@ -143,8 +152,7 @@ void eski_es01_merge_fini(struct eski_es01_shard *shard);
 
 /* --- consume.c --- */
 
-void eski_es01_consume(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                       struct eski_es01_request *request);
+eski_es01_run eski_es01_consume;
 /* Starts those that waited and have room now. */
 void eski_es01_consume_waiting(struct eski_es01_client *client);
 

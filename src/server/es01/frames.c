@@ -63,7 +63,7 @@ static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
             refuse_frame(client, id, opcode, request, is_malformed, error.code, error.text);
             return;
         }
-        call->run(client, id, payload, request);
+        call->run(client, id, opcode, payload, request);
         return;
     }
     struct esk_slice rest = payload;
@@ -75,8 +75,9 @@ static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
         go_on_packed(client, id, opcode, payload, rest.size, request);
         return;
     case ESKI_ES01_INFLATED:
-        call->run(client, id,
-                  call->has_topic ? esk_buffer_slice(&client->shard->inflated) : payload, request);
+        call->run(client, id, opcode,
+                  opcode == ESK_ES01_PING ? payload : esk_buffer_slice(&client->shard->inflated),
+                  request);
         return;
     }
 }

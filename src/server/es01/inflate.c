@@ -103,7 +103,8 @@ enum eski_es01_inflated eski_es01_inflate(struct eski_es01_client *client, uint8
         return ESKI_ES01_INFLATED_REFUSED;
     }
     if (!eski_es01_call(opcode)->run_packed) {
-        esk_fail(error, ESK_ERR_INVALID, "topic_len does not fit the payload of a consume");
+        esk_fail(error, ESK_ERR_INVALID, "the payload is longer than any %s can be",
+                 eski_es01_call(opcode)->name);
         return ESKI_ES01_INFLATED_REFUSED;
     }
     *is_malformed = false;

@@ -33,12 +33,11 @@ void eski_es01_ping_packed(struct eski_es01_request *request) {
     eski_es01_request_to_helper(request, on_helper);
 }
 
-void eski_es01_ping(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                    struct eski_es01_request *request) {
+void eski_es01_ping(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                    struct esk_slice payload, struct eski_es01_request *request) {
     if (request) {
         echo(request);
     } else {
-        eski_es01_answer(client, id, ESK_ES01_PING, payload, true,
-                         esk_loop_now_ns(client->shard->loop));
+        eski_es01_answer(client, id, opcode, payload, true, esk_loop_now_ns(client->shard->loop));
     }
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Produce. Most frames are small and join a merge; the others are requests of their own.
+/* Produce and append. Most produces are small and join a merge; the others, and appends, are
+ * requests of their own.
  *
  * Order: produces of a client to one topic reach the broker in the order of their frames. What
  * can't be handed over at once, since the helper or the broker prepares it, is *held*: it stands in
@@ -8,6 +9,7 @@
 
 #include "base/assert.h"
 #include "model/limits.h"
+#include "model/names.h"
 
 #include <inttypes.h>
 
@@ -128,6 +130,30 @@ static enum esk_err check_record(const struct esk_es01_record *sent, uint32_t nu
     return ESK_OK;
 }
 
+/* As eski_es01_put. Names are text: the other doors' clients take them as such. */
+static enum esk_err put_with_headers(struct esk_produce *produce,
+                                     const struct esk_es01_record *sent, struct esk_slice bytes,
+                                     uint32_t number) {
+    struct esk_produce_header headers[ESK_ES01_HEADERS_MAX];
+    struct esk_produce_record record = eski_es01_record(sent);
+    struct esk_reader reader = esk_reader(bytes);
+    struct esk_es01_header header;
+    record.headers = headers;
+    while (esk_es01_header_next(&reader, &header)) {
+        if (record.header_count == ESK_ES01_HEADERS_MAX) {
+            return esk_fail(&produce->error, ESK_ERR_TOO_LARGE,
+                            "records[%" PRIu32 "] has more than %d headers", number,
+                            ESK_ES01_HEADERS_MAX);
+        }
+        if (!esk_utf8_valid(header.name)) {
+            return esk_fail(&produce->error, ESK_ERR_INVALID,
+                            "records[%" PRIu32 "].headers: a name is not UTF-8", number);
+        }
+        headers[record.header_count++] = (struct esk_produce_header){header.name, header.value};
+    }
+    return esk_produce_put(produce, &record);
+}
+
 /* Begins the broker's produce, with a guess at the size of its payload. In the loop. */
 static enum esk_err open_produce(struct eski_es01_request *request, size_t bytes) {
     struct esk_produce *produce = &request->produce;
@@ -159,12 +185,18 @@ static enum esk_err read_records(struct eski_es01_request *request, struct esk_s
     produce->producer_id = head.producer_id;
     for (uint32_t i = 0; i < head.record_count; i++) {
         struct esk_es01_record sent;
+        struct esk_slice headers = esk_slice(NULL, 0);
         esk_es01_record_read(&reader, &sent);
+        if (request->opcode == ESK_ES01_APPEND) {
+            headers = esk_es01_headers_read(&reader);
+            reader.failed |= !esk_es01_headers_valid(headers);
+        }
         if (err == ESK_OK && !reader.failed) {
             err = check_record(&sent, i, error);
         }
         if (err == ESK_OK && !reader.failed) {
-            err = eski_es01_put(produce, &sent);
+            err = headers.size ? put_with_headers(produce, &sent, headers, i)
+                               : eski_es01_put(produce, &sent);
             if (err != ESK_OK) {
                 *error = produce->error;
             }
@@ -246,8 +278,8 @@ void eski_es01_produce_packed(struct eski_es01_request *request) {
     prepare_on_helper(request);
 }
 
-void eski_es01_produce(struct eski_es01_client *client, uint32_t id, struct esk_slice payload,
-                       struct eski_es01_request *request) {
+void eski_es01_produce(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                       struct esk_slice payload, struct eski_es01_request *request) {
     struct esk_es01_produce head;
     struct esk_reader records;
     struct esk_error error;
@@ -255,7 +287,8 @@ void eski_es01_produce(struct eski_es01_client *client, uint32_t id, struct esk_
     /* By its fields: gcc would load it with one instruction, which waits until the two stores that
      * wrote it have left the processor: 5 % of the CPU of small frames. */
     struct esk_slice topic = esk_slice(head.topic.data, head.topic.size);
-    if (err == ESK_OK && !head.producer_id.data && !first_held(client, topic) &&
+    if (err == ESK_OK && opcode == ESK_ES01_PRODUCE && !head.producer_id.data &&
+        !first_held(client, topic) &&
         eski_es01_merge_add(client, id, topic, head.record_count,
                             esk_slice(records.at, esk_reader_left(&records)))) {
         if (request) {
@@ -264,7 +297,7 @@ void eski_es01_produce(struct eski_es01_client *client, uint32_t id, struct esk_
         return;
     }
     if (!request) {
-        request = eski_es01_request_create(client, id, ESK_ES01_PRODUCE);
+        request = eski_es01_request_create(client, id, opcode);
     }
     if (payload.data != request->body.data) {
         request->body.size = 0;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "model/names.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define POOL_MAX 256
@@ -14,6 +15,13 @@
 enum esk_err eski_es01_out_of_memory(struct esk_error *error) {
     return esk_fail(error, ESK_ERR_UNAVAILABLE,
                     "the broker's memory for requests is in use; try again");
+}
+
+/* The texts are those of HTTP's fields. */
+enum esk_err eski_es01_out_of_range(const char *name, int64_t low, int64_t high,
+                                    struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_INVALID, "%s must be an integer from %" PRId64 " to %" PRId64,
+                    name, low, high);
 }
 
 struct eski_es01_request *eski_es01_request_create(struct eski_es01_client *client, uint32_t id,
@@ -74,11 +82,11 @@ void eski_es01_request_destroy(struct eski_es01_request *request) {
     struct eski_es01_client *client = request->client;
     ESK_ASSERT(!request->is_held);
     esk_list_remove(&request->link);
-    if (request->opcode == ESK_ES01_CONSUME) {
+    if (esk_es01_reads_records(request->opcode)) {
         esk_consume_walk_end(&request->walk);
         esk_consume_fini(&request->consume);
         client->read_bytes -= request->read_bytes;
-    } else if (request->opcode == ESK_ES01_PRODUCE) {
+    } else if (esk_es01_writes_records(request->opcode)) {
         esk_produce_end(&request->produce);
     }
     esk_es01_inflater_destroy(request->inflater);

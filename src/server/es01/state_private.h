@@ -14,6 +14,7 @@
 #include "server/es01/es01.h"
 #include "wire/es01/consume.h"
 #include "wire/es01/gzip.h"
+#include "wire/es01/headers.h"
 
 /* A frame up to this size is left in the connection's input until it is whole; larger ones are
  * collected. */
@@ -31,7 +32,7 @@
 #define ESKI_ES01_LOOP_RECORDS_MAX 4096 /* of a produce that the loop takes apart itself */
 #define ESKI_ES01_FRAMES_PER_TURN 64    /* of one connection */
 
-#define ESKI_ES01_CALL_COUNT 4 /* rows of the table of calls */
+#define ESKI_ES01_CALL_COUNT 13 /* rows of the table of calls */
 
 enum eski_es01_state {
     ESKI_ES01_COLLECTING, /* its frame is not whole */
@@ -94,6 +95,7 @@ struct eski_es01_request {
     bool has_record;        /* the walk's record is partly written, */
     size_t record_position; /* up to here */
     uint64_t read_bytes;    /* of client->read_bytes */
+    uint32_t wait_ms;       /* of a fetch that has not waited yet */
 
     union {
         struct esk_produce produce;
@@ -142,6 +144,7 @@ struct eski_es01_client {
     struct eski_es01_request *incoming; /* being collected */
     struct esk_link produces;           /* that others wait for, or that wait; in order */
     struct esk_link consumes;           /* that wait for memory */
+    struct esk_link waits;              /* for records; wait_private.h */
     struct esk_link answers;            /* to be written, in order; the first perhaps in part */
     struct esk_caller caller;           /* once it is welcome */
 };

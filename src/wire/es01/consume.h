@@ -23,6 +23,11 @@ enum esk_err esk_es01_consume_parse(struct esk_slice payload, struct esk_es01_co
 /* Writes ESK_ES01_CONSUME_BYTES(topic.size); returns the end. */
 uint8_t *esk_es01_consume_write(uint8_t *at, const struct esk_es01_consume *consume);
 
+/* A fetch is a consume and then wait_ms. */
+#define ESK_ES01_WAIT_BYTES 4
+enum esk_err esk_es01_fetch_parse(struct esk_slice payload, struct esk_es01_consume *consume,
+                                  uint32_t *wait_ms, struct esk_error *error);
+
 /* --- the answer --- */
 
 struct esk_es01_fetched {

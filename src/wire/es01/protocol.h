@@ -31,11 +31,29 @@ enum esk_es01_opcode {
     ESK_ES01_PRODUCE = 0x01,
     ESK_ES01_CONSUME = 0x02,
     ESK_ES01_PING = 0x03,
+    /* The additions. A broker without them answers "unknown opcode" and goes on. */
+    ESK_ES01_APPEND = 0x21,   /* a produce with headers */
+    ESK_ES01_FETCH = 0x22,    /* a consume with headers that may wait */
+    ESK_ES01_DESCRIBE = 0x23, /* from here on: query.h */
+    ESK_ES01_WATCH = 0x24,
+    ESK_ES01_COMMIT = 0x25,
+    ESK_ES01_OFFSETS = 0x26,
+    ESK_ES01_JOIN = 0x27,
+    ESK_ES01_HEARTBEAT = 0x28,
+    ESK_ES01_LEAVE = 0x29,
+    /* An answer has its request's opcode with 0x80 set. */
     ESK_ES01_PRODUCED = 0x81,
     ESK_ES01_CONSUMED = 0x82,
     ESK_ES01_PONG = 0x83,
     ESK_ES01_ERROR = 0xFF, /* its payload is text in UTF-8 */
 };
+
+static inline bool esk_es01_writes_records(uint8_t opcode) {
+    return opcode == ESK_ES01_PRODUCE || opcode == ESK_ES01_APPEND;
+}
+static inline bool esk_es01_reads_records(uint8_t opcode) {
+    return opcode == ESK_ES01_CONSUME || opcode == ESK_ES01_FETCH;
+}
 
 #define ESK_ES01_HELLO_HEAD_BYTES 12              /* magic, features, token's length */
 #define ESK_ES01_WELCOME_HEAD_BYTES 13            /* magic, status, features, message's length */

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Queries about consumer groups: the commits and the members that HTTP has too. */
+#include "server/es01/query_private.h"
+
+/* --- commits --- */
+
+static void committed(struct esk_offset_commit *commit, enum esk_err err) {
+    eski_es01_query_end(ESK_CONTAINER(commit, struct eski_es01_query, commit), err, &commit->error);
+}
+
+void eski_es01_commit(struct eski_es01_query *query) {
+    const struct esk_caller *caller = &query->request->client->caller;
+    query->commit = (struct esk_offset_commit){
+        .group = query->asked.group,
+        .topic = query->asked.topics[0],
+        .partition = query->asked.partition,
+        .offset = query->asked.offset,
+        .owner = caller->owner,
+        .admin = caller->admin,
+        .done = committed,
+    };
+    esk_broker_offset_commit(query->request->shard->broker, &query->commit);
+}
+
+static void fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
+    struct eski_es01_query *query = ESK_CONTAINER(fetch, struct eski_es01_query, offsets);
+    if (err == ESK_OK) {
+        eski_es01_reply(query, &(struct esk_es01_query){.row_count = (uint32_t)fetch->count});
+        for (size_t i = 0; i < fetch->count; i++) {
+            const struct esk_offset_view *view = &fetch->offsets[i];
+            eski_es01_reply_row(
+                query, (struct esk_es01_row){.partition = view->partition, .offset = view->offset});
+        }
+        esk_offset_fetch_fini(fetch);
+    }
+    eski_es01_query_end(query, err, &fetch->error);
+}
+
+void eski_es01_offsets(struct eski_es01_query *query) {
+    const struct esk_caller *caller = &query->request->client->caller;
+    query->offsets = (struct esk_offset_fetch){
+        .group = query->asked.group,
+        .topic = query->asked.topics[0],
+        .owner = caller->owner,
+        .admin = caller->admin,
+        .done = fetched,
+    };
+    esk_broker_offset_fetch(query->request->shard->broker, &query->offsets);
+}
+
+/* --- members --- */
+
+static struct eski_es01_query *query_of(struct esk_member_operation *member) {
+    return ESK_CONTAINER(member, struct eski_es01_query, member);
+}
+
+static void prepare_member(struct eski_es01_query *query,
+                           void (*done)(struct esk_member_operation *member, enum esk_err err)) {
+    const struct esk_caller *caller = &query->request->client->caller;
+    query->member = (struct esk_member_operation){
+        .group = query->asked.group,
+        .member_id = query->asked.member_id,
+        .topics = query->asked.topics,
+        .topic_count = query->asked.topic_count,
+        .known_generation = query->asked.generation,
+        .owner = caller->owner,
+        .admin = caller->admin,
+        .done = done,
+    };
+}
+
+/* Its first place among those asked for; topic_count when it has none. */
+static uint16_t topic_number(const struct esk_es01_query *asked, const char *topic) {
+    uint16_t number = 0;
+    while (number < asked->topic_count &&
+           !esk_slice_equal(asked->topics[number], esk_slice_text(topic))) {
+        number++;
+    }
+    return number;
+}
+
+static enum esk_err reply_assignment(struct eski_es01_query *query) {
+    struct esk_member_operation *member = &query->member;
+    const struct esk_broker_options *options =
+        esk_broker_shard_options(query->request->shard->broker);
+    struct esk_es01_query head = {
+        .member_id = esk_slice_text(member->member),
+        .generation = member->generation,
+        .duration_ms = (uint32_t)options->member_timeout_ms,
+        .row_count = (uint32_t)member->partition_count,
+    };
+    eski_es01_reply(query, &head);
+    struct esk_es01_row row = {0};
+    for (size_t i = 0; i < member->partition_count; i++) {
+        if (i == 0 || member->partitions[i].topic != member->partitions[i - 1].topic) {
+            row.topic = topic_number(&query->asked, member->partitions[i].topic);
+        }
+        if (row.topic == query->asked.topic_count) {
+            return esk_fail(&member->error, ESK_ERR_CONFLICT,
+                            "the member joined with other topics at the same time");
+        }
+        row.partition = member->partitions[i].partition;
+        eski_es01_reply_row(query, row);
+    }
+    return ESK_OK;
+}
+
+static void joined(struct esk_member_operation *member, enum esk_err err) {
+    if (err == ESK_OK) {
+        err = reply_assignment(query_of(member));
+        esk_member_operation_fini(member);
+    }
+    eski_es01_query_end(query_of(member), err, &member->error);
+}
+
+void eski_es01_join(struct eski_es01_query *query) {
+    prepare_member(query, joined);
+    if (query->member.member_id.size == 0) {
+        query->member.member_id.data = NULL;
+    }
+    esk_broker_group_join(query->request->shard->broker, &query->member);
+}
+
+static void beaten(struct esk_member_operation *member, enum esk_err err) {
+    static const uint8_t statuses[] = {
+        [ESK_MEMBER_OK] = ESK_ES01_MEMBER_OK,
+        [ESK_MEMBER_REBALANCE_REQUIRED] = ESK_ES01_MEMBER_REBALANCE_REQUIRED,
+        [ESK_MEMBER_UNKNOWN] = ESK_ES01_MEMBER_UNKNOWN,
+    };
+    eski_es01_reply(query_of(member), &(struct esk_es01_query){.status = statuses[member->status]});
+    eski_es01_query_end(query_of(member), err, &member->error);
+}
+
+void eski_es01_heartbeat(struct eski_es01_query *query) {
+    prepare_member(query, beaten);
+    esk_broker_group_heartbeat(query->request->shard->broker, &query->member);
+}
+
+static void left(struct esk_member_operation *member, enum esk_err err) {
+    eski_es01_query_end(query_of(member), err, &member->error);
+}
+
+void eski_es01_leave(struct eski_es01_query *query) {
+    prepare_member(query, left);
+    esk_broker_group_leave(query->request->shard->broker, &query->member);
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Queries about partitions: which there are, and which of them have new records. */
+#include "server/es01/query_private.h"
+#include "server/es01/wait_private.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+static void described(struct esk_topic_description *description, enum esk_err err) {
+    struct eski_es01_query *query = ESK_CONTAINER(description, struct eski_es01_query, description);
+    if (err == ESK_OK) {
+        struct esk_es01_query head = {
+            .is_murmur2 = description->config.partitioner == ESK_PARTITIONER_MURMUR2,
+            .row_count = description->partition_count,
+        };
+        eski_es01_reply(query, &head);
+        for (uint32_t i = 0; i < head.row_count; i++) {
+            const struct esk_partition_view *view = &description->partitions[i];
+            eski_es01_reply_row(query,
+                                (struct esk_es01_row){.offset = view->start_offset,
+                                                      .high_watermark = view->high_watermark});
+        }
+        free(description->partitions);
+    }
+    eski_es01_query_end(query, err, &description->error);
+}
+
+void eski_es01_describe(struct eski_es01_query *query) {
+    query->description.name = query->asked.topics[0];
+    query->description.done = described;
+    esk_broker_topic_describe(query->request->shard->broker, &query->description);
+}
+
+static void watched(struct eski_es01_wait *wait, enum esk_err err) {
+    struct eski_es01_query *query = wait->context;
+    eski_es01_reply(query, &(struct esk_es01_query){.row_count = wait->place_count});
+    for (uint32_t i = 0; i < wait->place_count; i++) {
+        uint64_t end = wait->places[i].read.high_watermark;
+        eski_es01_reply_row(query, (struct esk_es01_row){.high_watermark = end});
+    }
+    eski_es01_query_end(query, err, &query->request->error);
+}
+
+static enum esk_err check_rows(const struct esk_es01_query *asked, struct esk_error *error) {
+    if (asked->row_count == 0 || asked->row_count > ESK_ES01_WATCHED_MAX) {
+        return eski_es01_out_of_range("count", 1, ESK_ES01_WATCHED_MAX, error);
+    }
+    for (uint32_t i = 0; i < asked->row_count; i++) {
+        if (esk_es01_query_row(asked, i).topic >= asked->topic_count) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "row %" PRIu32 " has a topic_number that the request does not name", i);
+        }
+    }
+    return ESK_OK;
+}
+
+void eski_es01_watch(struct eski_es01_query *query) {
+    const struct esk_es01_query *asked = &query->asked;
+    struct eski_es01_request *request = query->request;
+    enum esk_err err = check_rows(asked, &request->error);
+    if (err == ESK_OK &&
+        !eski_es01_request_charge(request, asked->row_count * ESKI_ES01_PLACE_BYTES)) {
+        err = eski_es01_out_of_memory(&request->error);
+    }
+    if (err != ESK_OK) {
+        eski_es01_query_end(query, err, &request->error);
+        return;
+    }
+    struct eski_es01_wait *wait = eski_es01_wait_create(request, asked->row_count);
+    wait->context = query;
+    for (uint32_t i = 0; i < asked->row_count; i++) {
+        struct esk_es01_row row = esk_es01_query_row(asked, i);
+        eski_es01_wait_place(wait, i, asked->topics[row.topic], row.partition, row.offset);
+    }
+    eski_es01_wait_start(wait, asked->duration_ms, watched);
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What all queries share: their checks, in HTTP's order (grant, then fields), and their end. */
+#include "server/es01/query_private.h"
+
+#include "model/names.h"
+
+#include <stdlib.h>
+
+static enum esk_err check(const struct eski_es01_client *client, const struct esk_es01_query *asked,
+                          struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (uint32_t i = 0; i < asked->topic_count && err == ESK_OK; i++) {
+        err = eski_es01_authorise(client, asked->opcode, asked->topics[i], error);
+        err = err ? err : esk_topic_name_check(asked->topics[i], error);
+    }
+    if (err == ESK_OK && asked->group.data) {
+        err = esk_id_check(asked->group, "group", error);
+    }
+    if (err == ESK_OK && asked->member_id.size) {
+        err = esk_id_check(asked->member_id, "member_id", error);
+    }
+    if (err == ESK_OK && asked->offset > INT64_MAX) {
+        err = eski_es01_out_of_range("offset", 0, INT64_MAX, error);
+    }
+    if (err == ESK_OK && asked->duration_ms > ESK_FETCH_WAIT_MS_MAX) {
+        err = eski_es01_out_of_range("wait_ms", 0, ESK_FETCH_WAIT_MS_MAX, error);
+    }
+    return err;
+}
+
+void eski_es01_query(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
+                     struct esk_slice payload, struct eski_es01_request *request) {
+    if (!request) {
+        request = eski_es01_request_create(client, id, opcode);
+    }
+    if (payload.data != request->body.data) {
+        request->body.size = 0;
+        esk_buffer_append(&request->body, payload.data, payload.size);
+    }
+    struct eski_es01_query *query = esk_alloc_zeroed(1, sizeof *query);
+    struct esk_error *error = &request->error;
+    query->request = request;
+    request->state = ESKI_ES01_RUNNING;
+    enum esk_err err =
+        esk_es01_query_parse(opcode, esk_buffer_slice(&request->body), &query->asked, error);
+    client->is_ending |= err == ESK_ERR_INVALID; /* a length lied */
+    err = err ? err : check(client, &query->asked, error);
+    if (err == ESK_OK && !eski_es01_request_charge(request, sizeof *query + payload.size)) {
+        err = eski_es01_out_of_memory(error);
+    }
+    if (err != ESK_OK) {
+        eski_es01_query_end(query, err, error);
+        return;
+    }
+    eski_es01_call(opcode)->ask(query);
+}
+
+void eski_es01_reply(struct eski_es01_query *query, struct esk_es01_query *head) {
+    head->opcode = query->request->answer_opcode;
+    esk_es01_query_write(head, &query->request->text);
+}
+
+void eski_es01_reply_row(struct eski_es01_query *query, struct esk_es01_row row) {
+    esk_es01_row_write(query->request->answer_opcode, &row, &query->request->text);
+}
+
+void eski_es01_query_end(struct eski_es01_query *query, enum esk_err err,
+                         const struct esk_error *error) {
+    struct eski_es01_request *request = query->request;
+    bool is_large = request->text.size > ESKI_ES01_SMALL_BYTES;
+    if (err == ESK_OK && is_large && !eski_es01_request_charge(request, request->text.size)) {
+        esk_buffer_fini(&request->text);
+        err = eski_es01_out_of_memory(&request->error);
+        error = &request->error;
+    }
+    if (err == ESK_OK) {
+        eski_es01_respond_text(request, false);
+    } else {
+        eski_es01_fail(request, err, error->text);
+    }
+    free(query);
+}

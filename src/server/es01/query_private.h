@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Requests without records. query.c reads and checks them all alike; a function for each opcode
+ * starts the broker's operation, writes the reply to request->text, and ends the query. */
+#ifndef ESK_SERVER_ES01_QUERY_PRIVATE_H
+#define ESK_SERVER_ES01_QUERY_PRIVATE_H
+
+#include "broker/groups/commits.h"
+#include "broker/groups/membership.h"
+#include "broker/topics/topics.h"
+#include "server/es01/es01_private.h"
+#include "wire/es01/query.h"
+
+struct eski_es01_query {
+    struct eski_es01_request *request;
+    struct esk_es01_query asked; /* borrows from request->body */
+    union {
+        struct esk_topic_description description;
+        struct esk_offset_commit commit;
+        struct esk_offset_fetch offsets;
+        struct esk_member_operation member;
+    };
+};
+
+/* query.c */
+eski_es01_run eski_es01_query;
+/* The head of the reply, whose opcode is set here; then its rows. */
+void eski_es01_reply(struct eski_es01_query *query, struct esk_es01_query *head);
+void eski_es01_reply_row(struct eski_es01_query *query, struct esk_es01_row row);
+/* Answers with the reply, or with the error; frees the query. */
+void eski_es01_query_end(struct eski_es01_query *query, enum esk_err err,
+                         const struct esk_error *error);
+
+/* partitions.c */
+void eski_es01_describe(struct eski_es01_query *query);
+void eski_es01_watch(struct eski_es01_query *query);
+
+/* groups.c */
+void eski_es01_commit(struct eski_es01_query *query);
+void eski_es01_offsets(struct eski_es01_query *query);
+void eski_es01_join(struct eski_es01_query *query);
+void eski_es01_heartbeat(struct eski_es01_query *query);
+void eski_es01_leave(struct eski_es01_query *query);
+
+#endif

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each partition is asked twice. A read from beyond its end tells the high watermark without
+ * touching a file; only where that is the known one does a second read wait there, so all that it
+ * can come to hold is a batch that has just been written. */
+#include "server/es01/wait_private.h"
+
+#include "base/assert.h"
+
+#include <stdlib.h>
+
+static bool is_leaving(const struct eski_es01_client *client) {
+    return client->is_closed || client->is_ending || esk_connection_stopping(client->connection) ||
+           esk_connection_input_ending(client->connection);
+}
+
+static void call_back_reads(struct eski_es01_wait *wait) {
+    if (wait->is_over) {
+        return;
+    }
+    wait->is_over = true;
+    esk_list_remove(&wait->link);
+    for (uint32_t i = 0; i < wait->place_count; i++) {
+        if (wait->places[i].read.wait_ms) {
+            esk_broker_consume_cancel(wait->request->shard->broker, &wait->places[i].read);
+        }
+    }
+}
+
+static void on_read(struct esk_consume *read, enum esk_err err) {
+    struct eski_es01_place *place = ESK_CONTAINER(read, struct eski_es01_place, read);
+    struct eski_es01_wait *wait = place->wait;
+    bool was_first = read->wait_ms == 0;
+    esk_consume_fini(read);
+    if (err != ESK_OK) {
+        wait->err = err;
+        wait->request->error = read->error;
+    } else if (was_first && !wait->is_over && read->high_watermark == place->offset) {
+        read->offset = place->offset;
+        read->wait_ms = wait->wait_ms;
+        esk_broker_consume(wait->request->shard->broker, read);
+        return;
+    }
+    call_back_reads(wait);
+    if (--wait->out_count == 0) {
+        esk_key_watch_end(&wait->key_watch);
+        wait->done(wait, wait->err);
+        free(wait);
+    }
+}
+
+static void on_revoked(struct esk_key_watch *watch) {
+    struct eski_es01_wait *wait = ESK_CONTAINER(watch, struct eski_es01_wait, key_watch);
+    wait->err = esk_caller_revoked_error(&wait->request->error);
+    call_back_reads(wait);
+}
+
+struct eski_es01_wait *eski_es01_wait_create(struct eski_es01_request *request,
+                                             uint32_t place_count) {
+    ESK_ASSERT(place_count > 0);
+    struct eski_es01_wait *wait =
+        esk_alloc_zeroed(1, sizeof *wait + place_count * sizeof *wait->places);
+    wait->request = request;
+    wait->place_count = place_count;
+    esk_list_init(&wait->link);
+    return wait;
+}
+
+void eski_es01_wait_place(struct eski_es01_wait *wait, uint32_t number, struct esk_slice topic,
+                          uint32_t partition, uint64_t offset) {
+    ESK_ASSERT(number < wait->place_count);
+    struct eski_es01_place *place = &wait->places[number];
+    place->wait = wait;
+    place->offset = offset;
+    place->read = (struct esk_consume){
+        .topic = topic,
+        .partition = partition,
+        .offset = INT64_MAX,
+        .records_max = 1,
+        .bytes_max = 1,
+        .done = on_read,
+    };
+}
+
+void eski_es01_wait_start(struct eski_es01_wait *wait, uint32_t wait_ms,
+                          eski_es01_wait_done *done) {
+    struct eski_es01_client *client = wait->request->client;
+    wait->wait_ms = wait_ms;
+    wait->done = done;
+    wait->out_count = wait->place_count;
+    esk_list_append(&client->waits, &wait->link);
+    if (wait_ms == 0 || is_leaving(client)) {
+        call_back_reads(wait);
+    }
+    if (client->caller.key) {
+        wait->key_watch.revoked = on_revoked;
+        esk_key_watch(client->caller.key, &wait->key_watch);
+    }
+    for (uint32_t i = 0; i < wait->place_count; i++) {
+        esk_broker_consume(client->shard->broker, &wait->places[i].read);
+    }
+}
+
+void eski_es01_waits_review(struct eski_es01_client *client) {
+    struct esk_link *link;
+    while ((link = esk_list_first(&client->waits)) && is_leaving(client)) {
+        call_back_reads(ESK_CONTAINER(link, struct eski_es01_wait, link));
+    }
+}

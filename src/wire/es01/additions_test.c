@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Headers, fetches and queries against their golden bytes. */
+#include "wire/es01/consume.h"
+#include "wire/es01/golden_testing.h"
+#include "wire/es01/headers.h"
+#include "wire/es01/query.h"
+
+static void check_query(const char *name, uint8_t opcode) {
+    const struct esk_es01_query query = {
+        .opcode = opcode,
+        .topics = {esk_slice_text("orders"), esk_slice_text("t")},
+        .topic_count = 2,
+        .group = esk_slice_text("g"),
+        .member_id = esk_slice_text("m_1"),
+        .generation = 5,
+        .duration_ms = 1000,
+        .partition = 3,
+        .offset = 256,
+        .is_murmur2 = true,
+        .status = ESK_ES01_MEMBER_UNKNOWN,
+        .row_count = 1,
+    };
+    struct esk_buffer out;
+    esk_buffer_init(&out);
+    esk_es01_query_write(&query, &out);
+    esk_es01_row_write(opcode, &(struct esk_es01_row){1, 3, 256, 259}, &out);
+    assert_golden(esk_buffer_slice(&out), name);
+
+    size_t whole = out.size;
+    esk_buffer_u8(&out, 0);
+    for (size_t size = 0; size <= out.size; size++) {
+        struct esk_es01_query read;
+        assert_int_equal(esk_es01_query_parse(opcode, esk_slice(out.data, size), &read, NULL),
+                         size == whole ? ESK_OK : ESK_ERR_INVALID);
+    }
+    esk_buffer_fini(&out);
+}
+
+static void queries_have_their_bytes_and_no_other_length(void **state) {
+    (void)state;
+    check_query("describe", ESK_ES01_DESCRIBE);
+    check_query("describe.answer", ESK_ES01_DESCRIBE | 0x80);
+    check_query("watch", ESK_ES01_WATCH);
+    check_query("watch.answer", ESK_ES01_WATCH | 0x80);
+    check_query("commit", ESK_ES01_COMMIT);
+    check_query("offsets", ESK_ES01_OFFSETS);
+    check_query("offsets.answer", ESK_ES01_OFFSETS | 0x80);
+    check_query("join", ESK_ES01_JOIN);
+    check_query("join.answer", ESK_ES01_JOIN | 0x80);
+    check_query("heartbeat", ESK_ES01_HEARTBEAT);
+    check_query("heartbeat.answer", ESK_ES01_HEARTBEAT | 0x80);
+    check_query("leave", ESK_ES01_LEAVE);
+}
+
+static void check_headers(struct esk_slice bytes) {
+    struct esk_reader r = esk_reader(bytes);
+    struct esk_es01_header headers[4];
+    uint8_t again[10];
+    uint8_t *at = again;
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(esk_es01_header_next(&r, &headers[i]));
+        at = esk_es01_header_write(at, &headers[i]);
+    }
+    assert_false(esk_es01_header_next(&r, &headers[3]));
+    assert_true(esk_slice_equal(bytes, esk_slice(again, (size_t)(at - again))));
+    assert_text(headers[0].name, "a");
+    assert_text(headers[0].value, "1");
+    assert_non_null(headers[1].value.data);
+    assert_null(headers[2].value.data);
+}
+
+static void headers_follow_each_record_both_ways(void **state) {
+    (void)state;
+    struct esk_es01_produce produce;
+    struct esk_es01_record record;
+    struct esk_reader r;
+    assert_int_equal(esk_es01_produce_parse(golden("append"), &produce, &r, NULL), ESK_OK);
+    esk_es01_record_read(&r, &record);
+    check_headers(esk_es01_headers_read(&r));
+    esk_es01_record_read(&r, &record);
+    assert_int_equal(record.partition, 7);
+    assert_int_equal(esk_es01_headers_read(&r).size, 0);
+    assert_true(!r.failed && r.at == r.end);
+
+    struct esk_es01_fetched fetched;
+    struct esk_es01_fetched_record stored;
+    assert_int_equal(esk_es01_fetched_parse(golden("fetch.answer"), &fetched, &r, NULL), ESK_OK);
+    esk_es01_fetched_record_read(&r, &stored);
+    check_headers(esk_es01_headers_read(&r));
+}
+
+static void malformed_headers_are_seen(void **state) {
+    (void)state;
+    static const char *const cases[] = {"\1\1", "\2", "\2n", "\2n\3", "\2n\4v", "\x80"};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_false(esk_es01_headers_valid(esk_slice_text(cases[i])));
+    }
+}
+
+static void a_fetch_is_a_consume_and_a_time(void **state) {
+    (void)state;
+    struct esk_es01_consume consume;
+    uint32_t wait_ms;
+    assert_int_equal(esk_es01_fetch_parse(golden("fetch"), &consume, &wait_ms, NULL), ESK_OK);
+    assert_int_equal(consume.offset, 256);
+    assert_int_equal(wait_ms, 1000);
+    assert_int_equal(esk_es01_fetch_parse(golden("consume"), &consume, &wait_ms, NULL),
+                     ESK_ERR_INVALID);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(queries_have_their_bytes_and_no_other_length),
+        cmocka_unit_test(headers_follow_each_record_both_ways),
+        cmocka_unit_test(malformed_headers_are_seen),
+        cmocka_unit_test(a_fetch_is_a_consume_and_a_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Queries and replies by the table of their parts. */
+#include "wire/es01/query.h"
+
+#include "base/assert.h"
+
+/* In their order on the wire. */
+enum part {
+    TOPIC = 1 << 0,
+    MORE_TOPICS = 1 << 1,
+    GROUP = 1 << 2,
+    MEMBER = 1 << 3,
+    GENERATION = 1 << 4,
+    DURATION = 1 << 5,
+    PLACE = 1 << 6, /* partition and offset */
+    PARTITIONER = 1 << 7,
+    STATUS = 1 << 8,
+    ROW_TOPIC = 1 << 9,
+    ROW_PARTITION = 1 << 10,
+    ROW_OFFSET = 1 << 11,
+    ROW_END = 1 << 12,
+};
+
+static const struct {
+    uint16_t query;
+    uint16_t reply;
+} forms[] = {
+    [ESK_ES01_DESCRIBE] = {TOPIC, PARTITIONER | ROW_OFFSET | ROW_END},
+    [ESK_ES01_WATCH] = {TOPIC | MORE_TOPICS | DURATION | ROW_TOPIC | ROW_PARTITION | ROW_OFFSET,
+                        ROW_END},
+    [ESK_ES01_COMMIT] = {TOPIC | GROUP | PLACE, 0},
+    [ESK_ES01_OFFSETS] = {TOPIC | GROUP, ROW_PARTITION | ROW_OFFSET},
+    [ESK_ES01_JOIN] = {TOPIC | MORE_TOPICS | GROUP | MEMBER,
+                       MEMBER | GENERATION | DURATION | ROW_TOPIC | ROW_PARTITION},
+    [ESK_ES01_HEARTBEAT] = {GROUP | MEMBER | GENERATION, STATUS},
+    [ESK_ES01_LEAVE] = {GROUP | MEMBER, 0},
+};
+
+static unsigned parts_of(uint8_t opcode) {
+    unsigned request = opcode & 0x7f;
+    ESK_ASSERT(request >= ESK_ES01_DESCRIBE);
+    ESK_ASSERT(request <= ESK_ES01_LEAVE);
+    return opcode == request ? forms[request].query : forms[request].reply;
+}
+
+static size_t row_bytes(unsigned parts) {
+    return (parts & ROW_TOPIC ? 2 : 0) + (parts & ROW_PARTITION ? 4 : 0) +
+           (parts & ROW_OFFSET ? 8 : 0) + (parts & ROW_END ? 8 : 0);
+}
+
+/* --- reading --- */
+
+static struct esk_slice read_text(struct esk_reader *r) {
+    return esk_read_bytes(r, esk_read_u16(r));
+}
+
+enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
+                                  struct esk_es01_query *query, struct esk_error *error) {
+    unsigned parts = parts_of(opcode);
+    struct esk_reader r = esk_reader(payload);
+    *query = (struct esk_es01_query){.opcode = opcode};
+    if (parts & TOPIC) {
+        query->topics[query->topic_count++] = read_text(&r);
+    }
+    uint32_t more = parts & MORE_TOPICS ? esk_read_u16(&r) : 0;
+    if (more >= ESK_MEMBER_TOPICS_MAX) {
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "a request names at most %d topics",
+                        ESK_MEMBER_TOPICS_MAX);
+    }
+    for (uint32_t i = 0; i < more; i++) {
+        query->topics[query->topic_count++] = read_text(&r);
+    }
+    query->group = parts & GROUP ? read_text(&r) : esk_slice(NULL, 0);
+    query->member_id = parts & MEMBER ? read_text(&r) : esk_slice(NULL, 0);
+    query->generation = parts & GENERATION ? esk_read_u64(&r) : 0;
+    query->duration_ms = parts & DURATION ? esk_read_u32(&r) : 0;
+    query->partition = parts & PLACE ? esk_read_u32(&r) : 0;
+    query->offset = parts & PLACE ? esk_read_u64(&r) : 0;
+    query->is_murmur2 = parts & PARTITIONER && esk_read_u8(&r) != 0;
+    query->status = parts & STATUS ? esk_read_u8(&r) : 0;
+    query->row_count = row_bytes(parts) ? esk_read_u32(&r) : 0;
+    query->rows = r.at;
+    if (r.failed || esk_reader_left(&r) != (uint64_t)query->row_count * row_bytes(parts)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the lengths do not fit the payload of opcode 0x%02x", opcode);
+    }
+    return ESK_OK;
+}
+
+struct esk_es01_row esk_es01_query_row(const struct esk_es01_query *query, uint32_t number) {
+    ESK_ASSERT(number < query->row_count);
+    unsigned parts = parts_of(query->opcode);
+    size_t size = row_bytes(parts);
+    struct esk_reader r = esk_reader(esk_slice(query->rows + number * size, size));
+    struct esk_es01_row row;
+    row.topic = parts & ROW_TOPIC ? esk_read_u16(&r) : 0;
+    row.partition = parts & ROW_PARTITION ? esk_read_u32(&r) : 0;
+    row.offset = parts & ROW_OFFSET ? esk_read_u64(&r) : 0;
+    row.high_watermark = parts & ROW_END ? esk_read_u64(&r) : 0;
+    return row;
+}
+
+/* --- writing --- */
+
+static void write_text(struct esk_slice text, struct esk_buffer *out) {
+    ESK_ASSERT(text.size <= UINT16_MAX);
+    esk_buffer_u16(out, (uint16_t)text.size);
+    esk_buffer_append(out, text.data, text.size);
+}
+
+void esk_es01_query_write(const struct esk_es01_query *query, struct esk_buffer *out) {
+    unsigned parts = parts_of(query->opcode);
+    if (parts & TOPIC) {
+        ESK_ASSERT(query->topic_count > 0);
+        write_text(query->topics[0], out);
+    }
+    if (parts & MORE_TOPICS) {
+        esk_buffer_u16(out, (uint16_t)(query->topic_count - 1));
+        for (uint32_t i = 1; i < query->topic_count; i++) {
+            write_text(query->topics[i], out);
+        }
+    }
+    if (parts & GROUP) {
+        write_text(query->group, out);
+    }
+    if (parts & MEMBER) {
+        write_text(query->member_id, out);
+    }
+    if (parts & GENERATION) {
+        esk_buffer_u64(out, query->generation);
+    }
+    if (parts & DURATION) {
+        esk_buffer_u32(out, query->duration_ms);
+    }
+    if (parts & PLACE) {
+        esk_buffer_u32(out, query->partition);
+        esk_buffer_u64(out, query->offset);
+    }
+    if (parts & PARTITIONER) {
+        esk_buffer_u8(out, query->is_murmur2);
+    }
+    if (parts & STATUS) {
+        esk_buffer_u8(out, query->status);
+    }
+    if (row_bytes(parts)) {
+        esk_buffer_u32(out, query->row_count);
+    }
+}
+
+void esk_es01_row_write(uint8_t opcode, const struct esk_es01_row *row, struct esk_buffer *out) {
+    unsigned parts = parts_of(opcode);
+    if (parts & ROW_TOPIC) {
+        esk_buffer_u16(out, row->topic);
+    }
+    if (parts & ROW_PARTITION) {
+        esk_buffer_u32(out, row->partition);
+    }
+    if (parts & ROW_OFFSET) {
+        esk_buffer_u64(out, row->offset);
+    }
+    if (parts & ROW_END) {
+        esk_buffer_u64(out, row->high_watermark);
+    }
+}

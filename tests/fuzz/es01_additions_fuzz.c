@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Payloads of ES01's additions, behind their opcode. What is read as a query or reply is written
+ * again as the same bytes; headers that are written again read the same. */
+#include "base/assert.h"
+#include "fuzz.h"
+#include "wire/es01/consume.h"
+#include "wire/es01/headers.h"
+#include "wire/es01/query.h"
+
+#include <stdlib.h>
+
+static void try_query(uint8_t opcode, struct esk_slice payload) {
+    struct esk_es01_query query;
+    struct esk_buffer again;
+    if (esk_es01_query_parse(opcode, payload, &query, NULL) != ESK_OK) {
+        return;
+    }
+    esk_buffer_init(&again);
+    esk_es01_query_write(&query, &again);
+    for (uint32_t i = 0; i < query.row_count; i++) {
+        struct esk_es01_row row = esk_es01_query_row(&query, i);
+        esk_es01_row_write(opcode, &row, &again);
+    }
+    if (query.is_murmur2) {
+        again.data[0] = payload.data[0]; /* any byte but 0 says so */
+    }
+    ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&again), payload));
+    esk_buffer_fini(&again);
+}
+
+static void try_headers(struct esk_slice bytes) {
+    struct esk_reader r = esk_reader(bytes);
+    struct esk_es01_header header;
+    while (esk_es01_header_next(&r, &header)) {
+        size_t size = esk_es01_header_bytes(&header);
+        uint8_t *written = esk_alloc(size);
+        ESK_ASSERT(esk_es01_header_write(written, &header) == written + size);
+        struct esk_reader back = esk_reader(esk_slice(written, size));
+        struct esk_es01_header again;
+        ESK_ASSERT(esk_es01_header_next(&back, &again));
+        ESK_ASSERT(esk_slice_equal(again.name, header.name));
+        ESK_ASSERT(esk_slice_equal(again.value, header.value));
+        ESK_ASSERT(!again.value.data == !header.value.data);
+        free(written);
+    }
+    ESK_ASSERT(esk_es01_headers_valid(bytes) == !r.failed);
+}
+
+static void try_append(struct esk_slice payload) {
+    struct esk_es01_produce produce;
+    struct esk_es01_record record;
+    struct esk_reader r;
+    if (esk_es01_produce_parse(payload, &produce, &r, NULL) != ESK_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < produce.record_count; i++) {
+        esk_es01_record_read(&r, &record);
+        try_headers(esk_es01_headers_read(&r));
+    }
+}
+
+static void try_fetch(struct esk_slice payload) {
+    struct esk_es01_consume consume;
+    uint32_t wait_ms;
+    if (esk_es01_fetch_parse(payload, &consume, &wait_ms, NULL) == ESK_OK) {
+        ESK_ASSERT(payload.size ==
+                   ESK_ES01_CONSUME_BYTES(consume.topic.size) + ESK_ES01_WAIT_BYTES);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    if (size == 0) {
+        return 0;
+    }
+    struct esk_slice payload = esk_slice(data + 1, size - 1);
+    uint8_t request = data[0] & 0x7f;
+    if (request >= ESK_ES01_DESCRIBE && request <= ESK_ES01_LEAVE) {
+        try_query(data[0], payload);
+    } else if (request == ESK_ES01_FETCH) {
+        try_fetch(payload);
+    } else {
+        try_append(payload);
+    }
+    return 0;
+}
