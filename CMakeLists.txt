@@ -2,7 +2,12 @@
 # One static library per folder of src/, found by glob; the layers and what each may include are in
 # definitions/layers.toml, which the include checker enforces.
 cmake_minimum_required(VERSION 3.25)
-project(esker VERSION 0.1.0 LANGUAGES C CXX)
+project(esker VERSION 0.1.0 LANGUAGES C)
+if(NOT PROJECT_IS_TOP_LEVEL)
+    include(cmake/embedded.cmake) # another project wants the client library, and nothing else
+    return()
+endif()
+enable_language(CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
@@ -78,6 +83,7 @@ esk_library(client          "wire/es01" "gnutls")
 esk_program(esker           "server/http;server/es01;server/kafka;runtime;wire/json")
 esk_program(esk             "client;wire/json;wire/kafka;atlas;model")
 esk_client_library()
+include(cmake/install.cmake)
 
 esk_tests()
 esk_pytests()

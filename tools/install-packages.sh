@@ -39,7 +39,7 @@ for group in "$@"; do
     build)
         wanted="$wanted gcc g++ libc6-dev cmake ninja-build pkg-config python3 $llhttp libuv1-dev
             libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev libzstd-dev
-            libsnappy-dev zlib1g-dev"
+            libsnappy-dev zlib1g-dev libunistring-dev"
         ;;
     test)
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux

@@ -2,8 +2,9 @@
 /* libesker: records to and from an Esker broker over its binary protocol, ES01.
  *
  * Two clients share this header's types and options. struct esk_client (here) is blocking: one
- * call, one answer. struct esk_pipeline (esker/pipeline.h, included below) keeps many requests in
- * flight.
+ * call, one answer. struct esk_pipeline (esker/pipeline.h) keeps many requests in
+ * flight. esker/records.h adds headers and reads that wait to both, esker/groups.h has consumer
+ * groups.
  *
  * Threads: an object is used by one thread at a time; different objects may be used by different
  * threads at the same time. The library has no global state, starts no threads, and installs no
@@ -59,11 +60,13 @@ struct esk_client_error {
     char text[512]; /* for people; the broker's own where it answered */
 };
 
-/* How to reach a broker. Set defaults with esk_client_options_init first: later versions add
- * fields. Texts are borrowed during the call that takes the options. */
+/* How to reach a broker. Set defaults with esk_client_options_init first.
+ * Texts are borrowed during the call that takes the options. */
 struct esk_client_options {
-    const char *address; /* "HOST:PORT" or "[::1]:PORT"; default "127.0.0.1:9001" */
-    const char *key;     /* an API key's secret, at most 1,024 bytes; default NULL: none */
+    /* "HOST:PORT" or "[::1]:PORT"; default "127.0.0.1:9001". Or up to 64, with commas between them,
+     * that lead to the same data: the first that answers is used, and the next when it is gone. */
+    const char *address;
+    const char *key; /* an API key's secret, at most 1,024 bytes; default NULL: none */
 
     bool tls;                    /* default false */
     const char *tls_ca_file;     /* PEM; default NULL: the system's authorities */
@@ -128,6 +131,7 @@ struct esk_client_message {
     const void *value; /* never NULL */
     size_t value_size;
     uint32_t partition;
+    uint32_t headers_size; /* 0: none, or it was not fetched; see esk_client_header_next */
 };
 
 /* What a consume found; `messages` and all bytes belong to the library. */
@@ -147,8 +151,9 @@ uint32_t esk_client_partition(const void *key, size_t key_size, uint32_t count, 
 
 struct esk_client;
 
-/* Connects; blocks up to connect_timeout_ms (a resolver may add to that). options NULL: defaults.
- * On success *client is owned by the caller, to be closed. `error` may be NULL here and below. */
+/* Connects; blocks up to connect_timeout_ms for each server (a resolver may add to that). options
+ * NULL: defaults. On success *client is owned by the caller, to be closed. `error` may be NULL here
+ * and below. */
 enum esk_client_code esk_client_open(const struct esk_client_options *options,
                                      struct esk_client **client, struct esk_client_error *error);
 void esk_client_close(struct esk_client *client); /* NULL does nothing */
@@ -169,6 +174,19 @@ enum esk_client_code esk_client_consume(struct esk_client *client, const char *t
                                         uint32_t partition, uint64_t offset, uint32_t max_records,
                                         uint32_t max_bytes, struct esk_client_batch *batch,
                                         struct esk_client_error *error);
+
+struct esk_client_range {
+    uint64_t start_offset; /* of the first kept record */
+    uint64_t high_watermark;
+};
+struct esk_client_topic {
+    uint32_t partition_count;
+    bool murmur2;                              /* as esk_client_partition takes it */
+    const struct esk_client_range *partitions; /* valid until the client's next call */
+};
+enum esk_client_code esk_client_describe(struct esk_client *client, const char *name,
+                                         struct esk_client_topic *topic,
+                                         struct esk_client_error *error);
 
 /* Sends a ping and waits for its echo. */
 enum esk_client_code esk_client_ping(struct esk_client *client, struct esk_client_error *error);

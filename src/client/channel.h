@@ -23,11 +23,20 @@ enum esk_client_code eski_client_fail(struct esk_client_error *error, enum esk_c
                                       const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+#define ESKI_SERVERS_MAX 64
+
 /* Where to connect to, and as whom. */
 struct eski_target {
-    char *host; /* without brackets; this and the following texts are owned */
-    char *port;
-    char *server_name; /* for TLS; never NULL */
+    struct {
+        char *host; /* without brackets; both are owned */
+        char *port;
+    } servers[ESKI_SERVERS_MAX];
+    uint32_t server_count;
+    char *given_name; /* tls_server_name, owned; NULL: each server's host */
+    uint32_t server;  /* the one in use, which the following are of */
+    const char *host;
+    const char *port;
+    const char *server_name; /* for TLS; never NULL */
     bool is_name_numeric;
     bool tls;
     bool tls_insecure;
@@ -40,6 +49,8 @@ enum esk_client_code eski_target_init(struct eski_target *target,
                                       const struct esk_client_options *options,
                                       struct esk_client_error *error);
 void eski_target_fini(struct eski_target *target);
+/* Turns to the next server, from the last one to the first; its addresses are not resolved yet. */
+void eski_target_turn(struct eski_target *target);
 /* Finds the host's addresses anew; blocks when the host is a name. */
 enum esk_client_code eski_target_resolve(struct eski_target *target,
                                          struct esk_client_error *error);

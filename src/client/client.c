@@ -1,17 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The blocking client: a pipeline with one request at a time. */
-#include "client/pipeline_private.h"
+#include "base/assert.h"
+#include "client/client_private.h"
 
 #include <stdlib.h>
-
-struct esk_client {
-    struct esk_pipeline *pipeline;
-    bool is_done;
-    enum esk_client_code code;
-    struct esk_client_error *error;     /* of the call; may be NULL */
-    struct esk_client_written *written; /* of the call; may be NULL */
-    struct esk_client_batch *batch;
-};
 
 enum esk_client_code esk_client_open(const struct esk_client_options *options,
                                      struct esk_client **client, struct esk_client_error *error) {
@@ -29,6 +21,7 @@ enum esk_client_code esk_client_open(const struct esk_client_options *options,
 void esk_client_close(struct esk_client *client) {
     if (client) {
         esk_pipeline_close(client->pipeline);
+        free(client->ranges);
         free(client);
     }
 }
@@ -47,6 +40,7 @@ static void take(void *context, const struct esk_pipeline_answer *answer) {
     if (client->batch) {
         *client->batch = answer->batch;
     }
+    client->reply = esk_slice(answer->echo, answer->echo_size);
 }
 
 /* Waits for the answer to what was submitted, when that went well. */
@@ -68,10 +62,19 @@ enum esk_client_code esk_client_produce(struct esk_client *client, const char *t
                                         const struct esk_client_record *records, size_t count,
                                         struct esk_client_written *written,
                                         struct esk_client_error *error) {
+    return esk_client_produce_with_headers(client, topic, records, NULL, count, written, error);
+}
+
+enum esk_client_code esk_client_produce_with_headers(struct esk_client *client, const char *topic,
+                                                     const struct esk_client_record *records,
+                                                     const struct esk_client_headers *headers,
+                                                     size_t count,
+                                                     struct esk_client_written *written,
+                                                     struct esk_client_error *error) {
     begin_call(client, error);
     client->written = written;
-    return finish(
-        client, esk_pipeline_produce(client->pipeline, topic, records, count, take, client, error));
+    return finish(client, esk_pipeline_produce_with_headers(client->pipeline, topic, records,
+                                                            headers, count, take, client, error));
 }
 
 enum esk_client_code esk_client_consume(struct esk_client *client, const char *topic,
@@ -84,9 +87,106 @@ enum esk_client_code esk_client_consume(struct esk_client *client, const char *t
                                                max_records, max_bytes, take, client, error));
 }
 
+enum esk_client_code esk_client_fetch(struct esk_client *client, const struct esk_client_read *read,
+                                      struct esk_client_batch *batch,
+                                      struct esk_client_error *error) {
+    begin_call(client, error);
+    client->batch = batch;
+    return finish(client, esk_pipeline_fetch(client->pipeline, read, take, client, error));
+}
+
+void eski_client_keep_answer(struct esk_client *client, struct esk_buffer *kept) {
+    struct esk_pipeline *pipeline = client->pipeline;
+    struct esk_buffer *used = pipeline->has_gzip ? &pipeline->plain : &pipeline->input;
+    struct esk_buffer spare = *kept;
+    *kept = *used;
+    *used = spare;
+    used->size = 0;
+    if (!pipeline->has_gzip) { /* with what came behind the answer */
+        esk_buffer_append(used, kept->data + pipeline->input_begin,
+                          kept->size - pipeline->input_begin);
+        pipeline->input_begin = 0;
+    }
+}
+
 enum esk_client_code esk_client_ping(struct esk_client *client, struct esk_client_error *error) {
     static const char payload[] = "ping";
     begin_call(client, error);
     return finish(client, esk_pipeline_ping(client->pipeline, payload, sizeof(payload) - 1, take,
                                             client, error));
+}
+
+/* --- queries --- */
+
+enum esk_client_code eski_client_ask(struct esk_client *client, const struct esk_es01_query *query,
+                                     const struct esk_es01_row *rows, struct esk_es01_query *reply,
+                                     struct esk_client_error *error) {
+    begin_call(client, error);
+    enum esk_client_code code =
+        finish(client, eski_pipeline_query(client->pipeline, query, rows, take, client, error));
+    if (code == ESK_CLIENT_OK) {
+        enum esk_err err = esk_es01_query_parse(query->opcode | 0x80, client->reply, reply, NULL);
+        ESK_ASSERT(err == ESK_OK); /* the pipeline saw to it */
+    }
+    return code;
+}
+
+enum esk_client_code eski_client_doubt(struct esk_client_error *error, const char *what) {
+    return eski_client_fail(error, ESK_CLIENT_PROTOCOL, "the broker's answer: %s", what);
+}
+
+enum esk_client_code esk_client_describe(struct esk_client *client, const char *name,
+                                         struct esk_client_topic *topic,
+                                         struct esk_client_error *error) {
+    const struct esk_es01_query query = {
+        .opcode = ESK_ES01_DESCRIBE,
+        .topics = {eski_text_or_empty(name)},
+        .topic_count = 1,
+    };
+    struct esk_es01_query reply;
+    enum esk_client_code code = eski_client_ask(client, &query, NULL, &reply, error);
+    if (code != ESK_CLIENT_OK) {
+        return code;
+    }
+    if (reply.row_count == 0) {
+        return eski_client_doubt(error, "a topic without partitions");
+    }
+    client->ranges = esk_realloc(client->ranges, reply.row_count * sizeof(*client->ranges));
+    for (uint32_t i = 0; i < reply.row_count; i++) {
+        struct esk_es01_row row = esk_es01_query_row(&reply, i);
+        client->ranges[i] = (struct esk_client_range){row.offset, row.high_watermark};
+    }
+    *topic = (struct esk_client_topic){reply.row_count, reply.is_murmur2, client->ranges};
+    return ESK_CLIENT_OK;
+}
+
+enum esk_client_code esk_client_commit(struct esk_client *client, const char *group,
+                                       const char *topic, uint32_t partition, uint64_t offset,
+                                       struct esk_client_error *error) {
+    begin_call(client, error);
+    return finish(client, esk_pipeline_commit(client->pipeline, group, topic, partition, offset,
+                                              take, client, error));
+}
+
+enum esk_client_code esk_client_committed(struct esk_client *client, const char *group,
+                                          const char *topic, uint64_t *offsets, uint32_t count,
+                                          struct esk_client_error *error) {
+    const struct esk_es01_query query = {
+        .opcode = ESK_ES01_OFFSETS,
+        .topics = {eski_text_or_empty(topic)},
+        .topic_count = 1,
+        .group = eski_text_or_empty(group),
+    };
+    struct esk_es01_query reply;
+    enum esk_client_code code = eski_client_ask(client, &query, NULL, &reply, error);
+    for (uint32_t i = 0; i < count; i++) {
+        offsets[i] = ESK_CLIENT_OFFSET_UNKNOWN;
+    }
+    for (uint32_t i = 0; code == ESK_CLIENT_OK && i < reply.row_count; i++) {
+        struct esk_es01_row row = esk_es01_query_row(&reply, i);
+        if (row.partition < count) {
+            offsets[row.partition] = row.offset;
+        }
+    }
+    return code;
 }

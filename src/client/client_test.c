@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The blocking client against a broker of a few lines. */
 #include "client/client_testing.h"
+#include <esker/records.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -266,8 +268,8 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     struct esk_client_options options = fake_options(&broker);
     struct esk_client *client;
     struct esk_client_error error;
-    static const char *const addresses[] = {"",        "host",   "host:", ":9",   "h:0",
-                                            "h:70000", "[::1:9", "a b:9", "h:9/x"};
+    static const char *const addresses[] = {"",       "host",  "host:", ":9",   "h:0",  "h:70000",
+                                            "[::1:9", "a b:9", "h:9/x", "h:9,", "h:9,i"};
     for (size_t i = 0; i < sizeof(addresses) / sizeof(*addresses); i++) {
         options.address = addresses[i];
         assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_INVALID);
@@ -303,6 +305,53 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     fake_broker_stop(&broker);
 }
 
+static void the_next_server_is_taken_when_one_is_silent_or_gone(void **state) {
+    (void)state;
+    struct fake_broker silent;
+    struct fake_broker good;
+    char list[80];
+    fake_broker_start(&silent, NULL, NULL);
+    fake_broker_start(&good, fake_serve_well, NULL);
+    snprintf(list, sizeof(list), "%s, %s", silent.address, good.address);
+    struct esk_client_options options = fake_options(&good);
+    options.address = list;
+    options.connect_timeout_ms = 1000;
+    struct esk_client *client = open_client(&options);
+    assert_int_equal(esk_client_ping(client, NULL), ESK_CLIENT_OK);
+    esk_client_close(client);
+    fake_broker_stop(&silent);
+    fake_broker_stop(&good);
+    struct esk_client_error error;
+    assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_CONNECT);
+    assert_non_null(strstr(error.text, strchr(silent.address, ':') + 1));
+    assert_non_null(strstr(error.text, strchr(good.address, ':') + 1));
+}
+
+static void note_code(void *context, const struct esk_pipeline_answer *answer) {
+    *(enum esk_client_code *)context = answer->code;
+}
+
+static void a_wait_lengthens_only_its_own_time_out(void **state) {
+    (void)state;
+    struct fake_broker broker;
+    struct esk_pipeline *pipeline;
+    fake_broker_start(&broker, serve_pings, NULL);
+    struct esk_client_options options = fake_options(&broker);
+    options.request_timeout_ms = 40;
+    assert_int_equal(esk_pipeline_open(&options, &pipeline, NULL), ESK_CLIENT_OK);
+    enum esk_client_code codes[2] = {ESK_CLIENT_OK, ESK_CLIENT_OK};
+    for (size_t i = 0; i < 2; i++) {
+        const struct esk_client_read read = {.topic = "t", .wait_ms = i ? 0 : 30000};
+        assert_int_equal(esk_pipeline_fetch(pipeline, &read, note_code, &codes[i], NULL),
+                         ESK_CLIENT_OK);
+    }
+    assert_int_equal(esk_pipeline_wait(pipeline, 20000), 1);
+    assert_int_equal(codes[1], ESK_CLIENT_TIMEOUT);
+    esk_pipeline_close(pipeline);
+    assert_int_equal(codes[0], ESK_CLIENT_CLOSED);
+    fake_broker_stop(&broker);
+}
+
 static void keys_go_where_the_broker_puts_them(void **state) {
     (void)state;
     /* The two keys of the API page's first session, over two partitions. */
@@ -322,6 +371,8 @@ int main(void) {
         cmocka_unit_test(a_lost_produce_is_not_sent_again),
         cmocka_unit_test(errors_are_told_apart_by_their_phrase),
         cmocka_unit_test(wrong_options_and_requests_are_refused_here),
+        cmocka_unit_test(the_next_server_is_taken_when_one_is_silent_or_gone),
+        cmocka_unit_test(a_wait_lengthens_only_its_own_time_out),
         cmocka_unit_test(keys_go_where_the_broker_puts_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

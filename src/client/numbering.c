@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "wire/es01/headers.h"
 #include "wire/es01/produce.h"
 
 #include <stdio.h>
@@ -112,6 +113,12 @@ static struct esk_reader records_of(const uint8_t *frame, size_t frame_size,
     return r;
 }
 
+static void pass_headers(const uint8_t *frame, struct esk_reader *r) {
+    if (frame[ESK_ES01_FRAME_HEAD_BYTES - 1] == ESK_ES01_APPEND) {
+        (void)esk_es01_headers_read(r);
+    }
+}
+
 bool eski_topic_may_send(const struct eski_topic *topic, const uint8_t *frame, size_t frame_size) {
     if (topic->opening == 0) {
         return true;
@@ -121,6 +128,7 @@ bool eski_topic_may_send(const struct eski_topic *topic, const uint8_t *frame, s
     for (uint32_t i = 0; i < produce.record_count; i++) {
         struct esk_es01_record record;
         esk_es01_record_read(&r, &record);
+        pass_headers(frame, &r);
         const struct eski_counter *counter = &topic->counters[record.partition];
         if (counter->acknowledged == 0 && counter->opener != request_id_of(frame)) {
             return false;
@@ -145,5 +153,6 @@ void eski_numbering_number(struct eski_numbering *numbering, struct eski_topic *
             topic->opening++;
         }
         esk_store_u64(frame + (r.at - frame) - 8, counter->next++);
+        pass_headers(frame, &r);
     }
 }

@@ -8,8 +8,6 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#define NS_OF_MS(ms) ((uint64_t)(ms)*1000000)
-
 void esk_client_options_init(struct esk_client_options *options) {
     *options = (struct esk_client_options){
         .connect_timeout_ms = 10000,
@@ -49,10 +47,10 @@ static void set_options(struct esk_pipeline *pipeline, const struct esk_client_o
     pipeline->producer_id = options->producer_id ? esk_text_copy(options->producer_id) : NULL;
     pipeline->wants_gzip = options->gzip;
     pipeline->reconnects = options->reconnects;
-    pipeline->connect_timeout_ns = NS_OF_MS(options->connect_timeout_ms);
-    pipeline->request_timeout_ns = NS_OF_MS(options->request_timeout_ms);
-    pipeline->backoff_ns_min = NS_OF_MS(options->backoff_ms_min);
-    pipeline->backoff_ns_max = NS_OF_MS(options->backoff_ms_max);
+    pipeline->connect_timeout_ns = ESKI_NS_OF_MS(options->connect_timeout_ms);
+    pipeline->request_timeout_ns = ESKI_NS_OF_MS(options->request_timeout_ms);
+    pipeline->backoff_ns_min = ESKI_NS_OF_MS(options->backoff_ms_min);
+    pipeline->backoff_ns_max = ESKI_NS_OF_MS(options->backoff_ms_max);
     pipeline->answer_bytes_max = options->answer_bytes_max;
     pipeline->slots_max = options->in_flight_max;
     pipeline->is_idempotent = options->idempotent;
@@ -111,6 +109,39 @@ enum esk_client_code eski_pipeline_create(const struct esk_client_options *optio
     return ESK_CLIENT_OK;
 }
 
+static bool is_trying(const struct esk_pipeline *pipeline) {
+    return pipeline->state == ESKI_PIPELINE_CONNECTING || pipeline->state == ESKI_PIPELINE_HELLO;
+}
+
+/* Blocks until the present server has welcomed it, or failed. */
+static void try_server(struct esk_pipeline *pipeline) {
+    pipeline->now_ns = eski_clock_ns();
+    eski_pipeline_start(pipeline);
+    while (is_trying(pipeline)) {
+        pipeline->now_ns = eski_clock_ns();
+        eski_pipeline_step(pipeline);
+        if (is_trying(pipeline)) {
+            eski_pipeline_sleep(pipeline, pipeline->attempt_ns);
+        }
+    }
+}
+
+/* The error has the trouble with each, and the code of one that answered if any did. */
+static enum esk_client_code try_servers(struct esk_pipeline *pipeline,
+                                        struct esk_client_error *error) {
+    struct esk_client_error all = {.code = ESK_CLIENT_CONNECT};
+    for (uint32_t i = 0; i < pipeline->target.server_count; i++) {
+        try_server(pipeline);
+        if (pipeline->state == ESKI_PIPELINE_UP) {
+            return ESK_CLIENT_OK;
+        }
+        const struct esk_client_error before = all;
+        eski_client_fail(&all, all.code == ESK_CLIENT_CONNECT ? pipeline->error.code : all.code,
+                         "%s%s%s", before.text, i ? "; " : "", pipeline->error.text);
+    }
+    return eski_client_fail(error, all.code, "%s", all.text);
+}
+
 enum esk_client_code esk_pipeline_open(const struct esk_client_options *options,
                                        struct esk_pipeline **result,
                                        struct esk_client_error *error) {
@@ -118,24 +149,11 @@ enum esk_client_code esk_pipeline_open(const struct esk_client_options *options,
     if (code != ESK_CLIENT_OK) {
         return code;
     }
-    struct esk_pipeline *pipeline = *result;
-    eski_pipeline_start(pipeline);
-    while (pipeline->state == ESKI_PIPELINE_CONNECTING || pipeline->state == ESKI_PIPELINE_HELLO) {
-        pipeline->now_ns = eski_clock_ns();
-        eski_pipeline_step(pipeline);
-        if (pipeline->state != ESKI_PIPELINE_UP && pipeline->state != ESKI_PIPELINE_DOWN) {
-            eski_pipeline_sleep(pipeline, pipeline->attempt_ns);
-        }
+    code = try_servers(*result, error);
+    if (code != ESK_CLIENT_OK) {
+        esk_pipeline_close(*result);
+        *result = NULL;
     }
-    if (pipeline->state == ESKI_PIPELINE_UP) {
-        return ESK_CLIENT_OK;
-    }
-    code = pipeline->error.code;
-    if (error) {
-        *error = pipeline->error;
-    }
-    esk_pipeline_close(pipeline);
-    *result = NULL;
     return code;
 }
 
@@ -191,7 +209,7 @@ size_t esk_pipeline_process(struct esk_pipeline *pipeline) {
 
 size_t esk_pipeline_wait(struct esk_pipeline *pipeline, uint32_t timeout_ms) {
     size_t count = esk_pipeline_process(pipeline);
-    uint64_t until_ns = pipeline->now_ns + NS_OF_MS(timeout_ms);
+    uint64_t until_ns = pipeline->now_ns + ESKI_NS_OF_MS(timeout_ms);
     while (count == 0 && pipeline->in_flight && pipeline->now_ns < until_ns) {
         eski_pipeline_sleep(pipeline, until_ns);
         count = esk_pipeline_process(pipeline);
@@ -201,7 +219,7 @@ size_t esk_pipeline_wait(struct esk_pipeline *pipeline, uint32_t timeout_ms) {
 
 enum esk_client_code esk_pipeline_flush(struct esk_pipeline *pipeline, uint32_t timeout_ms) {
     (void)esk_pipeline_process(pipeline);
-    uint64_t until_ns = pipeline->now_ns + NS_OF_MS(timeout_ms);
+    uint64_t until_ns = pipeline->now_ns + ESKI_NS_OF_MS(timeout_ms);
     while (pipeline->in_flight && pipeline->now_ns < until_ns) {
         eski_pipeline_sleep(pipeline, until_ns);
         (void)esk_pipeline_process(pipeline);

@@ -78,6 +78,11 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
         struct esk_es01_fetched_record record;
         const uint8_t *start = r.at;
         esk_es01_fetched_record_read(&r, &record);
+        struct esk_slice headers = esk_slice(NULL, 0);
+        if (slot->opcode == ESK_ES01_FETCH) {
+            headers = esk_es01_headers_read(&r);
+            r.failed |= !esk_es01_headers_valid(headers);
+        }
         esk_prefetch_heads(start, r.at);
         messages[i] = (struct esk_client_message){
             .offset = record.offset,
@@ -87,6 +92,7 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
             .value = record.value.data,
             .value_size = record.value.size,
             .partition = record.partition,
+            .headers_size = (uint32_t)headers.size,
         };
     }
     if (r.failed || esk_reader_left(&r)) {
@@ -97,6 +103,26 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
         .batch = {messages, fetched.record_count, fetched.next_offset, fetched.high_watermark},
     };
     eski_request_end(pipeline, slot, &answer);
+    return true;
+}
+
+bool esk_client_header_next(const struct esk_client_message *message, size_t *position,
+                            struct esk_client_header *header) {
+    if (*position >= message->headers_size) {
+        return false;
+    }
+    /* They lie behind the value, as they came. */
+    const uint8_t *start =
+        (const uint8_t *)message->value + message->value_size + ESK_ES01_HEADERS_LENGTH_BYTES;
+    struct esk_reader r =
+        esk_reader(esk_slice(start + *position, message->headers_size - *position));
+    struct esk_es01_header found;
+    if (!esk_es01_header_next(&r, &found)) {
+        return false;
+    }
+    *header = (struct esk_client_header){(const char *)found.name.data, found.name.size,
+                                         found.value.data, found.value.size};
+    *position = (size_t)(r.at - start);
     return true;
 }
 
@@ -112,6 +138,19 @@ static bool take_pong(struct esk_pipeline *pipeline, struct eski_slot *slot,
         .echo = payload.data,
         .echo_size = payload.size,
     };
+    eski_request_end(pipeline, slot, &answer);
+    return true;
+}
+
+static bool take_reply(struct esk_pipeline *pipeline, struct eski_slot *slot,
+                       struct esk_slice payload) {
+    struct esk_es01_query reply;
+    struct esk_error error;
+    if (esk_es01_query_parse(slot->opcode | 0x80, payload, &reply, &error) != ESK_OK) {
+        return refuse_answer(pipeline, error.text);
+    }
+    struct esk_pipeline_answer answer = {
+        .text = "", .echo = payload.data, .echo_size = payload.size};
     eski_request_end(pipeline, slot, &answer);
     return true;
 }
@@ -172,11 +211,15 @@ static bool take_frame(struct esk_pipeline *pipeline, const struct esk_es01_fram
     pipeline->attempts = 0;
     switch (slot->opcode) {
     case ESK_ES01_PRODUCE:
+    case ESK_ES01_APPEND:
         return take_produced(pipeline, slot, payload);
     case ESK_ES01_CONSUME:
+    case ESK_ES01_FETCH:
         return take_consumed(pipeline, slot, payload);
-    default:
+    case ESK_ES01_PING:
         return take_pong(pipeline, slot, payload);
+    default:
+        return take_reply(pipeline, slot, payload);
     }
 }
 

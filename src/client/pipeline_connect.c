@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A pipeline's connection: address after address until one answers, the hello, and its end. */
+/* A pipeline's connection: server after server and address after address until one answers, the
+ * hello, and its end. */
 #include "client/pipeline_private.h"
 
 #include <sys/epoll.h>
@@ -30,6 +31,13 @@ void eski_pipeline_lose(struct esk_pipeline *pipeline, const struct esk_client_e
     pipeline->input.size = pipeline->input_begin = 0;
     pipeline->told.code = ESK_CLIENT_OK;
     pipeline->attempt_ns = pipeline->now_ns;
+    if (!was_up) {
+        eski_target_turn(&pipeline->target);
+        if (++pipeline->servers_tried < pipeline->target.server_count) {
+            return; /* an attempt has failed when all have */
+        }
+    }
+    pipeline->servers_tried = 0;
     if (pipeline->attempts) {
         pipeline->attempt_ns += eski_pipeline_pause_ns(pipeline, pipeline->attempts - 1);
     }

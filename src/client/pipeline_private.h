@@ -13,11 +13,14 @@
 #include "client/channel.h"
 #include "client/numbering.h"
 #include "wire/es01/gzip.h"
-#include "wire/es01/protocol.h"
+#include "wire/es01/headers.h"
+#include "wire/es01/query.h"
+#include <esker/groups.h>
 
 #define ESKI_SLOTS_MAX 65536            /* a request id has 16 bits for its slot */
 #define ESKI_FRAME_BYTES_MAX (1u << 30) /* of a request; brokers take about 10 MiB */
 #define ESKI_PING_BYTES_MAX (64 * 1024)
+#define ESKI_NS_OF_MS(ms) ((uint64_t)(ms)*1000000)
 
 enum eski_pipeline_state {
     ESKI_PIPELINE_DOWN,       /* no connection; the next attempt is at attempt_ns */
@@ -42,6 +45,7 @@ struct eski_slot {
     struct eski_topic *topic; /* numbered: whose numbers it has */
     struct esk_buffer frame;  /* as it goes out, unless it is compressed */
     struct esk_buffer packed; /* with gzip: as it goes out */
+    uint32_t wait_ms;         /* that the broker may hold it */
     uint64_t deadline_ns;
     esk_pipeline_callback *callback;
     void *context;
@@ -69,13 +73,15 @@ struct esk_pipeline {
     /* Waking. */
     int epoll_fd;
     int timer_fd;
-    uint64_t timer_ns;   /* what it is set to; 0: nothing */
-    uint32_t events;     /* what the channel's socket is watched for; 0: it is not */
-    uint64_t now_ns;     /* of this call into the pipeline */
-    uint64_t attempt_ns; /* DOWN: when to connect; else: when the attempt has failed */
-    uint32_t attempts;   /* since the last connection */
-    uint64_t hold_ns;    /* nothing is sent before; 0: no pause */
-    uint32_t holds;      /* since the last answer that was none to pause for */
+    uint64_t timer_ns;      /* what it is set to; 0: nothing */
+    uint32_t events;        /* what the channel's socket is watched for; 0: it is not */
+    uint64_t now_ns;        /* of this call into the pipeline */
+    uint64_t attempt_ns;    /* DOWN: when to connect; else: when the attempt has failed */
+    uint32_t attempts;      /* since the last connection */
+    uint32_t servers_tried; /* in vain, in this attempt */
+    uint64_t expiry_ns;     /* no request's deadline is earlier */
+    uint64_t hold_ns;       /* nothing is sent before; 0: no pause */
+    uint32_t holds;         /* since the last answer that was none to pause for */
     uint64_t random;
 
     /* Requests. */
@@ -125,6 +131,17 @@ static inline struct eski_slot *eski_slot_at(struct esk_link *link) {
 enum esk_client_code eski_pipeline_create(const struct esk_client_options *options,
                                           struct esk_pipeline **pipeline,
                                           struct esk_client_error *error);
+
+/* pipeline_submit.c: a query with its row_count rows. The callback gets a well-formed reply's
+ * payload as `echo`. */
+enum esk_client_code eski_pipeline_query(struct esk_pipeline *pipeline,
+                                         const struct esk_es01_query *query,
+                                         const struct esk_es01_row *rows,
+                                         esk_pipeline_callback *callback, void *context,
+                                         struct esk_client_error *error);
+static inline struct esk_slice eski_text_or_empty(const char *text) {
+    return esk_slice_text(text ? text : "");
+}
 
 /* pipeline_requests.c: what becomes of slots. */
 /* Frees the slot, then runs its callback. */

@@ -9,7 +9,7 @@
  * leaves the counts in doubt: then the next numbers are given under another producer id. */
 #include "base/assert.h"
 #include "client/pipeline_private.h"
-#include "wire/es01/produce.h"
+#include "wire/es01/consume.h"
 
 #include <stdio.h>
 
@@ -74,6 +74,14 @@ static void begin_anew(struct esk_pipeline *pipeline) {
     pipeline->unsent_sent = 0;
 }
 
+/* A fetch that is sent again does not wait again: its time would be over first. */
+static void shorten_wait(struct eski_slot *slot) {
+    if (slot->opcode == ESK_ES01_FETCH) {
+        esk_store_u32(slot->frame.data + slot->frame.size - ESK_ES01_WAIT_BYTES, 0);
+        slot->packed.size = 0;
+    }
+}
+
 void eski_requests_lost(struct esk_pipeline *pipeline) {
     struct esk_link lost;
     esk_list_init(&lost);
@@ -84,7 +92,7 @@ void eski_requests_lost(struct esk_pipeline *pipeline) {
         if (!slot->is_sent) {
             continue;
         }
-        if (slot->opcode == ESK_ES01_PRODUCE && !slot->is_sequenced) {
+        if (esk_es01_writes_records(slot->opcode) && !slot->is_sequenced) {
             esk_list_remove(at);
             esk_list_append(&lost, at);
             continue;
@@ -92,6 +100,7 @@ void eski_requests_lost(struct esk_pipeline *pipeline) {
         slot->is_sent = false;
         slot->is_uncertain = true;
         pipeline->sent--;
+        shorten_wait(slot);
     }
     begin_anew(pipeline);
     struct esk_link *link;
@@ -103,13 +112,13 @@ void eski_requests_lost(struct esk_pipeline *pipeline) {
     }
 }
 
-/* Ends the first request, whose time is over. Whether its connection is of no more use. */
+/* Ends a request whose time is over. Whether its connection is of no more use. */
 static bool expire(struct esk_pipeline *pipeline, struct eski_slot *slot) {
     char text[sizeof(pipeline->error.text)];
     bool is_up = pipeline->state == ESKI_PIPELINE_UP;
     bool is_begun = slot->is_sent || (slot == pipeline->unsent && pipeline->unsent_sent);
     bool was_out = slot->is_sent || slot->is_uncertain;
-    unsigned long long ms = pipeline->request_timeout_ns / 1000000;
+    unsigned long long ms = pipeline->request_timeout_ns / 1000000 + slot->wait_ms;
     enum esk_client_code code = ESK_CLIENT_TIMEOUT;
     if (was_out || is_up || !pipeline->error.text[0]) {
         snprintf(text, sizeof(text), "no answer within %llu ms", ms);
@@ -127,11 +136,20 @@ static bool expire(struct esk_pipeline *pipeline, struct eski_slot *slot) {
 }
 
 void eski_requests_expire(struct esk_pipeline *pipeline) {
-    struct esk_link *first;
+    if (pipeline->now_ns < pipeline->expiry_ns) {
+        return;
+    }
     bool is_stuck = false;
-    while ((first = esk_list_first(&pipeline->requests)) &&
-           eski_slot_at(first)->deadline_ns <= pipeline->now_ns) {
-        is_stuck |= expire(pipeline, eski_slot_at(first));
+    struct esk_link *next;
+    pipeline->expiry_ns = UINT64_MAX;
+    for (struct esk_link *at = pipeline->requests.next; at != &pipeline->requests; at = next) {
+        struct eski_slot *slot = eski_slot_at(at);
+        next = at->next;
+        if (slot->deadline_ns <= pipeline->now_ns) {
+            is_stuck |= expire(pipeline, slot);
+        } else if (slot->deadline_ns < pipeline->expiry_ns) {
+            pipeline->expiry_ns = slot->deadline_ns;
+        }
     }
     if (is_stuck) {
         struct esk_client_error error;

@@ -173,7 +173,7 @@ static void arm(struct esk_pipeline *pipeline) {
     bool is_trying =
         pipeline->state == ESKI_PIPELINE_CONNECTING || pipeline->state == ESKI_PIPELINE_HELLO;
     if (first) {
-        earlier(&due_ns, eski_slot_at(first)->deadline_ns);
+        earlier(&due_ns, pipeline->expiry_ns);
     }
     if (is_trying || (first && pipeline->state == ESKI_PIPELINE_DOWN)) {
         earlier(&due_ns, pipeline->attempt_ns);

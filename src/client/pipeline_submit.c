@@ -38,7 +38,7 @@ static uint8_t *begin_frame(struct eski_slot *slot, enum esk_es01_opcode opcode,
     slot->opcode = (uint8_t)opcode;
     slot->is_sent = slot->is_sequenced = slot->is_uncertain = slot->is_retried = false;
     slot->is_one_partition = false;
-    slot->refusals = slot->record_count = 0;
+    slot->refusals = slot->record_count = slot->wait_ms = 0;
     slot->topic = NULL;
     slot->packed.size = slot->frame.size = 0;
     uint8_t *at = esk_buffer_grow(&slot->frame, ESK_ES01_FRAME_HEAD_BYTES + payload_bytes);
@@ -55,7 +55,11 @@ static enum esk_client_code submit(struct esk_pipeline *pipeline, struct eski_sl
     }
     slot->callback = callback;
     slot->context = context;
-    slot->deadline_ns = pipeline->now_ns + pipeline->request_timeout_ns;
+    slot->deadline_ns =
+        pipeline->now_ns + pipeline->request_timeout_ns + ESKI_NS_OF_MS(slot->wait_ms);
+    if (slot->deadline_ns < pipeline->expiry_ns) {
+        pipeline->expiry_ns = slot->deadline_ns;
+    }
     esk_list_append(&pipeline->requests, &slot->link);
     pipeline->in_flight++;
     if (!pipeline->unsent) {
@@ -114,8 +118,47 @@ static enum esk_client_code check_records(const struct esk_pipeline *pipeline,
     return ESK_CLIENT_OK;
 }
 
+static struct esk_es01_header header_of(const struct esk_client_header *header) {
+    return (struct esk_es01_header){
+        esk_slice(header->name, header->name_size),
+        esk_slice(header->value, header->value ? header->value_size : 0)};
+}
+
+/* Adds to *size what the headers of `count` records take. */
+static enum esk_client_code check_headers(const struct esk_client_headers *headers, size_t count,
+                                          size_t *size, struct esk_client_error *error) {
+    for (size_t i = 0; i < count; i++) {
+        *size += ESK_ES01_HEADERS_LENGTH_BYTES;
+        for (size_t k = 0; k < headers[i].count; k++) {
+            struct esk_es01_header header = header_of(&headers[i].items[k]);
+            if (!header.name.data) {
+                return refuse_record(error, i, "a header has no name");
+            }
+            if (header.name.size > ESKI_FRAME_BYTES_MAX ||
+                header.value.size > ESKI_FRAME_BYTES_MAX || *size > ESKI_FRAME_BYTES_MAX) {
+                return eski_client_fail(error, ESK_CLIENT_TOO_LARGE,
+                                        "the records of a request may have 1 GiB");
+            }
+            *size += esk_es01_header_bytes(&header);
+        }
+    }
+    return ESK_CLIENT_OK;
+}
+
+static uint8_t *write_headers(uint8_t *length, const struct esk_client_headers *headers) {
+    uint8_t *start = length + ESK_ES01_HEADERS_LENGTH_BYTES;
+    uint8_t *at = start;
+    for (size_t i = 0; i < headers->count; i++) {
+        struct esk_es01_header header = header_of(&headers->items[i]);
+        at = esk_es01_header_write(at, &header);
+    }
+    esk_store_u32(length, (uint32_t)(at - start));
+    return at;
+}
+
 static void write_records(struct eski_slot *slot, uint8_t *at,
-                          const struct esk_client_record *records, size_t count) {
+                          const struct esk_client_record *records,
+                          const struct esk_client_headers *headers, size_t count) {
     slot->is_one_partition = true;
     for (size_t i = 0; i < count; i++) {
         const struct esk_client_record *record = &records[i];
@@ -127,6 +170,7 @@ static void write_records(struct eski_slot *slot, uint8_t *at,
         };
         slot->is_one_partition &= record->partition == records[0].partition;
         at = esk_es01_record_write(at, &out);
+        at = headers ? write_headers(at, &headers[i]) : at;
     }
 }
 
@@ -134,10 +178,21 @@ enum esk_client_code esk_pipeline_produce(struct esk_pipeline *pipeline, const c
                                           const struct esk_client_record *records, size_t count,
                                           esk_pipeline_callback *callback, void *context,
                                           struct esk_client_error *error) {
+    return esk_pipeline_produce_with_headers(pipeline, topic, records, NULL, count, callback,
+                                             context, error);
+}
+
+enum esk_client_code esk_pipeline_produce_with_headers(
+    struct esk_pipeline *pipeline, const char *topic, const struct esk_client_record *records,
+    const struct esk_client_headers *headers, size_t count, esk_pipeline_callback *callback,
+    void *context, struct esk_client_error *error) {
     size_t size;
     enum esk_client_code code = check_topic(topic, error);
     if (code == ESK_CLIENT_OK) {
         code = check_records(pipeline, records, count, &size, error);
+    }
+    if (code == ESK_CLIENT_OK && headers) {
+        code = check_headers(headers, count, &size, error);
     }
     struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : NULL;
     if (!slot) {
@@ -152,10 +207,11 @@ enum esk_client_code esk_pipeline_produce(struct esk_pipeline *pipeline, const c
     } else if (pipeline->producer_id) {
         produce.producer_id = esk_slice_text(pipeline->producer_id);
     }
-    uint8_t *at = begin_frame(slot, ESK_ES01_PRODUCE, esk_es01_produce_bytes(&produce) + size);
+    uint8_t *at = begin_frame(slot, headers ? ESK_ES01_APPEND : ESK_ES01_PRODUCE,
+                              esk_es01_produce_bytes(&produce) + size);
     slot->record_count = (uint32_t)count;
     slot->is_sequenced = produce.producer_id.data != NULL;
-    write_records(slot, esk_es01_produce_write(at, &produce), records, count);
+    write_records(slot, esk_es01_produce_write(at, &produce), records, headers, count);
     if (pipeline->is_idempotent) {
         slot->topic = eski_numbering_topic(&pipeline->numbering, produce.topic);
         eski_numbering_number(&pipeline->numbering, slot->topic, slot->frame.data,
@@ -164,26 +220,96 @@ enum esk_client_code esk_pipeline_produce(struct esk_pipeline *pipeline, const c
     return submit(pipeline, slot, callback, context);
 }
 
-enum esk_client_code esk_pipeline_consume(struct esk_pipeline *pipeline, const char *topic,
-                                          uint32_t partition, uint64_t offset, uint32_t max_records,
-                                          uint32_t max_bytes, esk_pipeline_callback *callback,
-                                          void *context, struct esk_client_error *error) {
-    enum esk_client_code code = check_topic(topic, error);
+static enum esk_client_code submit_read(struct esk_pipeline *pipeline, enum esk_es01_opcode opcode,
+                                        const struct esk_client_read *read,
+                                        esk_pipeline_callback *callback, void *context,
+                                        struct esk_client_error *error) {
+    enum esk_client_code code = check_topic(read->topic, error);
     struct eski_slot *slot = code == ESK_CLIENT_OK ? take_slot(pipeline, &code, error) : NULL;
     if (!slot) {
         return code;
     }
     struct esk_es01_consume consume = {
-        .topic = esk_slice_text(topic),
+        .topic = esk_slice_text(read->topic),
+        .partition = read->partition,
+        .offset = read->offset,
+        .max_records = read->max_records,
+        .max_bytes = read->max_bytes,
+    };
+    size_t wait_bytes = opcode == ESK_ES01_FETCH ? ESK_ES01_WAIT_BYTES : 0;
+    uint8_t *at =
+        begin_frame(slot, opcode, ESK_ES01_CONSUME_BYTES(consume.topic.size) + wait_bytes);
+    at = esk_es01_consume_write(at, &consume);
+    if (wait_bytes) {
+        esk_store_u32(at, read->wait_ms);
+    }
+    slot->record_count = read->max_records;
+    slot->wait_ms = read->wait_ms;
+    return submit(pipeline, slot, callback, context);
+}
+
+enum esk_client_code esk_pipeline_consume(struct esk_pipeline *pipeline, const char *topic,
+                                          uint32_t partition, uint64_t offset, uint32_t max_records,
+                                          uint32_t max_bytes, esk_pipeline_callback *callback,
+                                          void *context, struct esk_client_error *error) {
+    const struct esk_client_read read = {topic, partition, offset, max_records, max_bytes, 0};
+    return submit_read(pipeline, ESK_ES01_CONSUME, &read, callback, context, error);
+}
+
+enum esk_client_code esk_pipeline_fetch(struct esk_pipeline *pipeline,
+                                        const struct esk_client_read *read,
+                                        esk_pipeline_callback *callback, void *context,
+                                        struct esk_client_error *error) {
+    if (read->wait_ms > ESK_FETCH_WAIT_MS_MAX) {
+        return eski_client_fail(error, ESK_CLIENT_INVALID, "wait_ms: allowed is 0 to 30,000");
+    }
+    struct esk_client_read whole = *read;
+    whole.max_records = read->max_records ? read->max_records : UINT32_MAX;
+    whole.max_bytes = read->max_bytes ? read->max_bytes : ESK_FETCH_BYTES_DEFAULT;
+    return submit_read(pipeline, ESK_ES01_FETCH, &whole, callback, context, error);
+}
+
+enum esk_client_code eski_pipeline_query(struct esk_pipeline *pipeline,
+                                         const struct esk_es01_query *query,
+                                         const struct esk_es01_row *rows,
+                                         esk_pipeline_callback *callback, void *context,
+                                         struct esk_client_error *error) {
+    bool fits = query->group.size <= ESK_ID_BYTES_MAX;
+    for (uint32_t i = 0; i < query->topic_count; i++) {
+        fits &= query->topics[i].size <= ESK_TOPIC_NAME_BYTES_MAX;
+    }
+    if (!fits) {
+        return eski_client_fail(error, ESK_CLIENT_INVALID,
+                                "names of topics and groups have at most 200 bytes");
+    }
+    enum esk_client_code code = ESK_CLIENT_OK;
+    struct eski_slot *slot = take_slot(pipeline, &code, error);
+    if (!slot) {
+        return code;
+    }
+    (void)begin_frame(slot, query->opcode, 0);
+    esk_es01_query_write(query, &slot->frame);
+    for (uint32_t i = 0; i < query->row_count; i++) {
+        esk_es01_row_write(query->opcode, &rows[i], &slot->frame);
+    }
+    esk_store_u32(slot->frame.data, (uint32_t)(slot->frame.size - ESK_ES01_LENGTH_BYTES));
+    slot->wait_ms = query->duration_ms;
+    return submit(pipeline, slot, callback, context);
+}
+
+enum esk_client_code esk_pipeline_commit(struct esk_pipeline *pipeline, const char *group,
+                                         const char *topic, uint32_t partition, uint64_t offset,
+                                         esk_pipeline_callback *callback, void *context,
+                                         struct esk_client_error *error) {
+    const struct esk_es01_query query = {
+        .opcode = ESK_ES01_COMMIT,
+        .topics = {eski_text_or_empty(topic)},
+        .topic_count = 1,
+        .group = eski_text_or_empty(group),
         .partition = partition,
         .offset = offset,
-        .max_records = max_records,
-        .max_bytes = max_bytes,
     };
-    uint8_t *at = begin_frame(slot, ESK_ES01_CONSUME, ESK_ES01_CONSUME_BYTES(consume.topic.size));
-    (void)esk_es01_consume_write(at, &consume);
-    slot->record_count = max_records;
-    return submit(pipeline, slot, callback, context);
+    return eski_pipeline_query(pipeline, &query, NULL, callback, context, error);
 }
 
 enum esk_client_code esk_pipeline_ping(struct esk_pipeline *pipeline, const void *payload,

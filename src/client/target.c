@@ -51,14 +51,46 @@ static enum esk_client_code parse_address(struct eski_target *target, const char
                                 "address '%s': allowed is HOST:PORT, such as %s or [::1]:9001",
                                 address, DEFAULT_ADDRESS);
     }
-    target->host = esk_text_format("%.*s", (int)size, host);
-    target->port = esk_text_copy(rest + 1);
+    target->servers[target->server_count].host = esk_text_format("%.*s", (int)size, host);
+    target->servers[target->server_count++].port = esk_text_copy(rest + 1);
     return ESK_CLIENT_OK;
+}
+
+static enum esk_client_code parse_addresses(struct eski_target *target, const char *list,
+                                            struct esk_client_error *error) {
+    char *copy = esk_text_copy(list);
+    char *rest = copy;
+    enum esk_client_code code = ESK_CLIENT_OK;
+    while (rest && code == ESK_CLIENT_OK) {
+        const char *address = strsep(&rest, ",");
+        code = target->server_count < ESKI_SERVERS_MAX
+                   ? parse_address(target, address + strspn(address, " "), error)
+                   : eski_client_fail(error, ESK_CLIENT_INVALID, "address: more than %d servers",
+                                      ESKI_SERVERS_MAX);
+    }
+    free(copy);
+    return code;
 }
 
 static bool is_numeric(const char *host) {
     struct in6_addr number;
     return inet_pton(AF_INET, host, &number) == 1 || inet_pton(AF_INET6, host, &number) == 1;
+}
+
+static void choose(struct eski_target *target, uint32_t server) {
+    target->server = server;
+    target->host = target->servers[server].host;
+    target->port = target->servers[server].port;
+    target->server_name = target->given_name ? target->given_name : target->host;
+    target->is_name_numeric = is_numeric(target->server_name);
+}
+
+void eski_target_turn(struct eski_target *target) {
+    choose(target, (target->server + 1) % target->server_count);
+    if (target->addresses) {
+        freeaddrinfo(target->addresses);
+        target->addresses = NULL;
+    }
 }
 
 /* Why a file has nothing for TLS, which GnuTLS's text does not tell; NULL: it looks like PEM. */
@@ -119,7 +151,7 @@ enum esk_client_code eski_target_init(struct eski_target *target,
                                       struct esk_client_error *error) {
     memset(target, 0, sizeof(*target));
     const char *address = options->address ? options->address : DEFAULT_ADDRESS;
-    enum esk_client_code code = parse_address(target, address, error);
+    enum esk_client_code code = parse_addresses(target, address, error);
     if (code != ESK_CLIENT_OK) {
         return code;
     }
@@ -129,9 +161,8 @@ enum esk_client_code eski_target_init(struct eski_target *target,
     }
     target->tls = options->tls;
     target->tls_insecure = options->tls_insecure;
-    target->server_name =
-        esk_text_copy(options->tls_server_name ? options->tls_server_name : target->host);
-    target->is_name_numeric = is_numeric(target->server_name);
+    target->given_name = options->tls_server_name ? esk_text_copy(options->tls_server_name) : NULL;
+    choose(target, 0);
     return target->tls ? load_certificates(target, options, error) : ESK_CLIENT_OK;
 }
 
@@ -142,9 +173,11 @@ void eski_target_fini(struct eski_target *target) {
     if (target->credentials) {
         gnutls_certificate_free_credentials(target->credentials);
     }
-    free(target->host);
-    free(target->port);
-    free(target->server_name);
+    for (uint32_t i = 0; i < target->server_count; i++) {
+        free(target->servers[i].host);
+        free(target->servers[i].port);
+    }
+    free(target->given_name);
     memset(target, 0, sizeof(*target));
 }
 

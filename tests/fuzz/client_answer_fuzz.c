@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Bytes from a strange broker, read by libesker in one piece and byte by byte: the callbacks must
  * see the same, each request just once, and nothing beyond what was asked for. The bits of the
- * first byte: 1 begins with the handshake, 2 has gzip, 4 numbers the produces. */
+ * first byte: 1 begins with the handshake, 2 has gzip, 4 numbers the produces, 8 asks with
+ * append, fetch and commit. */
 #include "base/assert.h"
 #include "base/hash.h"
 #include "client/pipeline_private.h"
@@ -32,6 +33,13 @@ static void see(void *context, const struct esk_pipeline_answer *answer) {
         esk_buffer_u64(&seen->text, message->offset);
         esk_buffer_u64(&seen->text, message->key ? esk_hash64(message->key, message->key_size) : 0);
         esk_buffer_u64(&seen->text, esk_hash64(message->value, message->value_size));
+        struct esk_client_header header;
+        size_t position = 0;
+        while (esk_client_header_next(message, &position, &header)) {
+            esk_buffer_append(&seen->text, header.name, header.name_size);
+            esk_buffer_append(&seen->text, header.value, header.value_size);
+        }
+        ESK_ASSERT(position == message->headers_size);
     }
     esk_buffer_u64(&seen->text, answer->batch.next_offset);
     ESK_ASSERT(!answer->echo_size || answer->echo_size == 4);
@@ -56,11 +64,18 @@ static struct esk_pipeline *make(uint8_t flags, struct seen *seen) {
          .sequence = ESK_CLIENT_SEQUENCE_NONE},
         {.value = "w", .value_size = 1, .partition = 1, .sequence = ESK_CLIENT_SEQUENCE_NONE},
     };
-    code = esk_pipeline_produce(pipeline, "t", records, 2, see, seen, NULL);
+    bool adds = (flags & 8) != 0;
+    const struct esk_client_header header = {"h", 1, "1", 1};
+    const struct esk_client_headers headers[2] = {{&header, 1}, {NULL, 0}};
+    const struct esk_client_read read = {.topic = "t", .max_records = MAX_RECORDS};
+    code = esk_pipeline_produce_with_headers(pipeline, "t", records, adds ? headers : NULL, 2, see,
+                                             seen, NULL);
     ESK_ASSERT(code == ESK_CLIENT_OK);
-    code = esk_pipeline_consume(pipeline, "t", 0, 0, MAX_RECORDS, 100, see, seen, NULL);
+    code = adds ? esk_pipeline_fetch(pipeline, &read, see, seen, NULL)
+                : esk_pipeline_consume(pipeline, "t", 0, 0, MAX_RECORDS, 100, see, seen, NULL);
     ESK_ASSERT(code == ESK_CLIENT_OK);
-    code = esk_pipeline_ping(pipeline, "ping", 4, see, seen, NULL);
+    code = adds ? esk_pipeline_commit(pipeline, "g", "t", 0, 1, see, seen, NULL)
+                : esk_pipeline_ping(pipeline, "ping", 4, see, seen, NULL);
     ESK_ASSERT(code == ESK_CLIENT_OK);
     for (uint32_t i = 0; i < pipeline->slot_count; i++) {
         pipeline->slots[i]->is_sent = true;

@@ -13,7 +13,7 @@ from harness.broker import ROOT, TIMEOUT_S
 from harness.certificates import Authority
 
 BUILD = pathlib.Path(os.environ.get("ESKER_BUILD", ROOT / "build" / "release"))
-HEADERS = ["client.h", "pipeline.h"]
+HEADERS = ["client.h", "groups.h", "pipeline.h", "records.h"]
 
 
 def run(*command, check=True, **more):
@@ -158,7 +158,7 @@ def test_the_library_shows_its_own_symbols_only(installed):
     for header in HEADERS:
         text = (ROOT / "include" / "esker" / header).read_text(encoding="utf-8")
         text = re.sub(r"/\*.*?\*/|typedef[^;]*;", "", text, flags=re.DOTALL)
-        declared |= set(re.findall(r"\b(esk_(?:client|pipeline)_\w+)\(", text))
+        declared |= set(re.findall(r"\b(esk_(?:client|consumer|pipeline)_\w+)\(", text))
     for arguments in (["-D", shared], ["-g", installed.folder / "lib" / "libesker.a"]):
         lines = run("nm", "--defined-only", *arguments).stdout.split("\n")
         shown = {line.split()[-1] for line in lines if len(line.split()) == 3}

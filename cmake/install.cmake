@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+# What is installed beside programs, library and manual pages. The documents keep their places, so
+# that the links between them hold.
+install(FILES README.md CHANGELOG.md CONTRIBUTING.md LICENSE DESTINATION share/doc/esker)
+install(DIRECTORY docs examples DESTINATION share/doc/esker USE_SOURCE_PERMISSIONS
+    PATTERN __pycache__ EXCLUDE)

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A consumer reads in rounds: one watch tells which shares have records, or waits for some; then
+ * each of those has one fetch. So a busy partition starves no other, and an idle member costs a
+ * heartbeat and a watch a second. */
+#include "client/consumer_private.h"
+
+#include <poll.h>
+
+/* Of a member with more shares than one watch takes: only the last watch of a round waits. */
+#define PARTIAL_WAIT_MS_MAX 100
+
+static bool has_records(const struct eski_share *share) {
+    return share->position != share->high_watermark;
+}
+
+static size_t count_with_records(const struct esk_consumer *consumer) {
+    size_t count = 0;
+    for (size_t i = 0; i < consumer->share_count; i++) {
+        count += has_records(&consumer->shares[i]);
+    }
+    return count;
+}
+
+static enum esk_client_code watch(struct esk_consumer *consumer, struct eski_share *shares,
+                                  size_t count, uint32_t wait_ms, struct esk_client_error *error) {
+    struct esk_es01_row rows[ESK_ES01_WATCHED_MAX];
+    struct esk_es01_query query = eski_consumer_query(consumer, ESK_ES01_WATCH);
+    struct esk_es01_query reply;
+    query.duration_ms = wait_ms;
+    query.row_count = (uint32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        rows[i] =
+            (struct esk_es01_row){shares[i].topic, shares[i].partition, shares[i].position, 0};
+    }
+    enum esk_client_code code = eski_client_ask(consumer->client, &query, rows, &reply, error);
+    if (code != ESK_CLIENT_OK) {
+        return code;
+    }
+    if (reply.row_count != count) {
+        return eski_client_doubt(error, "not one high watermark for each partition");
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        shares[i].high_watermark = esk_es01_query_row(&reply, i).high_watermark;
+    }
+    return ESK_CLIENT_OK;
+}
+
+static enum esk_client_code begin_round(struct esk_consumer *consumer, uint32_t wait_ms,
+                                        struct esk_client_error *error) {
+    struct eski_share *shares = consumer->shares;
+    size_t left = consumer->share_count;
+    consumer->turn = 0;
+    if (left == 0) {
+        (void)poll(NULL, 0, (int)wait_ms); /* more members than partitions */
+    }
+    if (count_with_records(consumer) == left) {
+        return ESK_CLIENT_OK;
+    }
+    for (; left > ESK_ES01_WATCHED_MAX; left -= ESK_ES01_WATCHED_MAX) {
+        enum esk_client_code code = watch(consumer, shares, ESK_ES01_WATCHED_MAX, 0, error);
+        if (code != ESK_CLIENT_OK) {
+            return code;
+        }
+        shares += ESK_ES01_WATCHED_MAX;
+        wait_ms = wait_ms < PARTIAL_WAIT_MS_MAX ? wait_ms : PARTIAL_WAIT_MS_MAX;
+    }
+    return watch(consumer, shares, left, count_with_records(consumer) ? 0 : wait_ms, error);
+}
+
+/* Goes on with the round, up to the first share that yields records. */
+static enum esk_client_code read_on(struct esk_consumer *consumer, const char **topic,
+                                    struct esk_client_batch *batch,
+                                    struct esk_client_error *error) {
+    while (consumer->turn < consumer->share_count) {
+        struct eski_share *share = &consumer->shares[consumer->turn++];
+        if (!has_records(share)) {
+            continue;
+        }
+        const struct esk_client_read read = {
+            .topic = consumer->topics[share->topic],
+            .partition = share->partition,
+            .offset = share->position,
+            .max_records = consumer->max_records,
+            .max_bytes = consumer->max_bytes,
+        };
+        enum esk_client_code code = esk_client_fetch(consumer->client, &read, batch, error);
+        if (code != ESK_CLIENT_OK) {
+            return code;
+        }
+        share->is_to_commit |= share->position != batch->next_offset;
+        share->position = batch->next_offset;
+        share->high_watermark = batch->high_watermark;
+        if (batch->count) {
+            *topic = read.topic;
+            eski_client_keep_answer(consumer->client, &consumer->batch_bytes);
+            break;
+        }
+    }
+    return ESK_CLIENT_OK;
+}
+
+static uint32_t ms_until(uint64_t then_ns) {
+    uint64_t now_ns = eski_clock_ns();
+    return then_ns > now_ns ? (uint32_t)((then_ns - now_ns + 999999) / 1000000) : 0;
+}
+
+enum esk_client_code esk_consumer_poll(struct esk_consumer *consumer, uint32_t wait_ms,
+                                       const char **topic, struct esk_client_batch *batch,
+                                       struct esk_client_error *error) {
+    uint64_t until_ns = eski_clock_ns() + ESKI_NS_OF_MS(wait_ms);
+    *topic = NULL;
+    *batch = (struct esk_client_batch){0};
+    for (;;) {
+        enum esk_client_code code = esk_consumer_keep_alive(consumer, error);
+        bool is_new_round = consumer->turn >= consumer->share_count;
+        if (code == ESK_CLIENT_OK && is_new_round) {
+            uint64_t next_ns = until_ns < consumer->beat_ns ? until_ns : consumer->beat_ns;
+            code = begin_round(consumer, ms_until(next_ns), error);
+        }
+        code = code ? code : read_on(consumer, topic, batch, error);
+        if (code != ESK_CLIENT_OK) {
+            consumer->beat_ns = 0; /* the group may have changed with it */
+            return code;
+        }
+        if (batch->count || (is_new_round && eski_clock_ns() >= until_ns)) {
+            return ESK_CLIENT_OK;
+        }
+    }
+}
+
+enum esk_client_code esk_consumer_commit(struct esk_consumer *consumer,
+                                         struct esk_client_error *error) {
+    /* No heartbeat comes first: work that always outlasts the time-out would never be committed. */
+    enum esk_client_code code = ESK_CLIENT_OK;
+    for (size_t i = 0; i < consumer->share_count && code == ESK_CLIENT_OK; i++) {
+        struct eski_share *share = &consumer->shares[i];
+        if (share->is_to_commit) {
+            code =
+                esk_client_commit(consumer->client, consumer->group, consumer->topics[share->topic],
+                                  share->partition, share->position, error);
+            share->is_to_commit = code != ESK_CLIENT_OK;
+        }
+    }
+    return code;
+}
