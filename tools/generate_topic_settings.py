@@ -136,7 +136,8 @@ class Setting:
     def row(self) -> str:
         plain = {
             "name": self.name, "kafka_name": self.kafka, "kafka_synonym": self.synonym,
-            "about": self.about, "allowed": self.allowed(*self.accepted), "min": self.min,
+            "about": "Has no effect here. " * self.kept + self.about,
+            "allowed": self.allowed(*self.accepted), "min": self.min,
             "max": self.max, "accepted_min": self.accepted[0], "accepted_max": self.accepted[1],
             "may_be_unlimited": self.unlimited, "is_shown": self.shown, "is_fixed": self.fixed,
             "is_kept_only": self.kept}

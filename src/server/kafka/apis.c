@@ -36,6 +36,22 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     /* records */
 
     /* topics */
+    {"Metadata", 0, 13, ESK_KAFKA_KEY, esk_kafka_metadata},
+    {"DescribeTopicPartitions", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_topic_partitions},
+    {"CreateTopics", 0, 7, ESK_KAFKA_KEY, esk_kafka_create_topics},
+    {"CreatePartitions", 0, 3, ESK_KAFKA_KEY, esk_kafka_create_partitions},
+    {"DeleteTopics", 0, 6, ESK_KAFKA_KEY, esk_kafka_delete_topics},
+    {"DescribeConfigs", 0, 4, ESK_KAFKA_KEY, esk_kafka_describe_configs},
+    {"AlterConfigs", 0, 2, ESK_KAFKA_KEY, esk_kafka_alter_configs},
+    {"IncrementalAlterConfigs", 0, 1, ESK_KAFKA_KEY, esk_kafka_incremental_alter_configs},
+    {"ListConfigResources", 0, 1, ESK_KAFKA_ADMIN, esk_kafka_list_config_resources},
+    {"DescribeCluster", 0, 2, ESK_KAFKA_KEY, esk_kafka_describe_cluster},
+    {"DescribeQuorum", 0, 2, ESK_KAFKA_ADMIN, esk_kafka_describe_quorum},
+    {"DescribeLogDirs", 0, 5, ESK_KAFKA_ADMIN, esk_kafka_describe_log_dirs},
+    {"AlterReplicaLogDirs", 0, 2, ESK_KAFKA_KEY, esk_kafka_alter_replica_log_dirs},
+    {"ElectLeaders", 0, 2, ESK_KAFKA_KEY, esk_kafka_elect_leaders},
+    {"AlterPartitionReassignments", 0, 1, ESK_KAFKA_ADMIN, esk_kafka_alter_partition_reassignments},
+    {"ListPartitionReassignments", 0, 0, ESK_KAFKA_ADMIN, esk_kafka_list_partition_reassignments},
 
     {.name = NULL},
 };

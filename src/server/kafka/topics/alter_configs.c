@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* AlterConfigs, which replaces all of a topic's configs, and IncrementalAlterConfigs, which edits
+ * them. The edits of one topic are made together or not at all. */
+#include "server/kafka/topics/configs_private.h"
+
+static struct eski_outcome begin_resource(struct eski_topic_series *series, bool is_dry_run) {
+    const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
+    if (resource.kind == ESKI_CONFIG_OF_TOPIC) {
+        series->operation.name = resource.name;
+        series->operation.is_dry_run = is_dry_run;
+    }
+    return eski_require_resource(series->call, resource, ESK_ACTION_ADMIN);
+}
+
+static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk_slice name,
+                                    int8_t edit, struct esk_slice value) {
+    struct esk_kafka_call *call = series->call;
+    struct esk_topic_config_change *change = &series->change;
+    const int16_t invalid = ESK_KAFKA_ERR_INVALID_REQUEST;
+    enum esk_setting_id id;
+    if (edit < ESKI_CONFIG_SET || edit > ESKI_CONFIG_SUBTRACT) {
+        return eski_outcome_refused(call, invalid, "%d is no operation on a config", edit);
+    }
+    if (edit != ESKI_CONFIG_DELETE && value.data == NULL) {
+        return eski_outcome_refused(call, invalid, "a config's value cannot be null");
+    }
+    if (series->operation.name.data == NULL) { /* nothing is set there, so deleting succeeds */
+        return edit == ESKI_CONFIG_DELETE
+                   ? ESKI_ACCEPTED
+                   : eski_outcome_refused(
+                         call, invalid,
+                         "only the configs of topics can be changed; the broker's are its options");
+    }
+    if (eski_config_find(name, &id) &&
+        ((change->values.given | change->reset) & ESK_SETTING_BIT(id))) {
+        return eski_outcome_refused(call, invalid, "%s is named more than once",
+                                    esk_topic_settings[id].kafka_name);
+    }
+    return eski_config_edit(call, name, edit, value, change);
+}
+
+/* --- AlterConfigs --- */
+
+typedef struct esk_kafka_alter_configs_request_alter_configs_resource replaced_resource;
+typedef struct esk_kafka_alter_configs_response_alter_configs_resource_response replaced_result;
+
+static struct eski_subject replaced_subject(const struct esk_kafka_call *call, int32_t index) {
+    const struct esk_kafka_alter_configs_request *request = call->request;
+    const replaced_resource *resource = &request->resources.items[index];
+    return (struct eski_subject){resource->resource_type, resource->resource_name};
+}
+
+static struct eski_outcome prepare_replacement(struct eski_topic_series *series) {
+    const struct esk_kafka_alter_configs_request *request = series->call->request;
+    const replaced_resource *resource = &request->resources.items[series->index];
+    struct eski_outcome outcome = begin_resource(series, request->validate_only);
+    for (int32_t i = 0; i < resource->configs.count && outcome.code == 0; i++) {
+        outcome = add_edit(series, resource->configs.items[i].name, ESKI_CONFIG_SET,
+                           resource->configs.items[i].value);
+    }
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        series->change.reset |= esk_topic_settings[id].kafka_name ? ESK_SETTING_BIT(id) : 0;
+    }
+    return outcome;
+}
+
+static void record_replacement(struct eski_topic_series *series, struct eski_outcome outcome) {
+    const struct eski_subject resource = replaced_subject(series->call, series->index);
+    ((replaced_result *)series->results)[series->result_count] =
+        (replaced_result){outcome.code, outcome.message, resource.kind, resource.name, NULL};
+}
+
+static void answer_replacements(struct eski_topic_series *series) {
+    const struct esk_kafka_alter_configs_response response = {
+        .responses = {series->results, series->result_count}};
+    esk_kafka_answer(series->call, &response);
+}
+
+void esk_kafka_alter_configs(struct esk_kafka_call *call) {
+    static const struct eski_topic_series_ops ops = {
+        .subject_of = replaced_subject,
+        .prepare = prepare_replacement,
+        .operate = esk_broker_topic_configure,
+        .invalid_code = ESK_KAFKA_ERR_INVALID_CONFIG,
+        .record = record_replacement,
+        .result_bytes = sizeof(replaced_result),
+        .finish = answer_replacements,
+    };
+    const struct esk_kafka_alter_configs_request *request = call->request;
+    eski_topic_series_run(call, &ops, request->resources.count);
+}
+
+/* --- IncrementalAlterConfigs --- */
+
+typedef struct esk_kafka_incremental_alter_configs_request_alter_configs_resource edited_resource;
+typedef struct esk_kafka_incremental_alter_configs_response_alter_configs_resource_response
+    edited_result;
+
+static struct eski_subject edited_subject(const struct esk_kafka_call *call, int32_t index) {
+    const struct esk_kafka_incremental_alter_configs_request *request = call->request;
+    const edited_resource *resource = &request->resources.items[index];
+    return (struct eski_subject){resource->resource_type, resource->resource_name};
+}
+
+static struct eski_outcome prepare_edits(struct eski_topic_series *series) {
+    const struct esk_kafka_incremental_alter_configs_request *request = series->call->request;
+    const edited_resource *resource = &request->resources.items[series->index];
+    struct eski_outcome outcome = begin_resource(series, request->validate_only);
+    for (int32_t i = 0; i < resource->configs.count && outcome.code == 0; i++) {
+        const struct esk_kafka_incremental_alter_configs_request_alterable_config *config =
+            &resource->configs.items[i];
+        outcome = add_edit(series, config->name, config->config_operation, config->value);
+    }
+    return outcome;
+}
+
+static void record_edits(struct eski_topic_series *series, struct eski_outcome outcome) {
+    const struct eski_subject resource = edited_subject(series->call, series->index);
+    ((edited_result *)series->results)[series->result_count] =
+        (edited_result){outcome.code, outcome.message, resource.kind, resource.name, NULL};
+}
+
+static void answer_edits(struct eski_topic_series *series) {
+    const struct esk_kafka_incremental_alter_configs_response response = {
+        .responses = {series->results, series->result_count}};
+    esk_kafka_answer(series->call, &response);
+}
+
+void esk_kafka_incremental_alter_configs(struct esk_kafka_call *call) {
+    static const struct eski_topic_series_ops ops = {
+        .subject_of = edited_subject,
+        .prepare = prepare_edits,
+        .operate = esk_broker_topic_configure,
+        .invalid_code = ESK_KAFKA_ERR_INVALID_CONFIG,
+        .record = record_edits,
+        .result_bytes = sizeof(edited_result),
+        .finish = answer_edits,
+    };
+    const struct esk_kafka_incremental_alter_configs_request *request = call->request;
+    eski_topic_series_run(call, &ops, request->resources.count);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The broker's configs as Kafka's tools look for them: its options under Kafka's names, and the
+ * defaults of topics. None can be changed through this door. */
+#include "server/kafka/topics/configs_private.h"
+
+#define OPTION_CONFIGS_MAX 32
+
+struct config_list {
+    struct esk_kafka_call *call;
+    struct eski_configs configs;
+};
+
+static void add_text(struct config_list *list, const char *name, enum eski_config_type type,
+                     const char *value, const char *about) {
+    ESK_ASSERT(list->configs.count < OPTION_CONFIGS_MAX);
+    list->configs.items[list->configs.count++] =
+        (struct eski_config){.name = name,
+                             .type = type,
+                             .value = esk_slice_text(value),
+                             .about = about,
+                             .source = ESKI_SOURCE_OPTION};
+}
+
+static void add_number(struct config_list *list, const char *name, enum eski_config_type type,
+                       uint64_t value, const char *about) {
+    struct esk_slice text = esk_kafka_format(list->call, "%llu", (unsigned long long)value);
+    add_text(list, name, type, esk_arena_text(&list->call->arena, text), about);
+}
+
+static void add_node(struct config_list *list) {
+    const struct esk_broker_options *options = esk_broker_shard_options(list->call->broker);
+    uint32_t node = esk_broker_node(list->call->broker);
+    add_number(list, "node.id", ESKI_CONFIG_INT, node, "This node, as in /raft.");
+    add_number(list, "broker.id", ESKI_CONFIG_INT, node, "The same as node.id.");
+    add_text(list, "process.roles", ESKI_CONFIG_LIST, "broker,controller", "A node is both.");
+    add_text(list, "log.dirs", ESKI_CONFIG_LIST, options->data_folder, "--data-dir");
+    add_number(list, "num.network.threads", ESKI_CONFIG_INT, options->shard_count, "--shards");
+    add_number(list, "log.retention.check.interval.ms", ESKI_CONFIG_LONG,
+               options->retention_interval_ms, "The time between passes of retention.");
+    add_number(list, "log.cleaner.backoff.ms", ESKI_CONFIG_LONG, options->compaction_interval_ms,
+               "The time between passes of compaction.");
+    add_number(list, "offsets.topic.num.partitions", ESKI_CONFIG_INT, options->offset_partitions,
+               "The logs that groups and their commits are spread over.");
+    add_number(list, "default.replication.factor", ESKI_CONFIG_INT, 1, "There is one node.");
+    add_text(list, "delete.topic.enable", ESKI_CONFIG_BOOLEAN, "true", "Admins may delete topics.");
+}
+
+static void add_door(struct config_list *list) {
+    const struct esk_kafka_options *door = list->call->options;
+    add_text(list, "auto.create.topics.enable", ESKI_CONFIG_BOOLEAN,
+             door->auto_create_partitions > 0 ? "true" : "false", "--auto-create-topics");
+    add_number(list, "num.partitions", ESKI_CONFIG_INT, eski_default_partitions(list->call),
+               "--auto-create-topics, or 1");
+    add_number(list, "connections.max.idle.ms", ESKI_CONFIG_LONG, door->idle_ms,
+               "--kafka-idle-timeout");
+    add_number(list, "max.connections.per.ip", ESKI_CONFIG_INT, door->connections_per_address_max,
+               "--kafka-max-connections-per-ip");
+    add_number(list, "socket.request.max.bytes", ESKI_CONFIG_INT, ESK_KAFKA_REQUEST_BYTES_MAX,
+               "The largest request.");
+}
+
+struct eski_configs eski_broker_configs(struct esk_kafka_call *call) {
+    static const struct esk_setting_values none;
+    const struct eski_configs defaults = eski_topic_configs(call, &none);
+    struct config_list list = {.call = call};
+    ESK_KAFKA_NEW(call, list.configs.items, OPTION_CONFIGS_MAX + ESK_SETTING_COUNT);
+    add_node(&list);
+    add_door(&list);
+    for (int32_t i = 0; i < defaults.count; i++) {
+        struct eski_config config = defaults.items[i];
+        config.name = config.synonym;
+        if (config.name != NULL) {
+            list.configs.items[list.configs.count++] = config;
+        }
+    }
+    return list.configs;
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A topic's settings under Kafka's names, and values as Kafka's clients write them. */
+#include "server/kafka/topics/configs_private.h"
+
+#include <ctype.h>
+
+#define SHOWN_BYTES_MAX 100 /* of a client's text in a message */
+
+static int shown_size(struct esk_slice text) {
+    return text.size < SHOWN_BYTES_MAX ? (int)text.size : SHOWN_BYTES_MAX;
+}
+
+static enum eski_config_type type_of(const struct esk_setting *setting) {
+    switch (setting->type) {
+    case ESK_SETTING_TYPE_FLAG:
+        return ESKI_CONFIG_BOOLEAN;
+    case ESK_SETTING_TYPE_CHOICE:
+        return ESKI_CONFIG_STRING;
+    case ESK_SETTING_TYPE_RATIO:
+        return ESKI_CONFIG_DOUBLE;
+    case ESK_SETTING_TYPE_SET:
+    case ESK_SETTING_TYPE_REPLICAS:
+        return ESKI_CONFIG_LIST;
+    default:
+        return setting->accepted_max <= INT32_MAX ? ESKI_CONFIG_INT : ESKI_CONFIG_LONG;
+    }
+}
+
+static struct esk_slice text_of(struct esk_kafka_call *call, enum esk_setting_id id,
+                                union esk_setting_value value, struct esk_buffer *scratch) {
+    scratch->size = 0;
+    esk_setting_format(id, value, scratch);
+    return esk_slice(esk_arena_text(&call->arena, esk_buffer_slice(scratch)), scratch->size);
+}
+
+struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
+                                       const struct esk_setting_values *values) {
+    struct eski_configs configs = {0};
+    struct esk_buffer scratch;
+    esk_buffer_init(&scratch);
+    ESK_KAFKA_NEW(call, configs.items, ESK_SETTING_COUNT);
+    esk_kafka_charge(call, ESK_SETTING_COUNT * sizeof(*configs.items));
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        const struct esk_setting *setting = &esk_topic_settings[id];
+        if (setting->kafka_name == NULL) {
+            continue;
+        }
+        bool is_given = values->given & ESK_SETTING_BIT(id);
+        struct esk_slice preset = text_of(call, id, setting->preset, &scratch);
+        configs.items[configs.count++] = (struct eski_config){
+            .name = setting->kafka_name,
+            .type = type_of(setting),
+            .value = is_given ? text_of(call, id, values->of[id], &scratch) : preset,
+            .about = setting->about,
+            .source = is_given ? ESKI_SOURCE_TOPIC : ESKI_SOURCE_DEFAULT,
+            .synonym = setting->kafka_synonym,
+            .preset = preset,
+        };
+    }
+    esk_buffer_fini(&scratch);
+    return configs;
+}
+
+/* --- resources --- */
+
+bool eski_is_config_resource(int8_t type) {
+    return type == ESKI_CONFIG_OF_TOPIC || type == ESKI_CONFIG_OF_BROKER ||
+           type == ESKI_CONFIG_OF_LOGGER || type == ESKI_CONFIG_OF_CLIENT_METRICS ||
+           type == ESKI_CONFIG_OF_GROUP;
+}
+
+struct eski_outcome eski_require_resource(struct esk_kafka_call *call, struct eski_subject resource,
+                                          enum esk_action action) {
+    struct esk_error error;
+    if (!eski_is_config_resource(resource.kind)) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                    "%d is no type of resource", resource.kind);
+    }
+    if (resource.kind == ESKI_CONFIG_OF_TOPIC) {
+        return eski_outcome_of(call, esk_caller_check(call->caller, action, resource.name, &error),
+                               &error, ESK_KAFKA_ERR_INVALID_REQUEST);
+    }
+    if (resource.kind == ESKI_CONFIG_OF_GROUP) {
+        return eski_require_admin(call, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
+    }
+    uint32_t node = esk_broker_node(call->broker);
+    bool names_node = resource.kind == ESKI_CONFIG_OF_LOGGER ||
+                      (resource.kind == ESKI_CONFIG_OF_BROKER && resource.name.size > 0);
+    if (names_node && !esk_slice_equal(resource.name, esk_kafka_format(call, "%u", node))) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                    "this is node %u, not '%.*s'", node, shown_size(resource.name),
+                                    (const char *)resource.name.data);
+    }
+    return eski_require_admin(call, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED);
+}
+
+/* --- edits --- */
+
+bool eski_config_find(struct esk_slice name, enum esk_setting_id *id) {
+    for (*id = 0; *id < ESK_SETTING_COUNT; (*id)++) {
+        const char *known = esk_topic_settings[*id].kafka_name;
+        if (known != NULL && esk_slice_equal(name, esk_slice_text(known))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct esk_slice trimmed(struct esk_slice text) {
+    while (text.size > 0 && text.data[0] <= ' ') {
+        text = esk_slice(text.data + 1, text.size - 1);
+    }
+    while (text.size > 0 && text.data[text.size - 1] <= ' ') {
+        text.size--;
+    }
+    return text;
+}
+
+/* Kafka takes spaces around a value and around the items of a list, and flags in any case. */
+static struct esk_slice normalized(struct esk_kafka_call *call, struct esk_slice text,
+                                   bool is_flag) {
+    uint8_t *plain = esk_kafka_alloc(call, text.size + 1, 1);
+    size_t size = 0;
+    struct esk_slice item;
+    while (esk_setting_split(&text, ',', &item)) {
+        item = trimmed(item);
+        for (size_t i = 0; i < item.size; i++) {
+            plain[size++] = is_flag ? (uint8_t)tolower(item.data[i]) : item.data[i];
+        }
+        plain[size++] = ',';
+    }
+    return esk_slice(plain, size - 1);
+}
+
+struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_slice name,
+                                     int8_t edit, struct esk_slice text,
+                                     struct esk_topic_config_change *change) {
+    const int16_t invalid = ESK_KAFKA_ERR_INVALID_CONFIG;
+    enum esk_setting_id id;
+    ESK_ASSERT(edit >= ESKI_CONFIG_SET && edit <= ESKI_CONFIG_SUBTRACT);
+    if (!eski_config_find(name, &id)) {
+        return edit == ESKI_CONFIG_DELETE
+                   ? ESKI_ACCEPTED
+                   : eski_outcome_refused(call, invalid, "a topic has no config '%.*s'",
+                                          shown_size(name), (const char *)name.data);
+    }
+    const struct esk_setting *setting = &esk_topic_settings[id];
+    if (edit == ESKI_CONFIG_DELETE) {
+        change->reset |= ESK_SETTING_BIT(id);
+        return ESKI_ACCEPTED;
+    }
+    if (edit != ESKI_CONFIG_SET && type_of(setting) != ESKI_CONFIG_LIST) {
+        return eski_outcome_refused(call, invalid, "%s is no list to append to or subtract from",
+                                    setting->kafka_name);
+    }
+    if (text.data == NULL || text.size > INT16_MAX) {
+        return eski_outcome_refused(call, invalid, "the value of %s is null or too long",
+                                    setting->kafka_name);
+    }
+    if (!esk_setting_parse(id, normalized(call, text, setting->type == ESK_SETTING_TYPE_FLAG),
+                           &change->values.of[id])) {
+        return eski_outcome_refused(call, invalid, "%s must be %s, not '%.*s'", setting->kafka_name,
+                                    setting->allowed, shown_size(text), (const char *)text.data);
+    }
+    change->values.given |= ESK_SETTING_BIT(id);
+    change->added |= edit == ESKI_CONFIG_APPEND ? ESK_SETTING_BIT(id) : 0;
+    change->subtracted |= edit == ESKI_CONFIG_SUBTRACT ? ESK_SETTING_BIT(id) : 0;
+    return ESKI_ACCEPTED;
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Settings under Kafka's names; the numbers are Kafka's. Results lie in the call's arena. */
+#ifndef ESK_SERVER_KAFKA_TOPICS_CONFIGS_PRIVATE_H
+#define ESK_SERVER_KAFKA_TOPICS_CONFIGS_PRIVATE_H
+
+#include "server/kafka/topics/topics_private.h"
+
+enum eski_config_resource {
+    ESKI_CONFIG_OF_TOPIC = 2,
+    ESKI_CONFIG_OF_BROKER = 4,
+    ESKI_CONFIG_OF_LOGGER = 8,
+    ESKI_CONFIG_OF_CLIENT_METRICS = 16,
+    ESKI_CONFIG_OF_GROUP = 32,
+};
+enum eski_config_edit {
+    ESKI_CONFIG_SET,
+    ESKI_CONFIG_DELETE,
+    ESKI_CONFIG_APPEND,
+    ESKI_CONFIG_SUBTRACT
+};
+enum eski_config_source { ESKI_SOURCE_TOPIC = 1, ESKI_SOURCE_OPTION = 4, ESKI_SOURCE_DEFAULT = 5 };
+enum eski_config_type {
+    ESKI_CONFIG_BOOLEAN = 1,
+    ESKI_CONFIG_STRING = 2,
+    ESKI_CONFIG_INT = 3,
+    ESKI_CONFIG_LONG = 5,
+    ESKI_CONFIG_DOUBLE = 6,
+    ESKI_CONFIG_LIST = 7,
+};
+
+struct eski_config {
+    const char *name;
+    enum eski_config_type type;
+    struct esk_slice value;
+    const char *about;
+    enum eski_config_source source;
+    const char *synonym;     /* the broker's setting that has the default, or NULL */
+    struct esk_slice preset; /* that default */
+};
+struct eski_configs {
+    struct eski_config *items;
+    int32_t count;
+};
+struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
+                                       const struct esk_setting_values *values);
+struct eski_configs eski_broker_configs(struct esk_kafka_call *call);
+
+bool eski_config_find(struct esk_slice name, enum esk_setting_id *id);
+bool eski_is_config_resource(int8_t type);
+/* Refuses what is no resource of this broker, or none that the caller may do this with. */
+struct eski_outcome eski_require_resource(struct esk_kafka_call *call, struct eski_subject resource,
+                                          enum esk_action action);
+/* Adds an edit to the change. */
+struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_slice name,
+                                     int8_t edit, struct esk_slice text,
+                                     struct esk_topic_config_change *change);
+
+#endif

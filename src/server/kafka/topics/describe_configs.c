@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* DescribeConfigs and ListConfigResources. Topics and this broker have configs; loggers, groups and
+ * client metrics have none. */
+#include "server/kafka/topics/configs_private.h"
+
+#include "model/names.h"
+
+typedef struct esk_kafka_describe_configs_request_describe_configs_resource asked_resource;
+typedef struct esk_kafka_describe_configs_response_describe_configs_result told_resource;
+typedef struct esk_kafka_describe_configs_response_describe_configs_resource_result told_config;
+typedef struct esk_kafka_describe_configs_response_describe_configs_synonym told_synonym;
+
+static struct eski_subject described_subject(const struct esk_kafka_call *call, int32_t index) {
+    const struct esk_kafka_describe_configs_request *request = call->request;
+    const asked_resource *resource = &request->resources.items[index];
+    return (struct eski_subject){resource->resource_type, resource->resource_name};
+}
+
+static struct eski_outcome find_configs(struct esk_kafka_call *call, struct eski_subject resource,
+                                        struct eski_configs *configs) {
+    struct esk_topic_view view;
+    struct esk_setting_values values;
+    struct esk_error error;
+    struct eski_outcome outcome = eski_require_resource(call, resource, ESK_ACTION_READ);
+    if (outcome.code == 0 && resource.kind == ESKI_CONFIG_OF_BROKER && resource.name.size > 0) {
+        *configs = eski_broker_configs(call);
+    }
+    if (outcome.code != 0 || resource.kind != ESKI_CONFIG_OF_TOPIC) {
+        return outcome;
+    }
+    if (esk_topic_name_check(resource.name, &error) != ESK_OK) {
+        return eski_outcome_of(call, error.code, &error, ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION);
+    }
+    if (!esk_broker_topic_find(call->broker, resource.name, &view)) {
+        return eski_require_partition(call, resource.name, 0);
+    }
+    ESK_ASSERT(esk_setting_values_read(view.settings, &values, NULL) == ESK_OK);
+    *configs = eski_topic_configs(call, &values);
+    return ESKI_ACCEPTED;
+}
+
+static bool is_config_asked(const asked_resource *resource, const char *name) {
+    const struct esk_slice key = esk_slice_text(name);
+    for (int32_t i = 0; i < resource->configuration_keys.count; i++) {
+        if (esk_slice_equal(resource->configuration_keys.items[i], key)) {
+            return true;
+        }
+    }
+    return resource->configuration_keys.count <= 0;
+}
+
+static told_config tell_config(struct esk_kafka_call *call, const struct eski_config *config,
+                               bool is_read_only) {
+    const struct esk_kafka_describe_configs_request *request = call->request;
+    told_config told = {
+        .name = esk_slice_text(config->name),
+        .value = config->value,
+        .read_only = is_read_only,
+        .config_source = (int8_t)config->source,
+        .is_default = config->source == ESKI_SOURCE_DEFAULT,
+        .config_type = (int8_t)config->type,
+    };
+    if (request->include_documentation) {
+        told.documentation = esk_slice_text(config->about);
+    }
+    if (!request->include_synonyms) {
+        return told;
+    }
+    /* Where the value may come from, the one in effect first. */
+    told_synonym *synonym =
+        ESKI_ITEMS(call, told.synonyms, !told.is_default + (config->synonym != NULL));
+    if (!told.is_default) {
+        *synonym++ =
+            (told_synonym){.name = told.name, .value = told.value, .source = told.config_source};
+    }
+    if (config->synonym != NULL) {
+        *synonym = (told_synonym){.name = esk_slice_text(config->synonym),
+                                  .value = config->preset,
+                                  .source = ESKI_SOURCE_DEFAULT};
+    }
+    return told;
+}
+
+static told_resource describe_resource(struct esk_kafka_call *call, int32_t index) {
+    const struct esk_kafka_describe_configs_request *request = call->request;
+    const struct eski_subject resource = described_subject(call, index);
+    struct eski_configs configs = {0};
+    const struct eski_outcome outcome = find_configs(call, resource, &configs);
+    told_config *told = esk_kafka_alloc(call, (size_t)configs.count, sizeof(*told));
+    int32_t count = 0;
+    for (int32_t i = 0; i < configs.count; i++) {
+        if (is_config_asked(&request->resources.items[index], configs.items[i].name)) {
+            told[count++] =
+                tell_config(call, &configs.items[i], resource.kind != ESKI_CONFIG_OF_TOPIC);
+        }
+    }
+    return (told_resource){
+        .error_code = outcome.code,
+        .error_message = outcome.code != 0 ? outcome.message : esk_slice_text(""),
+        .resource_type = resource.kind,
+        .resource_name = resource.name,
+        .configs = {told, count},
+    };
+}
+
+/* A resource is described once however often it is named: so the catalogue bounds the answer. */
+void esk_kafka_describe_configs(struct esk_kafka_call *call) {
+    const struct esk_kafka_describe_configs_request *request = call->request;
+    const enum eski_mention *mentions =
+        eski_mentions(call, request->resources.count, described_subject);
+    told_resource *results =
+        esk_kafka_alloc(call, (size_t)request->resources.count, sizeof(*results));
+    struct esk_kafka_describe_configs_response response = {.results = {results, 0}};
+    for (int32_t i = 0; i < request->resources.count; i++) {
+        if (mentions[i] != ESKI_MENTION_REPEATED) {
+            results[response.results.count++] = describe_resource(call, i);
+        }
+    }
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
+    typedef struct esk_kafka_list_config_resources_response_config_resource listed_resource;
+    const struct esk_kafka_list_config_resources_request *request = call->request;
+    struct esk_kafka_list_config_resources_response response = {0};
+    /* Each type is a bit. Version 0 asks for client metrics alone. */
+    int types = call->version > 0 && request->resource_types.count == 0 ? ~0 : 0;
+    for (int32_t i = 0; i < request->resource_types.count; i++) {
+        if (!eski_is_config_resource(request->resource_types.items[i])) {
+            response.error_code = eski_outcome_refused(call, ESK_KAFKA_ERR_UNSUPPORTED_VERSION,
+                                                       "an unknown type of resource")
+                                      .code;
+            esk_kafka_answer(call, &response);
+            return;
+        }
+        types |= request->resource_types.items[i];
+    }
+    const struct eski_topic_listing *topics =
+        types & ESKI_CONFIG_OF_TOPIC ? eski_listing_of_all(call) : eski_listing_create(call, 0);
+    bool lists_broker = types & ESKI_CONFIG_OF_BROKER;
+    listed_resource *listed =
+        ESKI_ITEMS(call, response.config_resources, topics->count + lists_broker);
+    if (lists_broker) {
+        *listed++ = (listed_resource){
+            .resource_name = esk_kafka_format(call, "%u", esk_broker_node(call->broker)),
+            .resource_type = ESKI_CONFIG_OF_BROKER};
+    }
+    for (int32_t t = 0; t < topics->count; t++) {
+        listed[t] = (listed_resource){.resource_name = topics->topics[t].name,
+                                      .resource_type = ESKI_CONFIG_OF_TOPIC};
+    }
+    esk_kafka_answer(call, &response);
+}

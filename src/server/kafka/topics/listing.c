@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The topics that a request is about, copied from the catalogue so that they outlast the turn, and
+ * the figures of their partitions. */
+#include "server/kafka/topics/topics_private.h"
+
+#include "base/list.h"
+#include "model/names.h"
+
+struct eski_topic_listing *eski_listing_create(struct esk_kafka_call *call, size_t capacity) {
+    struct eski_topic_listing *listing = esk_kafka_alloc(call, 1, sizeof(*listing));
+    listing->call = call;
+    ESK_KAFKA_NEW(call, listing->topics, capacity);
+    return listing;
+}
+
+static void copy_view(struct esk_kafka_call *call, const struct esk_topic_view *view,
+                      struct eski_listed_topic *topic) {
+    topic->name = esk_arena_copy(&call->arena, view->name);
+    memcpy(topic->uuid.bytes, view->uuid.bytes, ESK_UUID_BYTES);
+    topic->groups = view->groups;
+    topic->count = view->partition_count;
+}
+
+static void add_if_readable(void *context, const struct esk_topic_view *view) {
+    struct eski_topic_listing *listing = context;
+    if (esk_caller_may(listing->call->caller, ESK_ACTION_READ, view->name)) {
+        copy_view(listing->call, view, &listing->topics[listing->count++]);
+    }
+}
+
+struct eski_topic_listing *eski_listing_of_all(struct esk_kafka_call *call) {
+    struct eski_topic_listing *listing =
+        eski_listing_create(call, esk_broker_topic_count(call->broker));
+    esk_broker_topic_each(call->broker, add_if_readable, listing);
+    return listing;
+}
+
+struct eski_listed_topic *eski_listing_add_name(struct eski_topic_listing *listing,
+                                                struct esk_slice name) {
+    struct esk_kafka_call *call = listing->call;
+    struct eski_listed_topic *topic = &listing->topics[listing->count++];
+    struct esk_topic_view view;
+    struct esk_error error;
+    topic->name = name;
+    if (esk_caller_check(call->caller, ESK_ACTION_READ, name, &error) != ESK_OK) {
+        topic->code = esk_kafka_fail(call, error.code, error.text);
+    } else if (esk_broker_topic_find(call->broker, name, &view)) {
+        copy_view(call, &view, topic);
+    } else if (esk_topic_name_check(name, NULL) == ESK_OK) {
+        topic->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
+    } else {
+        topic->code = ESK_KAFKA_ERR_INVALID_TOPIC_EXCEPTION;
+    }
+    return topic;
+}
+
+void eski_listing_add_uuid(struct eski_topic_listing *listing, struct esk_kafka_uuid uuid) {
+    struct esk_kafka_call *call = listing->call;
+    struct eski_listed_topic *topic = &listing->topics[listing->count++];
+    struct esk_topic_view view;
+    struct esk_error error;
+    topic->uuid = uuid;
+    if (!esk_broker_topic_find_uuid(call->broker, uuid.bytes, &view)) {
+        topic->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;
+    } else if (esk_caller_check(call->caller, ESK_ACTION_READ, view.name, &error) != ESK_OK) {
+        topic->code = esk_kafka_fail(call, error.code, error.text);
+    } else {
+        copy_view(call, &view, topic);
+    }
+}
+
+static void listing_surveyed(struct esk_survey *survey) {
+    struct eski_topic_listing *listing = ESK_CONTAINER(survey, struct eski_topic_listing, survey);
+    for (int32_t t = 0; t < listing->count; t++) {
+        struct eski_listed_topic *topic = &listing->topics[t];
+        for (uint32_t p = 0; p < topic->count; p++) {
+            if (!topic->rows[p].is_found) {
+                topic->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
+                topic->count = 0;
+            }
+        }
+    }
+    listing->done(listing);
+}
+
+void eski_listing_survey(struct eski_topic_listing *listing,
+                         void (*done)(struct eski_topic_listing *listing)) {
+    struct esk_survey *survey = &listing->survey;
+    for (int32_t t = 0; t < listing->count; t++) {
+        survey->count += listing->topics[t].count;
+    }
+    if (survey->count == 0) {
+        done(listing);
+        return;
+    }
+    struct esk_survey_row *row = ESK_KAFKA_NEW(listing->call, survey->rows, survey->count);
+    esk_kafka_charge(listing->call, survey->count * sizeof(*row));
+    for (int32_t t = 0; t < listing->count; t++) {
+        struct eski_listed_topic *topic = &listing->topics[t];
+        topic->rows = row;
+        for (uint32_t p = 0; p < topic->count; p++, row++) {
+            row->group_id = esk_partition_group(&topic->groups, topic->first + p);
+        }
+    }
+    listing->done = done;
+    survey->done = listing_surveyed;
+    esk_broker_survey(listing->call->broker, survey);
+}
+
+struct eski_replicas eski_replicas_of(struct esk_kafka_call *call, uint64_t group_id) {
+    const struct esk_place place = esk_broker_place(call->broker, group_id);
+    int32_t *nodes = esk_kafka_alloc(call, place.voters.count, sizeof(*nodes));
+    for (uint32_t i = 0; i < place.voters.count; i++) {
+        nodes[i] = (int32_t)place.voters.nodes[i];
+    }
+    return (struct eski_replicas){(int32_t)place.leader, (int32_t)place.voters.count, nodes};
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Metadata: topics that are named and missing are created first, where that is allowed; then each
+ * partition's term is fetched from its shard, since that is its leader epoch. */
+#include "server/kafka/topics/topics_private.h"
+
+#include "model/names.h"
+
+#define FIRST_VERSION_BY_UUID 12
+/* Once a request has created this many, its other topics wait for the client's next one. */
+#define CREATED_PARTITIONS_MAX 100
+
+typedef struct esk_kafka_metadata_request_metadata_request_topic asked_topic;
+typedef struct esk_kafka_metadata_response_metadata_response_topic told_topic;
+typedef struct esk_kafka_metadata_response_metadata_response_partition told_partition;
+
+static void tell_topic(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
+                       told_topic *told) {
+    const struct esk_kafka_metadata_request *request = call->request;
+    told->error_code = topic->code;
+    told->name = topic->name;
+    told->topic_id = topic->uuid;
+    told->topic_authorized_operations =
+        eski_topic_operations(call, topic->name, request->include_topic_authorized_operations);
+    told_partition *partitions = ESKI_ITEMS(call, told->partitions, topic->count);
+    for (uint32_t p = 0; p < topic->count; p++) {
+        const struct eski_replicas replicas = eski_replicas_of(call, topic->rows[p].group_id);
+        partitions[p] = (told_partition){
+            .partition_index = (int32_t)p,
+            .leader_id = replicas.leader,
+            .leader_epoch = (int32_t)topic->rows[p].figures.term,
+            .replica_nodes = {replicas.nodes, replicas.count},
+            .isr_nodes = {replicas.nodes, replicas.count},
+        };
+    }
+}
+
+static void answer_metadata(struct eski_topic_listing *listing) {
+    struct esk_kafka_call *call = listing->call;
+    const struct esk_kafka_metadata_request *request = call->request;
+    const struct esk_kafka_metadata_response_metadata_response_broker self = {
+        .node_id = (int32_t)esk_broker_node(call->broker),
+        .host = esk_slice_text(call->session->host),
+        .port = call->session->port,
+    };
+    struct esk_kafka_metadata_response response = {
+        .brokers = {&self, 1},
+        .cluster_id = esk_slice_text(esk_broker_cluster_id(call->broker)),
+        .controller_id = self.node_id,
+        .cluster_authorized_operations =
+            eski_cluster_operations(call, request->include_cluster_authorized_operations),
+    };
+    told_topic *topics = ESKI_ITEMS(call, response.topics, listing->count);
+    for (int32_t t = 0; t < listing->count; t++) {
+        tell_topic(call, &listing->topics[t], &topics[t]);
+    }
+    esk_kafka_answer(call, &response);
+}
+
+static bool is_by_uuid(const asked_topic *topic) {
+    return topic->name.data == NULL || !esk_uuid_is_none(topic->topic_id.bytes);
+}
+
+static struct eski_subject asked_subject(const struct esk_kafka_call *call, int32_t index) {
+    const struct esk_kafka_metadata_request *request = call->request;
+    const asked_topic *topic = &request->topics.items[index];
+    return is_by_uuid(topic)
+               ? (struct eski_subject){1, esk_slice(topic->topic_id.bytes, ESK_UUID_BYTES)}
+               : (struct eski_subject){0, topic->name};
+}
+
+/* Tools ask for Kafka's own topics; an ordinary one of such a name would mislead them. */
+static bool is_kafkas_own(struct esk_slice name) {
+    static const char *const names[] = {"__consumer_offsets", "__transaction_state",
+                                        "__share_group_state", "__cluster_metadata"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        if (esk_slice_equal(name, esk_slice_text(names[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool asks_for_creation(const struct esk_kafka_call *call, const asked_topic *topic) {
+    const struct esk_kafka_metadata_request *request = call->request;
+    struct esk_topic_view view;
+    return request->allow_auto_topic_creation && call->options->auto_create_partitions > 0 &&
+           !is_by_uuid(topic) && !esk_broker_topic_find(call->broker, topic->name, &view) &&
+           esk_topic_name_check(topic->name, NULL) == ESK_OK && !is_kafkas_own(topic->name);
+}
+
+static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
+    const struct esk_kafka_call *call = series->call;
+    const struct esk_kafka_metadata_request *request = call->request;
+    const asked_topic *topic = &request->topics.items[series->index];
+    if (call->caller->admin && series->partitions_made < CREATED_PARTITIONS_MAX &&
+        asks_for_creation(call, topic)) {
+        series->operation.name = topic->name;
+        series->operation.partition_count = call->options->auto_create_partitions;
+        esk_setting_give(&series->change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
+    }
+    return ESKI_ACCEPTED;
+}
+
+static void list_asked(struct eski_topic_listing *listing, const asked_topic *asked) {
+    struct esk_kafka_call *call = listing->call;
+    if (!is_by_uuid(asked)) {
+        struct eski_listed_topic *topic = eski_listing_add_name(listing, asked->name);
+        if (!call->caller->admin && asks_for_creation(call, asked)) {
+            topic->code = eski_require_admin(call, ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED).code;
+        }
+    } else if (call->version >= FIRST_VERSION_BY_UUID) {
+        eski_listing_add_uuid(listing, asked->topic_id);
+    } else {
+        listing->topics[listing->count++] = (struct eski_listed_topic){
+            .code = esk_kafka_fail(call, ESK_ERR_INVALID, "this version finds topics by name only"),
+            .name = asked->name.data != NULL ? asked->name : esk_slice_text(""),
+            .uuid = asked->topic_id,
+        };
+    }
+}
+
+static void survey_asked(struct eski_topic_series *series) {
+    const struct esk_kafka_metadata_request *request = series->call->request;
+    struct eski_topic_listing *listing =
+        eski_listing_create(series->call, (size_t)request->topics.count);
+    for (int32_t i = 0; i < request->topics.count; i++) {
+        if (series->mentions[i] != ESKI_MENTION_REPEATED) {
+            list_asked(listing, &request->topics.items[i]);
+        }
+    }
+    eski_listing_survey(listing, answer_metadata);
+}
+
+void esk_kafka_metadata(struct esk_kafka_call *call) {
+    static const struct eski_topic_series_ops creations = {
+        .subject_of = asked_subject,
+        .prepare = prepare_missing,
+        .operate = esk_broker_topic_create,
+        .finish = survey_asked,
+        .takes_repeats = true,
+    };
+    const struct esk_kafka_metadata_request *request = call->request;
+    if (request->topics.count < 0 || (request->topics.count == 0 && call->version == 0)) {
+        eski_listing_survey(eski_listing_of_all(call), answer_metadata);
+    } else {
+        eski_topic_series_run(call, &creations, request->topics.count);
+    }
+}

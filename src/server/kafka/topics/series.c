@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A request that changes topics is worked off one item at a time: it holds one place in the
+ * catalogue's line however many it names. */
+#include "server/kafka/topics/topics_private.h"
+
+#include "base/list.h"
+#include "base/map.h"
+
+const enum eski_mention *
+eski_mentions(struct esk_kafka_call *call, int32_t count,
+              struct eski_subject (*subject_of)(const struct esk_kafka_call *call, int32_t index)) {
+    enum eski_mention *mentions = esk_kafka_alloc(call, (size_t)count, sizeof(*mentions));
+    struct esk_map firsts;
+    struct esk_buffer key;
+    esk_map_init(&firsts);
+    esk_buffer_init(&key);
+    for (int32_t i = 0; count > 1 && i < count; i++) {
+        struct eski_subject subject = subject_of(call, i);
+        key.size = 0;
+        esk_buffer_u8(&key, (uint8_t)subject.kind);
+        esk_buffer_append(&key, subject.name.data, subject.name.size);
+        enum eski_mention *first = esk_map_get(&firsts, esk_buffer_slice(&key));
+        if (first == NULL) {
+            esk_map_put(&firsts, esk_buffer_slice(&key), &mentions[i]);
+        } else {
+            *first = ESKI_MENTION_FIRST;
+            mentions[i] = ESKI_MENTION_REPEATED;
+        }
+    }
+    esk_buffer_fini(&key);
+    esk_map_fini(&firsts);
+    return mentions;
+}
+
+static void record_item(struct eski_topic_series *series, struct eski_outcome outcome) {
+    if (series->ops->record != NULL) {
+        series->ops->record(series, outcome);
+        series->result_count++;
+    }
+}
+
+static void item_done(struct esk_topic_operation *operation, enum esk_err err);
+
+static void run_items(struct eski_topic_series *series) {
+    for (; series->index < series->count; series->index++) {
+        enum eski_mention mention = series->mentions[series->index];
+        if (mention == ESKI_MENTION_REPEATED) {
+            continue;
+        }
+        if (series->is_abandoned) {
+            esk_kafka_close_behind(series->call, "a change of several topics was broken off");
+            esk_kafka_answer(series->call, NULL);
+            return;
+        }
+        series->change = (struct esk_topic_config_change){0};
+        series->operation =
+            (struct esk_topic_operation){.config = &series->change, .done = item_done};
+        struct eski_outcome outcome =
+            mention == ESKI_MENTION_ONLY || series->ops->takes_repeats
+                ? series->ops->prepare(series)
+                : eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                       "the request names it more than once");
+        if (outcome.code == 0 && series->operation.name.data != NULL) {
+            series->ops->operate(series->call->broker, &series->operation);
+            return;
+        }
+        record_item(series, outcome);
+    }
+    series->call->hurry = NULL;
+    series->ops->finish(series);
+}
+
+static void item_done(struct esk_topic_operation *operation, enum esk_err err) {
+    struct eski_topic_series *series =
+        ESK_CONTAINER(operation, struct eski_topic_series, operation);
+    if (err == ESK_OK && operation->partition_count > 0) {
+        series->partitions_made += operation->partition_count - operation->partition_count_before;
+    }
+    record_item(series,
+                eski_outcome_of(series->call, err, &operation->error, series->ops->invalid_code));
+    series->index++;
+    run_items(series);
+}
+
+static void abandon_items(struct esk_kafka_call *call) {
+    struct eski_topic_series *series = call->state;
+    series->is_abandoned = true;
+}
+
+void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_series_ops *ops,
+                           int32_t count) {
+    ESK_ASSERT(count >= 0);
+    struct eski_topic_series *series = esk_kafka_alloc(call, 1, sizeof(*series));
+    series->call = call;
+    series->ops = ops;
+    series->count = count;
+    series->results = esk_kafka_alloc(call, (size_t)count, ops->result_bytes);
+    series->mentions = eski_mentions(call, count, ops->subject_of);
+    call->state = series;
+    call->hurry = abandon_items;
+    run_items(series);
+}

@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Topics, configs and the cluster through the Kafka door: every version, and what Kafka cannot
+judge (other doors, keys, restarts). Its own judgement is in kafka_agreed_test.py."""
+from harness.kafka import versions
+
+TOPIC, BROKER = 2, 4
+
+
+def metadata(kafka, *names, version=12, create=False, **fields):
+    return kafka.call("Metadata", version, Topics=[{"Name": name} for name in names],
+                      AllowAutoTopicCreation=create, **fields)["Topics"]
+
+
+def pairs(configs):
+    return [{"Name": name, "Value": value} for name, value in configs.items()]
+
+
+def create(kafka, name, partitions=1, configs=None, version=7):
+    topic = {"Name": name, "NumPartitions": partitions, "ReplicationFactor": 1,
+             "Configs": pairs(configs or {})}
+    return kafka.call("CreateTopics", version, Topics=[topic])["Topics"][0]
+
+
+def grow(kafka, name, count, version=3):
+    topics = [{"Name": name, "Count": count, "Assignments": None}]
+    return kafka.call("CreatePartitions", version, Topics=topics)["Results"][0]["ErrorCode"]
+
+
+def delete(kafka, name, version=6):
+    answer = kafka.call("DeleteTopics", version, TopicNames=[name], Topics=[{"Name": name}])
+    return answer["Responses"][0]["ErrorCode"]
+
+
+def describe(kafka, name, kind=TOPIC, version=4):
+    resource = {"ResourceType": kind, "ResourceName": name, "ConfigurationKeys": None}
+    return kafka.call("DescribeConfigs", version, Resources=[resource], IncludeSynonyms=True,
+                      IncludeDocumentation=True)["Results"][0]
+
+
+def set_configs(kafka, name, version=4):
+    return {c["Name"]: c["Value"] for c in describe(kafka, name, version=version)["Configs"]
+            if (c["ConfigSource"] == 1 if version else not c["IsDefault"])}
+
+
+def alter(kafka, name, configs, api="IncrementalAlterConfigs", version=1, kind=TOPIC):
+    resource = {"ResourceType": kind, "ResourceName": name, "Configs": pairs(configs)}
+    return kafka.call(api, version, Resources=[resource])["Responses"][0]["ErrorCode"]
+
+
+def test_metadata_creates_and_lists_in_every_version(make_broker):
+    broker = make_broker("--auto-create-topics", "3")
+    kafka = broker.kafka()
+    for version in versions("Metadata"):
+        [topic] = metadata(kafka, f"t{version}", version=version, create=True)
+        assert [(p["PartitionIndex"], p["LeaderId"], p["IsrNodes"]) for p in topic["Partitions"]] \
+            == [(p, 1, [1]) for p in range(3)]
+        answer = kafka.call("Metadata", version, Topics=None if version else [])
+        assert len(answer["Topics"]) == version + 1
+        assert [f"{b['Host']}:{b['Port']}" for b in answer["Brokers"]] == [broker.door("kafka")]
+    assert broker.client().get("/topics/t0/config").json["partitioner"] == "murmur2"
+    assert metadata(kafka, "__consumer_offsets", create=True)[0]["ErrorCode"] == 3
+    many = [f"many{i}" for i in range(36)]
+    assert [t["ErrorCode"] for t in metadata(kafka, *many, create=True)] == [0] * 34 + [3] * 2
+    assert {t["ErrorCode"] for t in metadata(kafka, *many, create=True)} == {0}
+
+
+def test_no_topic_is_created_when_that_is_off(make_broker):
+    kafka = make_broker("--auto-create-topics", "0").kafka()
+    assert metadata(kafka, "t", create=True)[0]["ErrorCode"] == 3
+    assert create(kafka, "t", -1)["NumPartitions"] == 1
+
+
+def test_topics_are_made_changed_and_deleted_in_every_version(broker, client):
+    kafka = broker.kafka()
+    for version in versions("CreateTopics"):
+        assert create(kafka, f"t{version}", 2, {"retention.ms": "5"}, version)["ErrorCode"] == 0
+        assert create(kafka, f"t{version}", version=version)["ErrorCode"] == 36
+    for version in versions("CreatePartitions"):
+        assert [grow(kafka, "t0", 3 + version, version) for _ in range(2)] == [0, 37]
+    assert len(client.get("/topics/t0").json["partitions"]) == 6
+    for version in versions("DescribeConfigs"):
+        assert set_configs(kafka, "t0", version) == {"retention.ms": "5"}
+    for version in versions("IncrementalAlterConfigs"):
+        assert alter(kafka, "t0", {"flush.ms": str(version)}, version=version) == 0
+        assert set_configs(kafka, "t0") == {"retention.ms": "5", "flush.ms": str(version)}
+    for version in versions("AlterConfigs"):
+        assert alter(kafka, "t0", {"segment.ms": f"1{version}"}, "AlterConfigs", version) == 0
+        assert set_configs(kafka, "t0") == {"segment.ms": f"1{version}"}
+    assert client.get("/topics/t0/config").json["partitioner"] == "murmur2"
+    for version in versions("DeleteTopics"):
+        assert [delete(kafka, f"t{version}", version) for _ in range(2)] == [0, 3]
+    assert client.get("/topics").json["topics"] == [{"name": "t7", "partitions": 2}]
+
+
+def test_log_dirs_and_quorum_tell_what_http_tells(broker, client):
+    kafka = broker.kafka()
+    client.create_topic("t")
+    client.produce("t", "v" * 1000)
+    size = client.get("/topics/t").json["partitions"][0]["size_bytes"]
+    for version in versions("DescribeLogDirs"):
+        [folder] = kafka.call("DescribeLogDirs", version, Topics=None)["Results"]
+        assert folder["LogDir"] == str(broker.data_dir)
+        assert folder["Topics"][0]["Partitions"][0]["PartitionSize"] == size
+    assert folder["TotalBytes"] >= folder["UsableBytes"] > 0
+    for version in versions("AlterReplicaLogDirs"):
+        answer = kafka.call("AlterReplicaLogDirs", version, Dirs=[
+            {"Path": path, "Topics": [{"Name": "t", "Partitions": [0]}]}
+            for path in (folder["LogDir"], "/elsewhere")])
+        assert [r["Partitions"][0]["ErrorCode"] for r in answer["Results"]] == [0, 57]
+    catalogue = client.get("/raft").json["partitions"][0]
+    for version in versions("DescribeQuorum"):
+        asked = [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]
+        quorum = kafka.call("DescribeQuorum", version, Topics=asked)["Topics"][0]["Partitions"][0]
+        assert quorum["LeaderEpoch"] == catalogue["term"]
+        assert quorum["HighWatermark"] == catalogue["commit_index"]
+
+
+def test_settings_are_the_same_through_every_door(broker, client):
+    kafka = broker.kafka()
+    create(kafka, "t", configs={"min.cleanable.dirty.ratio": "0.01", "preallocate": "true"})
+    broker.esk("topic", "config", "t", "max_message_bytes=2MiB", "min_insync_replicas=2")
+    config = client.put("/topics/t/config", {"timestamp_type": "LogAppendTime"}).json
+    assert dict(list(config.items())[7:]) == {
+        "max_message_bytes": 2 << 20, "timestamp_type": "LogAppendTime", "min_insync_replicas": 2,
+        "min_cleanable_dirty_ratio": 0.01}
+    assert set_configs(kafka, "t") == {
+        "max.message.bytes": "2097152", "message.timestamp.type": "LogAppendTime",
+        "min.insync.replicas": "2", "min.cleanable.dirty.ratio": "0.01", "preallocate": "true"}
+    assert "0.25" in broker.esk("topic", "config", "t", "min_cleanable_dirty_ratio=.25").stdout
+    for bad in ({"min_cleanable_dirty_ratio": 1.5}, {"min_cleanable_dirty_ratio": "1"},
+                {"preallocate": True}, {"compression_type": "brotli"}, {"cleanup_policy": ""}):
+        assert next(iter(bad)) in client.put("/topics/t/config", bad).error
+    assert all(config["Documentation"] for config in describe(kafka, "t")["Configs"])
+    assert create(kafka, "u", configs={"x" + "é" * 200: "1"})["ErrorCode"] == 40
+
+
+def test_the_broker_s_configs_are_its_options(make_broker):
+    kafka = make_broker("--auto-create-topics", "4", "--kafka-idle-timeout", "2m").kafka()
+    configs = describe(kafka, "1", BROKER)["Configs"]
+    assert all(config["ReadOnly"] for config in configs)
+    assert {(c["Name"], c["Value"]) for c in configs} >= {
+        ("num.partitions", "4"), ("connections.max.idle.ms", "120000"),
+        ("log.retention.ms", "604800000")}
+    assert alter(kafka, "1", {"log.retention.ms": "1"}, kind=BROKER) == 42
+
+
+def test_ids_and_configs_survive_a_kill_and_epochs_rise(broker):
+    kafka = broker.kafka()
+    configs = {"leader.replication.throttled.replicas": "0:1,1:1", "retention.ms": "604800000"}
+    first = create(kafka, "t")["TopicId"]
+    delete(kafka, "t")
+    second = create(kafka, "t", configs=configs)["TopicId"]
+    before = kafka.call("Metadata", 12, Topics=None)
+    broker.kill9()
+    kafka = broker.start().kafka()
+    grow(kafka, "t", 2)
+    after = kafka.call("Metadata", 12, Topics=[{"TopicId": first}, {"TopicId": second}])
+    assert after["ClusterId"] == before["ClusterId"] and len(after["ClusterId"]) == 22
+    assert [(t["ErrorCode"], t["Name"]) for t in after["Topics"]] == [(100, None), (0, "t")]
+    epoch = before["Topics"][0]["Partitions"][0]["LeaderEpoch"]
+    assert [p["LeaderEpoch"] for p in after["Topics"][1]["Partitions"]] == [epoch + 1, epoch]
+    assert set_configs(kafka, "t") == configs
