@@ -16,6 +16,7 @@ void esk_batch_builder_begin(struct esk_batch_builder *builder, int64_t timestam
     *builder = (struct esk_batch_builder){
         .block = esk_block_create((uint32_t)size_hint),
         .timestamp_ms = timestamp_ms,
+        .delta_ms_max = INT64_MIN,
         .producer_id = -1,
         .producer_epoch = -1,
         .base_sequence = -1,
@@ -55,9 +56,9 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
                                    int32_t header_count) {
     uint64_t delta = (uint64_t)(uint32_t)builder->record_count << 1;
     uint64_t count = (uint64_t)(uint32_t)header_count << 1;
-    /* Attributes and timestamp delta are a byte each, both 0. */
-    uint64_t size = 2 + esk_uvarint_size(delta) + sized_bytes_size(key) + sized_bytes_size(value) +
-                    esk_uvarint_size(count);
+    uint64_t time = ((uint64_t)builder->delta_ms << 1) ^ (uint64_t)(builder->delta_ms >> 63);
+    uint64_t size = 1 + esk_uvarint_size(time) + esk_uvarint_size(delta) + sized_bytes_size(key) +
+                    sized_bytes_size(value) + esk_uvarint_size(count);
     for (int32_t i = 0; i < header_count; i++) {
         size += sized_bytes_size(name_of(&headers[i])) + sized_bytes_size(headers[i].value);
     }
@@ -70,8 +71,8 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
     }
     uint8_t *at = builder->block->data + builder->block->size;
     at = esk_store_uvarint(at, size << 1);
-    *at++ = 0;
-    *at++ = 0;
+    *at++ = 0; /* attributes */
+    at = esk_store_uvarint(at, time);
     at = esk_store_uvarint(at, delta);
     at = store_sized_bytes(at, key);
     at = store_sized_bytes(at, value);
@@ -82,6 +83,9 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
     }
     builder->block->size = (uint32_t)(at - builder->block->data);
     builder->record_count++;
+    if (builder->delta_ms > builder->delta_ms_max) {
+        builder->delta_ms_max = builder->delta_ms;
+    }
     return ESK_OK;
 }
 
@@ -95,7 +99,8 @@ struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
     esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES, 0);
     esk_store_u32(at + ESK_BATCH_AT_LAST_DELTA, (uint32_t)(builder->record_count - 1));
     esk_store_u64(at + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)builder->timestamp_ms);
-    esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP, (uint64_t)builder->timestamp_ms);
+    esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP,
+                  (uint64_t)(builder->timestamp_ms + builder->delta_ms_max));
     esk_store_u64(at + ESK_BATCH_AT_PRODUCER_ID, (uint64_t)builder->producer_id);
     esk_store_u16(at + ESK_BATCH_AT_PRODUCER_EPOCH, (uint16_t)builder->producer_epoch);
     esk_store_u32(at + ESK_BATCH_AT_BASE_SEQUENCE, (uint32_t)builder->base_sequence);

@@ -34,7 +34,8 @@
 #define ESK_SEQUENCE_WINDOW 128          /* retries recognised */
 
 /* Batches. A batch is at most a frame; what it inflates to is bounded by the body limit. */
-#define ESK_ENTRY_BYTES_MAX (16u << 20) /* a journal entry, so a stored batch too */
-#define ESK_BATCH_BYTES_MAX 2147483647  /* its length is an int32 */
+#define ESK_ENTRY_BYTES_MAX (16u << 20)    /* a journal entry, so a stored batch too */
+#define ESK_INFLATED_BYTES_MAX (64u << 20) /* the records of a compressed batch */
+#define ESK_BATCH_BYTES_MAX 2147483647     /* its length is an int32 */
 
 #endif

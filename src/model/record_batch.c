@@ -250,16 +250,24 @@ static bool headers_valid(const struct esk_record *record, uint64_t *size) {
     return !copy.headers.failed;
 }
 
-static enum esk_err check_records(struct esk_slice records, const struct esk_batch_limits *limits,
-                                  const struct esk_batch_header *header, uint64_t *record_bytes,
-                                  struct esk_error *error) {
+__attribute__((flatten)) /* every record that a Kafka client sends passes here */
+enum esk_err
+esk_batch_survey(struct esk_slice records, const struct esk_batch_limits *limits,
+                 const struct esk_batch_header *header, struct esk_batch_survey *survey,
+                 struct esk_error *error) {
+    if (header->record_count < 0 || header->last_offset_delta < 0 ||
+        header->record_count > (int64_t)header->last_offset_delta + 1 ||
+        (limits->dense && header->record_count != (int64_t)header->last_offset_delta + 1)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "batch: %d records but last offset delta %d",
+                        header->record_count, header->last_offset_delta);
+    }
     if ((uint64_t)header->record_count * ESK_RECORD_BYTES_MIN > records.size) {
         return esk_fail(error, ESK_ERR_CORRUPT, "batch: claims %d records in %zu bytes",
                         header->record_count, records.size);
     }
     struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
     struct esk_record record;
-    uint64_t total = 0;
+    struct esk_batch_survey seen = {.oldest_ms = INT64_MAX, .newest_ms = INT64_MIN};
     int64_t number = 0;
     int64_t last_delta = -1;
     for (; esk_record_next(&iterator, &record); number++) {
@@ -281,16 +289,17 @@ static enum esk_err check_records(struct esk_slice records, const struct esk_bat
             return malformed(number, "timestamp out of range", error);
         }
         last_delta = record.offset_delta;
-        total += size;
+        seen.record_bytes += size;
+        seen.oldest_ms = timestamp < seen.oldest_ms ? timestamp : seen.oldest_ms;
+        seen.newest_ms = timestamp > seen.newest_ms ? timestamp : seen.newest_ms;
+        seen.has_keyless |= record.key.data == NULL;
     }
     if (iterator.failed) {
         return number < header->record_count
                    ? malformed(number, "malformed", error)
                    : esk_fail(error, ESK_ERR_CORRUPT, "batch: bytes behind the last record");
     }
-    if (record_bytes) {
-        *record_bytes = total;
-    }
+    *survey = seen;
     return ESK_OK;
 }
 
@@ -312,18 +321,16 @@ enum esk_err esk_batch_check(struct esk_slice bytes, const struct esk_batch_limi
         return esk_fail(error, ESK_ERR_UNSUPPORTED, "batch: unknown compression codec %d",
                         (int)esk_batch_codec(header));
     }
-    if (header->record_count < 0 || header->last_offset_delta < 0 ||
-        header->record_count > (int64_t)header->last_offset_delta + 1 ||
-        (limits->dense && header->record_count != (int64_t)header->last_offset_delta + 1)) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "batch: %d records but last offset delta %d",
-                        header->record_count, header->last_offset_delta);
-    }
     struct esk_buffer scratch;
     esk_buffer_init(&scratch);
     struct esk_slice records;
     err = esk_batch_records(bytes, header, limits->inflated_bytes, &scratch, &records, error);
+    struct esk_batch_survey survey = {0};
     if (!err) {
-        err = check_records(records, limits, header, record_bytes, error);
+        err = esk_batch_survey(records, limits, header, &survey, error);
+    }
+    if (!err && record_bytes) {
+        *record_bytes = survey.record_bytes;
     }
     esk_buffer_fini(&scratch);
     return err;

@@ -93,6 +93,18 @@ enum esk_err esk_batch_check(struct esk_slice bytes, const struct esk_batch_limi
                              struct esk_batch_header *header, uint64_t *record_bytes,
                              struct esk_error *error);
 
+/* What a walk over all records of a batch saw. */
+struct esk_batch_survey {
+    uint64_t record_bytes;
+    int64_t oldest_ms; /* by the records' own times */
+    int64_t newest_ms;
+    bool has_keyless;
+};
+/* The part of esk_batch_check that looks at the records, given inflated. */
+enum esk_err esk_batch_survey(struct esk_slice records, const struct esk_batch_limits *limits,
+                              const struct esk_batch_header *header,
+                              struct esk_batch_survey *survey, struct esk_error *error);
+
 /* Stamps a batch with its place in the log. */
 void esk_batch_patch(uint8_t *batch, int64_t base_offset, int32_t leader_epoch);
 
@@ -152,11 +164,13 @@ static inline int64_t esk_record_timestamp_ms(const struct esk_batch_header *hea
 
 /* --- building --- */
 
-/* Writes records straight into the block that will be journalled, uncompressed, all with one
- * timestamp. begin, add..., then finish or abandon. One owner. */
+/* Writes records straight into the block that will be journalled, uncompressed.
+ * begin, add..., then finish or abandon. One owner. */
 struct esk_batch_builder {
     struct esk_block *block;
     int64_t timestamp_ms;
+    int64_t delta_ms; /* of the next record's time from that: 0 from begin, may be set */
+    int64_t delta_ms_max;
     int64_t producer_id; /* these three: -1 from begin, may be set before finish */
     int16_t producer_epoch;
     int32_t base_sequence;

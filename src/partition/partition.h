@@ -112,6 +112,7 @@ struct esk_read {
     uint64_t offset;
     uint64_t bytes_max;   /* of keys and values: stops behind the batch that surely reaches it */
     uint32_t records_max; /* likewise */
+    bool as_stored;       /* bytes_max is of whole batches instead */
     uint32_t wait_ms;     /* at the end of the log: done when there is a record, or then */
     /* Whose loop copies what it can from the page cache, when it is much, so that it is in the
      * cache of the processor that sends it; NULL: the partition's. */

@@ -152,6 +152,7 @@ enum esk_err esk_group_files_remove(const struct esk_storage *storage, uint64_t 
     if (err != ESK_OK) {
         esk_wrap(error, "remove %s", folder);
     } else { /* also when it was missing: a crash may have come before this */
+        eski_group_forget_loans(eski_pool_open_files(storage->pool), group_id);
         esk_pool_empty(storage->pool); /* of what retention took from the group before */
         err = eski_storage_folder_sync(storage->platform, storage->folder, error);
     }

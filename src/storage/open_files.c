@@ -6,10 +6,13 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "storage/loan.h"
 
 void eski_open_files_init(struct eski_open_files *files) {
     pthread_mutex_init(&files->lock, NULL);
     esk_list_init(&files->idle);
+    esk_u64_map_init(&files->lenders);
+    files->lent = 0;
     files->count = 0;
     files->unsynced = 0;
     files->count_max = SIZE_MAX;
@@ -17,6 +20,7 @@ void eski_open_files_init(struct eski_open_files *files) {
 
 void eski_open_files_fini(struct eski_open_files *files) {
     ESK_ASSERT(files->count == 0 && files->unsynced == 0);
+    esk_u64_map_fini(&files->lenders);
     pthread_mutex_destroy(&files->lock);
 }
 
@@ -158,4 +162,44 @@ void eski_segment_close_file(struct esk_segment *segment) {
     files->count -= file != NULL;
     pthread_mutex_unlock(&files->lock);
     esk_file_close(file);
+}
+
+/* --- loans --- */
+
+int esk_segment_lend(struct esk_segment *segment) {
+    struct eski_open_files *files = files_of(segment);
+    pthread_mutex_lock(&files->lock);
+    /* Slow clients must leave files for the writers. */
+    struct esk_file *file = files->lent < files->count_max / 4 ? segment->file : NULL;
+    if (file != NULL) {
+        files->lent++;
+        esk_u64_map_put(&files->lenders, segment->group_id, files);
+        esk_segment_retain(segment)->users++;
+        esk_list_remove(&segment->idle);
+    }
+    pthread_mutex_unlock(&files->lock);
+    return file != NULL ? file->ops->descriptor(file) : -1;
+}
+
+void esk_segment_return(struct esk_segment *segment) {
+    struct eski_open_files *files = files_of(segment);
+    pthread_mutex_lock(&files->lock);
+    ESK_ASSERT(files->lent > 0);
+    files->lent--;
+    pthread_mutex_unlock(&files->lock);
+    eski_segment_unuse(segment);
+    esk_segment_release(segment);
+}
+
+bool eski_group_has_lent(struct eski_open_files *files, uint64_t group_id) {
+    pthread_mutex_lock(&files->lock);
+    bool has_lent = esk_u64_map_get(&files->lenders, group_id) != NULL;
+    pthread_mutex_unlock(&files->lock);
+    return has_lent;
+}
+
+void eski_group_forget_loans(struct eski_open_files *files, uint64_t group_id) {
+    pthread_mutex_lock(&files->lock);
+    esk_u64_map_remove(&files->lenders, group_id);
+    pthread_mutex_unlock(&files->lock);
 }

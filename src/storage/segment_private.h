@@ -5,6 +5,7 @@
 #define ESK_STORAGE_SEGMENT_PRIVATE_H
 
 #include "base/list.h"
+#include "base/map.h"
 #include "storage/segment.h"
 
 #include <inttypes.h>
@@ -139,7 +140,11 @@ struct eski_open_files {
     size_t count;         /* of open files, and of those being opened */
     size_t unsynced;      /* of them, what must not be closed */
     size_t count_max;
+    size_t lent;                /* loans that are out, see loan.h */
+    struct esk_u64_map lenders; /* groups that ever made one */
 };
+bool eski_group_has_lent(struct eski_open_files *files, uint64_t group_id);
+void eski_group_forget_loans(struct eski_open_files *files, uint64_t group_id);
 void eski_open_files_init(struct eski_open_files *files);
 void eski_open_files_fini(struct eski_open_files *files);
 /* Closes up to `count` files that nobody uses; how many. */

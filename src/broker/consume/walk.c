@@ -3,9 +3,9 @@
  * limits end the walk, but never before the first record. */
 #include "broker/consume/walk.h"
 
-#include <inttypes.h>
+#include "model/limits.h"
 
-#define INFLATED_BYTES_MAX (64u * 1024 * 1024)
+#include <inttypes.h>
 
 void esk_consume_walk_begin(struct esk_consume_walk *walk, const struct esk_consume *consume) {
     uint64_t start = consume->start_offset;
@@ -57,8 +57,8 @@ static enum esk_err open_batch(struct esk_consume_walk *walk, bool *opened,
         }
         struct esk_slice records;
         bytes.size = walk->batch.size_bytes;
-        err = esk_batch_records(bytes, &walk->batch, INFLATED_BYTES_MAX, &walk->inflated, &records,
-                                error);
+        err = esk_batch_records(bytes, &walk->batch, ESK_INFLATED_BYTES_MAX, &walk->inflated,
+                                &records, error);
         if (err) {
             return err;
         }

@@ -22,6 +22,7 @@ struct esk_partition *eski_partition_create(struct esk_shard *shard,
     esk_list_init(&partition->settling);
     esk_list_init(&partition->retention_wait);
     esk_list_init(&partition->reads);
+    esk_list_init(&partition->watches);
     esk_list_init(&partition->awaits);
     eski_producers_init(&partition->producers, &shard->producers, spec->group_id);
     esk_tail_init(&partition->tail);

@@ -4,6 +4,7 @@
 #include "partition/log/fetch_private.h"
 
 #include "model/record_batch.h"
+#include "partition/follow.h"
 
 #include <stdlib.h>
 
@@ -45,7 +46,7 @@ void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t posi
     part->size = (uint32_t)size;
     read->bytes += size;
     read->records += records;
-    read->content += content;
+    read->content += read->as_stored ? size : content;
     read->next_offset = next_offset;
 }
 
@@ -196,7 +197,17 @@ void esk_partition_read_cancel(struct esk_read *read) {
     }
 }
 
+static void tell_watches(struct esk_partition *partition) {
+    struct esk_link *link;
+    while ((link = esk_list_first(&partition->watches)) != NULL) {
+        struct esk_watch *watch = ESK_CONTAINER(link, struct esk_watch, link);
+        esk_list_remove(link);
+        watch->changed(watch);
+    }
+}
+
 void eski_reads_wake(struct esk_partition *partition) {
+    tell_watches(partition);
     struct esk_link *link = partition->reads.next;
     while (link != &partition->reads) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
@@ -210,6 +221,7 @@ void eski_reads_wake(struct esk_partition *partition) {
 
 void eski_reads_end(struct esk_partition *partition, enum esk_err err) {
     struct esk_link *link;
+    tell_watches(partition);
     while ((link = esk_list_first(&partition->reads)) != NULL) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         stop_waiting(read);

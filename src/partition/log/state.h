@@ -112,8 +112,9 @@ struct esk_partition {
     struct esk_link settling;         /* in the shard's list of those that retention waits for */
     struct esk_link retention_wait;   /* in its list of those that the pass that runs waits for */
 
-    struct esk_link reads; /* waiting at the end */
-    uint32_t busy;         /* pending entries, jobs and fetches that point here */
+    struct esk_link reads;   /* waiting at the end */
+    struct esk_link watches; /* of struct esk_watch */
+    uint32_t busy;           /* pending entries, jobs and fetches that point here */
     bool serving, removed;
     struct esk_partition_creation *creation;
     bool headless;            /* recovery: files below the first segment were on their way out, */

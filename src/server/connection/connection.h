@@ -101,6 +101,16 @@ void esk_connection_write_block(struct esk_connection *connection, struct esk_bl
 /* The bytes are the door's: they stay as they are until all output is sent (output_bytes is 0), or
  * `closed`. A door that lends wakes the connection; it is served again then until all is sent. */
 void esk_connection_lend(struct esk_connection *connection, struct esk_slice bytes);
+/* Bytes of a file that are in the page cache. `done` is called when they are sent or dropped. */
+struct esk_file_bytes {
+    int descriptor;
+    uint64_t position;
+    void (*done)(void *context);
+    void *context;
+};
+bool esk_connection_sends_files(const struct esk_connection *connection); /* not through TLS */
+void esk_connection_write_file(struct esk_connection *connection,
+                               const struct esk_file_bytes *bytes, size_t size);
 /* Sends now what the socket takes, within the bound of a turn; from inside `serve`, or outside. */
 void esk_connection_flush(struct esk_connection *connection);
 /* An empty block of ESK_CONNECTION_BLOCK_BYTES from the shard's pool, owned; write it or give it

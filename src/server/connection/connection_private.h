@@ -86,8 +86,9 @@ struct esk_server {
 
 struct eski_slice {
     const uint8_t *data;
-    size_t size;             /* may be 0, in the middle of the queue */
-    struct esk_block *block; /* goes with the slice; NULL: the bytes are the door's */
+    size_t size;                 /* may be 0, in the middle of the queue */
+    struct esk_block *block;     /* goes with the slice; NULL: the bytes are the door's */
+    struct esk_file_bytes *file; /* in place of data and block; owned */
 };
 #define ESKI_SLICES_INLINE 4
 
@@ -129,7 +130,8 @@ struct esk_connection {
     struct eski_slice *slices; /* a queue: head .. head + count */
     uint32_t slice_head;
     uint32_t slice_count;
-    uint32_t slice_capacity; /* a power of two */
+    uint32_t slice_capacity;            /* a power of two */
+    const struct esk_block *open_block; /* the last slice's, if it is the layer's own */
     size_t output_bytes;
     size_t output_bytes_max; /* more of them, and the client is dropped; 0: no bound */
     struct eski_slice slices_inline[ESKI_SLICES_INLINE];
@@ -182,7 +184,11 @@ void eski_server_connection_freed(struct esk_server *server);
 /* socket.c: the one place where bytes meet the socket, or TLS. A read sets whether more can be
  * read at once. */
 ssize_t eski_socket_read(struct esk_connection *connection, void *bytes, size_t size);
-ssize_t eski_socket_write(struct esk_connection *connection, const struct iovec *pieces, int count);
+/* has_more: the bytes need no packet of their own. */
+ssize_t eski_socket_write(struct esk_connection *connection, const struct iovec *pieces, int count,
+                          bool has_more);
+ssize_t eski_socket_write_file(struct esk_connection *connection,
+                               const struct esk_file_bytes *bytes, size_t size);
 /* Ends our side. 0, or -1 with errno as above. */
 int eski_socket_finish(struct esk_connection *connection);
 

@@ -109,12 +109,18 @@ static void append(struct esk_connection *connection, const uint8_t *data, size_
     if (connection->slice_count == connection->slice_capacity) {
         grow(connection);
     }
-    *slice_at(connection, connection->slice_count++) = (struct eski_slice){data, size, block};
+    *slice_at(connection, connection->slice_count++) = (struct eski_slice){data, size, block, NULL};
     connection->output_bytes += size;
+    connection->open_block = NULL;
 }
 
 static void drop_first(struct esk_connection *connection) {
     struct esk_block *block = slice_at(connection, 0)->block;
+    struct esk_file_bytes *file = slice_at(connection, 0)->file;
+    if (file) {
+        file->done(file->context);
+        free(file);
+    }
     if (block) {
         give_back(connection->shard, block);
     }
@@ -146,8 +152,7 @@ static struct eski_slice *open_tail(struct esk_connection *connection, size_t si
     }
     struct eski_slice *tail = slice_at(connection, connection->slice_count - 1);
     const struct esk_block *block = tail->block;
-    bool fits =
-        block && block->capacity == ESKI_BLOCK_BYTES_SMALL && block->capacity - block->size >= size;
+    bool fits = block && block == connection->open_block && block->capacity - block->size >= size;
     return fits ? tail : NULL;
 }
 
@@ -157,6 +162,7 @@ uint8_t *esk_connection_reserve(struct esk_connection *connection, size_t size) 
     if (!tail) {
         struct esk_block *block = pool_take(&connection->shard->small);
         append(connection, block->data, 0, block);
+        connection->open_block = block;
         tail = slice_at(connection, connection->slice_count - 1);
     }
     return tail->block->data + tail->block->size;
@@ -193,6 +199,20 @@ void esk_connection_lend(struct esk_connection *connection, struct esk_slice byt
     append(connection, bytes.data, bytes.size, NULL);
 }
 
+bool esk_connection_sends_files(const struct esk_connection *connection) {
+    return connection->tls == NULL;
+}
+
+void esk_connection_write_file(struct esk_connection *connection,
+                               const struct esk_file_bytes *bytes, size_t size) {
+    ESK_ASSERT(esk_connection_sends_files(connection));
+    ESK_ASSERT(size > 0);
+    struct esk_file_bytes *file = esk_alloc(sizeof *file);
+    *file = *bytes;
+    append(connection, NULL, size, NULL);
+    slice_at(connection, connection->slice_count - 1)->file = file;
+}
+
 size_t esk_connection_output_bytes(const struct esk_connection *connection) {
     return connection->output_bytes;
 }
@@ -204,7 +224,11 @@ static void sent(struct esk_connection *connection, size_t size) {
     while (connection->slice_count) {
         struct eski_slice *slice = slice_at(connection, 0);
         if (slice->size > size) {
-            slice->data += size;
+            if (slice->file) {
+                slice->file->position += size;
+            } else {
+                slice->data += size;
+            }
             slice->size -= size;
             return;
         }
@@ -216,28 +240,42 @@ static void sent(struct esk_connection *connection, size_t size) {
     }
 }
 
+/* One write of at most `most` bytes: a file's, or all up to the next file's. */
+static ssize_t write_front(struct esk_connection *connection, size_t most) {
+    const struct eski_slice *first = slice_at(connection, 0);
+    if (first->file) { /* a short one may be the file's doing, and no event would follow */
+        ssize_t result = eski_socket_write_file(connection, first->file,
+                                                first->size < most ? first->size : most);
+        connection->writable = result > 0;
+        return result;
+    }
+    struct iovec pieces[PIECES_PER_WRITE];
+    uint32_t count = 0;
+    size_t size = 0;
+    bool is_before_file = false;
+    for (; count < connection->slice_count && count < PIECES_PER_WRITE && size < most; count++) {
+        const struct eski_slice *slice = slice_at(connection, count);
+        if (slice->file) {
+            is_before_file = true;
+            break;
+        }
+        size_t piece = slice->size < most - size ? slice->size : most - size;
+        pieces[count] = (struct iovec){(uint8_t *)(uintptr_t)slice->data, piece};
+        size += piece;
+    }
+    ssize_t result = eski_socket_write(connection, pieces, (int)count, is_before_file);
+    connection->writable = result == (ssize_t)size;
+    return result;
+}
+
 bool eski_output_flush(struct esk_connection *connection) {
     size_t limit = connection->tls ? BYTES_PER_FLUSH_TLS : BYTES_PER_FLUSH;
     size_t total = 0;
     while (connection->output_bytes && connection->writable && total < limit) {
-        struct iovec pieces[PIECES_PER_WRITE];
-        int count = 0;
-        size_t size = 0;
-        size_t most = limit - total;
-        for (uint32_t i = 0; i < connection->slice_count && count < PIECES_PER_WRITE; i++) {
-            const struct eski_slice *slice = slice_at(connection, i);
-            size_t piece = slice->size < most - size ? slice->size : most - size;
-            pieces[count++] = (struct iovec){(uint8_t *)(uintptr_t)slice->data, piece};
-            size += piece;
-            if (size == most) {
-                break;
-            }
-        }
-        ssize_t result = eski_socket_write(connection, pieces, count);
+        ssize_t result = write_front(connection, limit - total);
         if (result < 0 && errno != EAGAIN) {
             return false;
         }
-        connection->writable = result == (ssize_t)size;
         if (result > 0) {
             connection->stall_due_tick = 0; /* counted anew from this progress */
             sent(connection, (size_t)result);

@@ -4,6 +4,7 @@
 #include "server/connection/tls_private.h"
 
 #include <errno.h>
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 
 ssize_t eski_socket_read(struct esk_connection *connection, void *bytes, size_t size) {
@@ -20,8 +21,8 @@ ssize_t eski_socket_read(struct esk_connection *connection, void *bytes, size_t 
     return count;
 }
 
-ssize_t eski_socket_write(struct esk_connection *connection, const struct iovec *pieces,
-                          int count) {
+ssize_t eski_socket_write(struct esk_connection *connection, const struct iovec *pieces, int count,
+                          bool has_more) {
     if (connection->tls) {
         if (connection->tls->state == ESKI_TLS_ESTABLISHED) {
             return eski_tls_write(connection, pieces, count);
@@ -33,8 +34,22 @@ ssize_t eski_socket_write(struct esk_connection *connection, const struct iovec 
                              .msg_iovlen = (size_t)count};
     ssize_t sent;
     do {
-        sent = sendmsg(connection->fd, &message, MSG_NOSIGNAL);
+        sent = sendmsg(connection->fd, &message, MSG_NOSIGNAL | (has_more ? MSG_MORE : 0));
     } while (sent < 0 && errno == EINTR);
+    return sent;
+}
+
+ssize_t eski_socket_write_file(struct esk_connection *connection,
+                               const struct esk_file_bytes *bytes, size_t size) {
+    off_t position = (off_t)bytes->position;
+    ssize_t sent;
+    do {
+        sent = sendfile(connection->fd, bytes->descriptor, &position, size);
+    } while (sent < 0 && errno == EINTR);
+    if (sent == 0) { /* the file was cut: its topic is being deleted */
+        errno = ENODATA;
+        return -1;
+    }
     return sent;
 }
 

@@ -34,6 +34,8 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"DescribeProducers", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_producers},
 
     /* records */
+    {"Produce", 0, 13, ESK_KAFKA_KEY, esk_kafka_produce},
+    {"Fetch", 0, 18, ESK_KAFKA_KEY, esk_kafka_fetch},
 
     /* topics */
     {"Metadata", 0, 13, ESK_KAFKA_KEY, esk_kafka_metadata},

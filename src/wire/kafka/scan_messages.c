@@ -3,6 +3,7 @@
  */
 #include "model/codec.h"
 #include "model/record_batch.h"
+#include "wire/kafka/message_set.h"
 #include "wire/kafka/scan_private.h"
 
 #include <string.h>
@@ -29,43 +30,6 @@ struct message {
     unsigned codec;
     bool damaged; /* its CRC is another */
 };
-
-/* --- LZ4 of magic 0 -------------------------------------------------------------------------- */
-
-#define LZ4_MAGIC_BYTES 4
-#define LZ4_HAS_SIZE 8       /* bits of the first byte behind the magic */
-#define LZ4_HAS_DICTIONARY 1 /* its id */
-
-/* XXH32 with seed 0 of fewer than 16 bytes. */
-static uint32_t hash_descriptor(const uint8_t *at, size_t size) {
-    uint32_t hash = 374761393U + (uint32_t)size;
-    for (; size >= 4; size -= 4, at += 4) {
-        hash += __builtin_bswap32(esk_load_u32(at)) * 3266489917U;
-        hash = (hash << 17 | hash >> 15) * 668265263U;
-    }
-    for (; size > 0; size--, at++) {
-        hash += *at * 374761393U;
-        hash = (hash << 11 | hash >> 21) * 2654435761U;
-    }
-    hash = (hash ^ hash >> 15) * 2246822519U;
-    hash = (hash ^ hash >> 13) * 3266489917U;
-    return hash ^ hash >> 16;
-}
-
-/* Clients of magic 0 took the frame's magic into the checksum of its descriptor, so Kafka does not
- * look at it. The library does: it gets a copy with the right one. */
-static struct esk_slice mend_lz4(struct esk_slice frame, struct esk_buffer *copy) {
-    if (frame.size < LZ4_MAGIC_BYTES + 3)
-        return frame;
-    uint8_t flags = frame.data[LZ4_MAGIC_BYTES];
-    size_t size = 2 + (flags & LZ4_HAS_SIZE ? 8U : 0U) + (flags & LZ4_HAS_DICTIONARY ? 4U : 0U);
-    if (frame.size <= LZ4_MAGIC_BYTES + size)
-        return frame;
-    esk_buffer_append(copy, frame.data, frame.size);
-    uint8_t *descriptor = copy->data + LZ4_MAGIC_BYTES;
-    descriptor[size] = (uint8_t)(hash_descriptor(descriptor, size) >> 8);
-    return esk_buffer_slice(copy);
-}
 
 /* --- messages inside a message --------------------------------------------------------------- */
 
@@ -104,7 +68,7 @@ static bool scan_inner_messages(struct esk_kafka_scan *scan, struct esk_kafka_no
     field->integer = message->codec;
     field->part = ESK_KAFKA_PART_INFLATED;
     struct esk_slice input = message->magic == 0 && message->codec == ESK_CODEC_LZ4
-                                 ? mend_lz4(field->bytes, &copy)
+                                 ? esk_message_mend_lz4(field->bytes, &copy)
                                  : field->bytes;
     bool good = eski_scan_inflate(scan, field, input, message->codec, &inner);
     esk_buffer_fini(&copy);

@@ -12,8 +12,10 @@ void eski_kafka_answers_write(struct eski_kafka_client *client) {
         if (!request->is_ended) {
             return;
         }
-        if (esk_connection_is_open(connection)) {
-            esk_connection_write(connection, request->answer.data, request->answer.size);
+        esk_connection_write(connection, request->answer.data, request->answer.size);
+        request->answer.size = 0;
+        if (esk_connection_output_bytes(connection) >= ESK_CONNECTION_OUTPUT_BYTES_MAX) {
+            return; /* its memory counts until the client has read most of it */
         }
         eski_kafka_request_destroy(request);
     }
@@ -82,9 +84,9 @@ void esk_kafka_answer(struct esk_kafka_call *call, const void *response) {
     end_call(request);
 }
 
-void esk_kafka_answer_records(struct esk_kafka_call *call, const void *response,
-                              void (*send)(struct esk_connection *connection,
-                                           struct esk_slice records)) {
+void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
+                            void (*send)(struct esk_connection *connection,
+                                         struct esk_slice records)) {
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     struct esk_connection *connection = call->session->connection;
     struct esk_buffer *head = &request->answer;
@@ -110,7 +112,6 @@ void esk_kafka_answer_records(struct esk_kafka_call *call, const void *response,
     }
     head->size = 0;
     esk_kafka_pieces_fini(&pieces);
-    end_call(request);
 }
 
 int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char *text) {

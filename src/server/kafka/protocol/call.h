@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One request of a Kafka client, as the handler of its API sees it. All in the connection's loop.
  *
- * A handler ends its call exactly once, at once or later, with esk_kafka_answer or one of its
- * kin; also when the client has gone meanwhile. Until then the call, its request, its arena and its
+ * A handler ends its call exactly once, at once or later, with esk_kafka_answer,
+ * also when the client has gone meanwhile. Until then the call, its request, its arena and its
  * session stay; afterwards none of them may be touched. As in Kafka, a connection's next request
  * begins when this one has ended, but see esk_kafka_overlap. */
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_CALL_H
@@ -31,7 +31,9 @@ struct esk_kafka_session {
     char client_host[48]; /* as Kafka shows it: "/127.0.0.1" */
     /* While set, frames have no header: the request is a struct esk_slice, and so is the answer. */
     void (*bare_handler)(struct esk_kafka_call *call);
-    void *sasl; /* of an authentication; one allocation, freed with the connection */
+    void *sasl;  /* of an authentication; one allocation, freed with the connection */
+    void *fetch; /* of a fetch session, which end_fetch frees */
+    void (*end_fetch)(struct esk_kafka_session *session);
 };
 
 /* The connection answers to this caller from now on, and ends when its key is revoked. Takes it. */
@@ -69,11 +71,12 @@ int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char
  * is null, and a null where the version has none is our fault: logged, and the connection ends.
  * NULL: nothing is sent. */
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response);
-/* The same, where a `records` member that is not empty stands for bytes that lie elsewhere: `send`
- * gets it and queues as many on the connection. Not for calls that overlap. */
-void esk_kafka_answer_records(struct esk_kafka_call *call, const void *response,
-                              void (*send)(struct esk_connection *connection,
-                                           struct esk_slice records));
+/* Before an answer of NULL: sends a response in which a `records` member that is not empty stands
+ * for bytes that lie elsewhere: `send` gets it and queues as many on the connection. Not for calls
+ * that overlap. */
+void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
+                            void (*send)(struct esk_connection *connection,
+                                         struct esk_slice records));
 
 /* Before the answer: it is the connection's last. The reason goes to the log. */
 void esk_kafka_close_behind(struct esk_kafka_call *call, const char *reason);

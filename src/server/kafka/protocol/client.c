@@ -64,6 +64,9 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
     esk_key_watch_end(&client->watch);
     esk_caller_release(&client->session.caller);
     free(client->session.sasl);
+    if (client->session.fetch != NULL) {
+        client->session.end_fetch(&client->session);
+    }
     free(client);
     esk_connection_release(connection);
 }

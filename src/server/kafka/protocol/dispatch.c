@@ -7,7 +7,6 @@
 
 /* What the structs of one request may take: some 200,000 partitions of a Fetch. */
 #define DECODED_BYTES_MAX (16u << 20)
-#define UNCHARGED_BYTES_MAX (64 * 1024)
 
 static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_error *error) {
     struct esk_kafka_call *call = &request->call;
@@ -77,9 +76,6 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     call->arena.limit_bytes = DECODED_BYTES_MAX;
     enum esk_err err = decode_frame(request, &error);
     call->arena.limit_bytes = 0;
-    if (call->arena.bytes > UNCHARGED_BYTES_MAX) {
-        esk_kafka_charge(call, call->arena.bytes);
-    }
     if (err != ESK_OK) {
         request->is_failed = true;
         esk_kafka_close_behind(call, error.text);

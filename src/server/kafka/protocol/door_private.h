@@ -31,6 +31,7 @@ struct eski_kafka_request {
     uint32_t frame_bytes;    /* as announced */
     struct esk_buffer frame; /* as far as it came */
     uint64_t charged_bytes;
+    uint64_t arena_charged_bytes;  /* of these */
     struct esk_memory_claim claim; /* for the rest of the frame, when memory is short */
     bool is_claiming;
 
@@ -110,7 +111,7 @@ struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *c
 void eski_kafka_request_destroy(struct eski_kafka_request *request);
 void eski_kafka_pool_fini(struct eski_kafka_shard *shard);
 
-/* answer.c: sends the answers whose turn it is, or drops them when the client has gone. */
+/* answer.c: sends the answers whose turn it is. */
 void eski_kafka_answers_write(struct eski_kafka_client *client);
 
 /* dispatch.c: decodes a whole frame and runs its handler. */

@@ -10,7 +10,8 @@
 #include <stdlib.h>
 
 #define POOL_MAX 128
-#define BYTES_KEPT 4096 /* of each buffer of a request in the pool */
+#define UNCHARGED_BYTES_MAX (16 * 1024) /* of an arena */
+#define BYTES_KEPT 4096                 /* of each buffer of a request in the pool */
 
 struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *client) {
     struct eski_kafka_shard *shard = client->shard;
@@ -81,6 +82,11 @@ void eski_kafka_pool_fini(struct eski_kafka_shard *shard) {
 void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
     void *room = esk_arena_alloc_array(&call->arena, count, size);
     ESK_ASSERT(room != NULL); /* also: the count was not that of a null array */
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    if (call->arena.bytes > request->arena_charged_bytes + UNCHARGED_BYTES_MAX) {
+        esk_kafka_charge(call, call->arena.bytes - request->arena_charged_bytes);
+        request->arena_charged_bytes = call->arena.bytes;
+    }
     return memset(room, 0, count * size);
 }
 

@@ -5,4 +5,7 @@
 
 #include "server/kafka/protocol/call.h"
 
+void esk_kafka_produce(struct esk_kafka_call *call);
+void esk_kafka_fetch(struct esk_kafka_call *call);
+
 #endif

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reading many partitions at once, in whole batches as they are stored, and waiting until they have
+ * enough together. An operation as in broker.h. */
+#ifndef ESK_BROKER_CONSUME_GATHER_H
+#define ESK_BROKER_CONSUME_GATHER_H
+
+#include "partition/follow.h"
+
+struct esk_broker_shard;
+
+/* Batches in memory, or in a file. Whoever takes one over zeroes it. */
+struct esk_gathered {
+    struct esk_read_part memory; /* block NULL: it is the span */
+    struct esk_span span;
+};
+
+struct esk_gather_item {
+    uint64_t group_id;
+    uint64_t offset; /* in; out: behind what was read */
+    uint32_t bytes_max;
+    int32_t leader_epoch; /* that the client takes for the current one; -1: any */
+    /* In: an item with an error is not read. Out: ESK_ERR_OUT_OF_RANGE, _NOT_FOUND, _EPOCH_FENCED,
+     * _EPOCH_UNKNOWN, or that of a read. */
+    enum esk_err err;
+    /* out; zero at first, as the rest */
+    uint64_t start_offset;
+    uint64_t high_watermark;
+    uint32_t bytes;
+    struct esk_buffer parts; /* of struct esk_gathered */
+    /* internal */
+    struct eski_gather_leg *leg;
+    struct esk_gather_item *next; /* of the leg */
+    struct esk_watch watch;
+};
+
+struct esk_gather {
+    struct esk_gather_item *items; /* earlier ones are served first */
+    size_t count;
+    uint32_t bytes_min;
+    uint32_t bytes_max; /* only the very first batch may go beyond it, or beyond its item's */
+    uint32_t wait_ms;   /* for bytes_min; an error in any item ends the wait too */
+    bool takes_spans;
+    void (*done)(struct esk_gather *gather);
+    /* internal */
+    struct esk_broker_shard *home;
+    struct eski_gather_leg *legs; /* by shard */
+    uint32_t mails_out;
+    bool is_ending;
+    struct esk_timer timer;
+    atomic_uint_fast64_t found_bytes;
+};
+void esk_broker_gather(struct esk_broker_shard *shard, struct esk_gather *gather);
+/* Before done: it comes soon, with what there is. */
+void esk_gather_hurry(struct esk_gather *gather);
+/* After done, of each item; any thread. */
+void esk_gather_item_release(struct esk_gather_item *item);
+
+static inline struct esk_gathered *esk_gather_parts(const struct esk_gather_item *item,
+                                                    size_t *count) {
+    *count = item->parts.size / sizeof(struct esk_gathered);
+    return (void *)item->parts.data;
+}
+
+#endif

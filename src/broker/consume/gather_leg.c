@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A leg of a gather in the shard that owns its partitions. It looks at the items that are due, one
+ * after the other. One that has all of its log watches it, and is due again when that changes; one
+ * that leaves records behind, or fails, ends the waiting, since the client has work to do. */
+#include "broker/consume/gather_private.h"
+
+#include "model/record_batch.h"
+
+#define ITEMS_PER_TURN 512
+
+static void resume(struct eski_gather_leg *leg) {
+    if (leg->is_waiting) {
+        leg->is_waiting = false;
+        eski_post(leg->owner, &leg->mail, eski_gather_leg_run);
+    }
+}
+
+void eski_gather_leg_recall(struct eski_gather_leg *leg) {
+    leg->may_wait = false;
+    resume(leg);
+}
+
+static void on_changed(struct esk_watch *watch) {
+    struct eski_gather_leg *leg = ESK_CONTAINER(watch, struct esk_gather_item, watch)->leg;
+    esk_list_append(&leg->due, &watch->link);
+    resume(leg);
+}
+
+static uint32_t room_of(const struct esk_gather_item *item) {
+    const struct eski_gather_leg *leg = item->leg;
+    uint32_t own = item->bytes_max > item->bytes ? item->bytes_max - item->bytes : 0;
+    uint32_t shared = leg->bytes_max > leg->bytes ? leg->bytes_max - leg->bytes : 0;
+    return own < shared ? own : shared;
+}
+
+static void count_bytes(struct esk_gather_item *item, uint32_t bytes) {
+    item->bytes += bytes;
+    item->leg->bytes += bytes;
+}
+
+static void add_part(struct esk_gather_item *item, const struct esk_gathered *part) {
+    esk_buffer_append(&item->parts, part, sizeof *part);
+    atomic_fetch_add(&item->leg->gather->found_bytes, part->memory.size + part->span.size);
+}
+
+/* Takes the batches of a part that fit; false: not all did. */
+static bool take_batches(struct esk_gather_item *item, const struct esk_read_part *part) {
+    struct esk_gathered taken = {.memory = {.position = part->position}};
+    const uint8_t *bytes = part->block->data + part->position;
+    struct esk_batch_header header;
+    while (taken.memory.size < part->size &&
+           esk_batch_frame(bytes + taken.memory.size, part->size - taken.memory.size, &header) ==
+               NULL &&
+           (header.size_bytes <= room_of(item) || item->leg->bytes == 0)) {
+        taken.memory.size += header.size_bytes;
+        count_bytes(item, header.size_bytes);
+        item->offset = (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1;
+    }
+    if (taken.memory.size > 0) {
+        /* A few bytes must not keep a large read of a file in memory. */
+        bool is_copied = taken.memory.size < part->block->size / 4;
+        taken.memory.block = is_copied ? esk_block_copy(esk_slice(bytes, taken.memory.size))
+                                       : esk_block_retain(part->block);
+        taken.memory.position = is_copied ? 0 : part->position;
+        add_part(item, &taken);
+    }
+    return taken.memory.size == part->size;
+}
+
+/* With less room left than a partition with a backlog may take, the next partition would most
+ * likely be read for nothing. */
+static void close_if_nearly_full(struct eski_gather_leg *leg, const struct esk_gather_item *item) {
+    if (item->offset < item->high_watermark && leg->bytes > leg->bytes_max / 2 &&
+        (uint64_t)leg->bytes + item->bytes_max > leg->bytes_max) {
+        leg->bytes_max = leg->bytes;
+    }
+}
+
+/* Behind each look at an item. partition may be NULL with an error. */
+static void watch_or_end(struct esk_gather_item *item, struct esk_partition *partition) {
+    close_if_nearly_full(item->leg, item);
+    item->watch.changed = on_changed;
+    item->leg->may_wait = item->leg->may_wait && item->err == ESK_OK &&
+                          item->offset >= item->high_watermark &&
+                          esk_partition_watch(partition, &item->watch);
+}
+
+static void on_read(struct esk_read *read, enum esk_err err) {
+    struct eski_gather_leg *leg = ESK_CONTAINER(read, struct eski_gather_leg, read);
+    struct esk_gather_item *item = leg->current;
+    struct esk_partition *partition = esk_shard_find(leg->owner->log, item->group_id);
+    item->start_offset = read->start_offset;
+    item->high_watermark = read->high_watermark;
+    /* A read passes over what retention took meanwhile; this client is to hear of it. */
+    item->err = partition == NULL                   ? ESK_ERR_NOT_FOUND
+                : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
+                                                    : err;
+    if (err == ESK_ERR_CORRUPT || err == ESK_ERR_IO) {
+        ESK_LOG(leg->owner->broker->options.log, ESK_LOG_ERROR, "read-failed", read->error.text,
+                esk_field_u64("offset", item->offset));
+    }
+    uint32_t taken = 0;
+    while (taken < read->part_count && take_batches(item, &read->parts[taken])) {
+        taken++;
+    }
+    if (taken == read->part_count) {
+        item->offset = read->next_offset; /* also behind a gap that compaction left */
+    }
+    esk_read_release(read);
+    watch_or_end(item, partition);
+    leg->is_reading = false;
+    if (!leg->is_read_early) {
+        eski_post(leg->owner, &leg->mail, eski_gather_leg_run);
+    }
+}
+
+static void start_read(struct esk_gather_item *item, struct esk_partition *partition) {
+    struct eski_gather_leg *leg = item->leg;
+    leg->current = item;
+    leg->read.offset = item->offset;
+    leg->read.bytes_max = room_of(item);
+    leg->read.records_max = UINT32_MAX;
+    leg->read.as_stored = true;
+    leg->read.done = on_read;
+    leg->is_reading = leg->is_read_early = true;
+    esk_partition_read(partition, &leg->read);
+    leg->is_read_early = false;
+}
+
+static enum esk_err check_place(struct esk_gather_item *item,
+                                const struct esk_partition *partition) {
+    if (partition == NULL) {
+        return ESK_ERR_NOT_FOUND;
+    }
+    item->start_offset = esk_partition_start_offset(partition);
+    item->high_watermark = esk_partition_end_offset(partition);
+    enum esk_err err = esk_partition_check_epoch(partition, item->leader_epoch);
+    if (err == ESK_OK &&
+        (item->offset < item->start_offset || item->offset > item->high_watermark)) {
+        return ESK_ERR_OUT_OF_RANGE;
+    }
+    return err;
+}
+
+static void look_at(struct esk_gather_item *item) {
+    struct eski_gather_leg *leg = item->leg;
+    struct esk_partition *partition = esk_shard_find(leg->owner->log, item->group_id);
+    item->err = check_place(item, partition);
+    if (item->err == ESK_OK && item->offset < item->high_watermark &&
+        (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0)) {
+        struct esk_gathered part = {0};
+        if (!leg->gather->takes_spans ||
+            !esk_partition_span(partition, item->offset, room_of(item), &part.span)) {
+            start_read(item, partition);
+            return;
+        }
+        item->offset = part.span.next_offset;
+        count_bytes(item, part.span.size);
+        add_part(item, &part);
+    }
+    watch_or_end(item, partition);
+}
+
+void eski_gather_leg_run(struct esk_mail *mail) {
+    struct eski_gather_leg *leg = ESK_CONTAINER(mail, struct eski_gather_leg, mail);
+    struct esk_gather *gather = leg->gather;
+    struct esk_link *link;
+    for (unsigned seen = 0; (link = esk_list_first(&leg->due)) != NULL; seen++) {
+        if (seen == ITEMS_PER_TURN) {
+            eski_post(leg->owner, mail, eski_gather_leg_run);
+            return;
+        }
+        esk_list_remove(link);
+        look_at(ESK_CONTAINER(link, struct esk_gather_item, watch.link));
+        if (leg->is_reading) {
+            return;
+        }
+    }
+    leg->is_waiting = leg->may_wait && atomic_load(&gather->found_bytes) < gather->bytes_min;
+    if (!leg->is_waiting) {
+        for (struct esk_gather_item *item = leg->items; item != NULL; item = item->next) {
+            esk_list_remove(&item->watch.link);
+        }
+        eski_post(gather->home, mail, leg->back);
+    }
+}

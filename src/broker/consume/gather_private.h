@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One shard's part of a gather: between gather.c, at home, and gather_leg.c, in that shard. */
+#ifndef ESK_BROKER_CONSUME_GATHER_PRIVATE_H
+#define ESK_BROKER_CONSUME_GATHER_PRIVATE_H
+
+#include "broker/consume/gather.h"
+#include "broker/shards/broker_private.h"
+
+/* With its items it is the owner's from the start until `mail` has run `back` at home. */
+struct eski_gather_leg {
+    struct esk_gather *gather;
+    struct esk_broker_shard *owner;
+    struct esk_gather_item *items;
+    struct esk_link due; /* items to look at, by the link of their watch */
+    uint32_t bytes_max;
+    uint32_t bytes;
+    bool may_wait;
+    bool is_waiting;
+    bool is_reading;    /* `read` is under way, */
+    bool is_read_early; /* and its done need not go on, since its caller does */
+    struct esk_gather_item *current;
+    struct esk_read read;
+    struct esk_mail mail;
+    void (*back)(struct esk_mail *mail);
+    struct esk_mail recall; /* there and back, at most once */
+    bool is_out;            /* home's */
+};
+
+void eski_gather_leg_run(struct esk_mail *mail);
+/* In the owner's loop; also when it has gone home. */
+void eski_gather_leg_recall(struct eski_gather_leg *leg);
+
+#endif

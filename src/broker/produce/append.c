@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A batch's way to the shard that owns its partition, and the result's way back. */
+#include "broker/produce/append.h"
+
+#include "base/assert.h"
+#include "broker/shards/broker_private.h"
+#include "model/record_batch.h"
+#include "partition/follow.h"
+
+static void append_back(struct esk_mail *mail) {
+    struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
+    esk_block_release(append->batch);
+    eski_operation_end(append->home);
+    append->done(append, append->err);
+}
+
+static void on_written(struct esk_submit *submit, enum esk_err err) {
+    struct esk_append *append = ESK_CONTAINER(submit, struct esk_append, submit);
+    append->err = err;
+    append->base_offset = submit->base_offset;
+    if (eski_owner(append->home->broker, append->group_id) == append->home) {
+        append_back(&append->mail);
+    } else {
+        eski_post(append->home, &append->mail, append_back);
+    }
+}
+
+static void append_run(struct esk_mail *mail) {
+    struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
+    struct esk_partition *partition =
+        esk_shard_find(eski_owner(append->home->broker, append->group_id)->log, append->group_id);
+    if (partition == NULL) { /* deleted since it was looked up */
+        append->err = ESK_ERR_NOT_FOUND;
+        eski_post(append->home, mail, append_back);
+        return;
+    }
+    const uint8_t *head = append->batch->data;
+    append->start_offset = esk_partition_start_offset(partition);
+    append->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_BATCH,
+        .block = append->batch,
+        .record_count = esk_load_u32(head + ESK_BATCH_AT_RECORD_COUNT),
+        .is_idempotent = (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID) >= 0,
+        .keeps_empty_values = true,
+        .owner = append->owner,
+        .done = on_written,
+    };
+    append->batch = NULL;
+    esk_partition_submit(partition, &append->submit);
+}
+
+void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append) {
+    ESK_ASSERT(append->batch->size <= ESK_APPEND_BYTES_MAX);
+    ESK_ASSERT(append->batch->capacity - append->batch->size >= ESK_APPEND_SPARE_BYTES);
+    struct esk_broker_shard *owner = eski_owner(shard->broker, append->group_id);
+    append->home = shard;
+    eski_operation_begin(shard);
+    if (owner == shard) {
+        append_run(&append->mail);
+    } else {
+        eski_post(owner, &append->mail, append_run);
+    }
+}

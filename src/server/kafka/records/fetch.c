@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Fetch: batches go to the socket as they are stored, from memory by reference or from the page
+ * cache by sendfile. Only for versions below 4 are they read, on the helper, into message sets. */
+#include "server/kafka/records/handlers.h"
+
+#include "broker/consume/gather.h"
+#include "server/connection/connection.h"
+#include "server/kafka/records/fetch_session_private.h"
+#include "server/kafka/records/topic_private.h"
+#include "storage/loan.h"
+#include "wire/kafka/message_set.h"
+
+#define TIMESTAMP_VERSION 2 /* messages of magic 1 */
+#define BATCH_VERSION 4
+#define ZSTD_VERSION 10
+#define READ_COMMITTED 1
+#define COPIED_BYTES_MAX 512 /* cheaper than a piece of its own in the write */
+
+struct row {
+    struct eski_fetch_entry *entry;
+    int16_t code; /* known without a look at the log */
+};
+
+struct fetch {
+    struct esk_kafka_call *call;
+    struct eski_fetch_list list;
+    struct row *rows; /* as the gather's items */
+    struct esk_gather gather;
+};
+
+static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fetch_entry *b) {
+    return esk_slice_equal(a->name, b->name) && memcmp(&a->id, &b->id, sizeof a->id) == 0;
+}
+
+static uint32_t not_negative(int32_t number) {
+    return number < 0 ? 0 : (uint32_t)number;
+}
+
+/* --- the answer --- */
+
+static void return_segment(void *segment) {
+    esk_segment_return(segment);
+}
+
+/* `records` points at the item. */
+static void send_item(struct esk_connection *connection, struct esk_slice records) {
+    size_t count;
+    struct esk_gathered *part = esk_gather_parts((const void *)records.data, &count);
+    for (; count > 0; count--, part++) {
+        struct esk_read_part *memory = &part->memory;
+        if (memory->block == NULL) {
+            const struct esk_file_bytes bytes = {part->span.descriptor, part->span.position,
+                                                 return_segment, part->span.segment};
+            esk_connection_write_file(connection, &bytes, part->span.size);
+            part->span.segment = NULL;
+        } else if (memory->size <= COPIED_BYTES_MAX) {
+            esk_connection_write(connection, memory->block->data + memory->position, memory->size);
+        } else {
+            esk_connection_write_block(connection, &memory->block, memory->position, memory->size);
+        }
+    }
+}
+
+static uint64_t bytes_in_memory(const struct esk_gather_item *item) {
+    size_t count;
+    const struct esk_gathered *parts = esk_gather_parts(item, &count);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        bytes += parts[i].memory.size;
+    }
+    return bytes;
+}
+
+static struct esk_kafka_fetch_response_partition_data describe_item(const struct fetch *fetch,
+                                                                    size_t index) {
+    const struct esk_kafka_fetch_request *request = fetch->call->request;
+    const struct esk_gather_item *item = &fetch->gather.items[index];
+    const struct row *row = &fetch->rows[index];
+    bool is_read = item->err == ESK_OK;
+    struct esk_kafka_fetch_response_partition_data data = {
+        .partition_index = row->entry->partition,
+        .error_code = row->code,
+        .high_watermark = is_read ? (int64_t)item->high_watermark : -1,
+        .last_stable_offset = is_read ? (int64_t)item->high_watermark : -1,
+        .log_start_offset = is_read ? (int64_t)item->start_offset : -1,
+        .diverging_epoch = {-1, -1, NULL},
+        .current_leader = {-1, -1, NULL},
+        .snapshot_id = {-1, -1, NULL},
+        .aborted_transactions.count =
+            row->code != 0 || (is_read && request->isolation_level == READ_COMMITTED) ? 0 : -1,
+        .preferred_read_replica = -1,
+        .records = esk_slice(item, item->bytes),
+    };
+    if (!is_read && row->code == ESK_KAFKA_ERR_NONE) {
+        data.error_code = eski_kafka_partition_code(fetch->call, item->err);
+    }
+    return data;
+}
+
+static bool is_news(const struct eski_fetch_entry *entry,
+                    const struct esk_kafka_fetch_response_partition_data *data) {
+    return data->records.size > 0 || data->error_code != ESK_KAFKA_ERR_NONE ||
+           data->high_watermark != entry->told_high_watermark ||
+           data->log_start_offset != entry->told_start_offset;
+}
+
+static void answer_fetch(struct esk_kafka_call *call) {
+    struct fetch *fetch = call->state;
+    struct esk_kafka_fetch_response response = {.session_id = fetch->list.session_id};
+    struct esk_kafka_fetch_response_fetchable_topic_response *topics;
+    struct esk_kafka_fetch_response_partition_data *data;
+    response.responses.items = ESK_KAFKA_NEW(call, topics, fetch->list.count);
+    ESK_KAFKA_NEW(call, data, fetch->list.count);
+    const struct eski_fetch_entry *last = NULL;
+    uint64_t held_bytes = 0;
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        struct eski_fetch_entry *entry = fetch->rows[i].entry;
+        *data = describe_item(fetch, i);
+        if (fetch->list.is_incremental && !is_news(entry, data)) {
+            continue;
+        }
+        entry->told_high_watermark = data->high_watermark;
+        entry->told_start_offset = data->log_start_offset;
+        if (data->records.size > 0) { /* others come first next time */
+            esk_list_remove(&entry->link);
+            esk_list_append(fetch->list.entries, &entry->link);
+            held_bytes += bytes_in_memory(&fetch->gather.items[i]);
+        }
+        if (last == NULL || !is_same_topic(last, entry)) {
+            topics[response.responses.count++] =
+                (struct esk_kafka_fetch_response_fetchable_topic_response){
+                    entry->name, entry->id, {data, 0}, NULL};
+        }
+        topics[response.responses.count - 1].partitions.count++;
+        last = entry;
+        data++;
+    }
+    esk_kafka_charge(call, held_bytes);
+    esk_kafka_send_records(call, &response, send_item);
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        esk_gather_item_release(&fetch->gather.items[i]);
+    }
+    esk_kafka_answer(call, NULL);
+}
+
+/* On the helper. Inflated records may be far more than was gathered, so the limits apply anew. */
+static void convert_items(struct esk_kafka_call *call) {
+    struct fetch *fetch = call->state;
+    size_t total = 0;
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        struct esk_gather_item *item = &fetch->gather.items[i];
+        size_t room = fetch->gather.bytes_max > total ? fetch->gather.bytes_max - total : 0;
+        struct esk_message_set_writer writer = {
+            .magic = (int8_t)(call->version >= TIMESTAMP_VERSION),
+            .offset = fetch->rows[i].entry->offset,
+            .bytes_max = room < item->bytes_max ? room : item->bytes_max,
+        };
+        size_t count;
+        const struct esk_gathered *part = esk_gather_parts(item, &count);
+        for (; count > 0 && item->err == ESK_OK; count--, part++) {
+            item->err = esk_message_set_add(
+                &writer,
+                esk_slice(part->memory.block->data + part->memory.position, part->memory.size));
+        }
+        esk_gather_item_release(item);
+        if (item->err == ESK_OK && writer.set.size > 0 &&
+            (total == 0 || writer.set.size <= writer.bytes_max)) {
+            item->bytes = (uint32_t)writer.set.size;
+            const struct esk_gathered set = {
+                .memory = {esk_block_copy(esk_buffer_slice(&writer.set)), 0, item->bytes}};
+            esk_buffer_append(&item->parts, &set, sizeof set);
+            total += item->bytes;
+        }
+        esk_buffer_fini(&writer.set);
+    }
+}
+
+static void on_gathered(struct esk_gather *gather) {
+    struct esk_kafka_call *call = ESK_CONTAINER(gather, struct fetch, gather)->call;
+    call->hurry = NULL;
+    if (call->version < BATCH_VERSION) {
+        esk_kafka_defer(call, convert_items, answer_fetch);
+    } else {
+        answer_fetch(call);
+    }
+}
+
+/* --- the request --- */
+
+static int16_t open_for_reading(struct esk_kafka_call *call, const struct eski_fetch_entry *entry,
+                                struct esk_topic_view *topic) {
+    int16_t code = eski_kafka_open_topic(call, entry->name, &entry->id, ESK_ACTION_READ, topic);
+    if (code == ESK_KAFKA_ERR_NONE && topic->config.compression_type == ESK_CODEC_ZSTD &&
+        call->version >= BATCH_VERSION && call->version < ZSTD_VERSION) {
+        return ESK_KAFKA_ERR_UNSUPPORTED_COMPRESSION_TYPE;
+    }
+    return code;
+}
+
+static void fill_items(struct fetch *fetch) {
+    struct esk_topic_view topic;
+    int16_t code = ESK_KAFKA_ERR_NONE;
+    struct esk_link *link = fetch->list.entries->next;
+    for (size_t i = 0; i < fetch->list.count; i++, link = link->next) {
+        struct eski_fetch_entry *entry = ESK_CONTAINER(link, struct eski_fetch_entry, link);
+        struct esk_gather_item *item = &fetch->gather.items[i];
+        struct row *row = &fetch->rows[i];
+        if (i == 0 || !is_same_topic(row[-1].entry, entry)) {
+            code = open_for_reading(fetch->call, entry, &topic);
+        }
+        *row = (struct row){entry, code};
+        if (code == ESK_KAFKA_ERR_NONE && (uint32_t)entry->partition >= topic.partition_count) {
+            row->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
+        }
+        if (row->code != ESK_KAFKA_ERR_NONE) {
+            item->err = ESK_ERR_NOT_FOUND;
+            continue;
+        }
+        item->group_id = esk_partition_group(&topic.groups, (uint32_t)entry->partition);
+        item->offset = (uint64_t)entry->offset; /* a negative one lies beyond every end */
+        item->bytes_max = not_negative(entry->bytes_max);
+        item->leader_epoch = entry->leader_epoch;
+    }
+}
+
+static void hurry_fetch(struct esk_kafka_call *call) {
+    struct fetch *fetch = call->state;
+    esk_gather_hurry(&fetch->gather);
+}
+
+void esk_kafka_fetch(struct esk_kafka_call *call) {
+    const struct esk_kafka_fetch_request *request = call->request;
+    struct fetch *fetch = call->state = esk_kafka_alloc(call, 1, sizeof *fetch);
+    fetch->call = call;
+    int16_t code = eski_fetch_list_of(call, &fetch->list);
+    if (code != ESK_KAFKA_ERR_NONE) {
+        esk_kafka_answer(call, &(struct esk_kafka_fetch_response){.error_code = code});
+        return;
+    }
+    struct esk_gather *gather = &fetch->gather;
+    gather->count = fetch->list.count;
+    gather->bytes_min = not_negative(request->min_bytes);
+    gather->bytes_max = not_negative(request->max_bytes);
+    gather->wait_ms = not_negative(request->max_wait_ms);
+    gather->takes_spans =
+        call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection);
+    gather->done = on_gathered;
+    ESK_KAFKA_NEW(call, gather->items, gather->count);
+    ESK_KAFKA_NEW(call, fetch->rows, gather->count);
+    fill_items(fetch);
+    call->hurry = hurry_fetch;
+    esk_broker_gather(call->broker, gather);
+}

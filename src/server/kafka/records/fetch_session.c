@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sessions take memory that the budget for requests can spare; without it a Fetch goes on without
+ * one, as it does when Kafka's cache is full. */
+#include "server/kafka/records/fetch_session_private.h"
+
+#include "broker/shards/memory.h"
+#include "server/kafka/records/topic_private.h"
+
+#include <stdlib.h>
+
+#define EPOCH_NEW 0
+#define EPOCH_NONE (-1)
+#define NAME_BYTES_MAX 255
+#define KEY_BYTES_MAX (4 + 16 + NAME_BYTES_MAX)
+#define ENTRIES_MAX 100000
+
+struct session {
+    struct esk_broker_shard *broker;
+    int32_t id;
+    int32_t epoch; /* of the next request */
+    bool has_ids;
+    struct esk_link entries;
+    struct esk_map by_key;
+};
+
+static size_t bytes_of(const struct eski_fetch_entry *entry) {
+    return 2 * (sizeof *entry + entry->name.size); /* with its place in the map */
+}
+
+static void free_entry(struct session *session, struct eski_fetch_entry *entry) {
+    esk_list_remove(&entry->link);
+    esk_broker_memory_give(session->broker, bytes_of(entry));
+    free(entry);
+}
+
+static void end_session(struct esk_kafka_session *connection) {
+    struct session *session = connection->fetch;
+    if (session == NULL) {
+        return;
+    }
+    void *entry;
+    for (size_t at = 0; esk_map_next(&session->by_key, &at, NULL, &entry);) {
+        free_entry(session, entry);
+    }
+    esk_map_fini(&session->by_key);
+    free(session);
+    connection->fetch = NULL;
+}
+
+static struct session *begin_session(struct esk_kafka_call *call) {
+    static atomic_uint last_id;
+    struct session *session = esk_alloc_zeroed(1, sizeof *session);
+    session->broker = call->broker;
+    session->id = (int32_t)(atomic_fetch_add(&last_id, 1) % INT32_MAX) + 1;
+    session->has_ids = call->version >= ESKI_KAFKA_TOPIC_ID_VERSION;
+    esk_list_init(&session->entries);
+    esk_map_init(&session->by_key);
+    call->session->fetch = session;
+    call->session->end_fetch = end_session;
+    return session;
+}
+
+/* Names beyond any topic's are cut: they get the same error whichever is meant. */
+static struct esk_slice key_of(struct esk_slice name, const struct esk_kafka_uuid *id,
+                               int32_t partition, uint8_t key[KEY_BYTES_MAX]) {
+    struct esk_writer writer = esk_writer(key, KEY_BYTES_MAX);
+    esk_write_u32(&writer, (uint32_t)partition);
+    esk_write_bytes(&writer, esk_slice(id->bytes, sizeof id->bytes));
+    esk_write_bytes(&writer,
+                    esk_slice(name.data, name.size < NAME_BYTES_MAX ? name.size : NAME_BYTES_MAX));
+    return esk_slice(key, esk_writer_size(&writer));
+}
+
+/* false: there is no memory for it. */
+static bool remember(struct session *session, const struct eski_fetch_entry *asked) {
+    uint8_t room[KEY_BYTES_MAX];
+    struct esk_slice key = key_of(asked->name, &asked->id, asked->partition, room);
+    struct eski_fetch_entry *entry = esk_map_get(&session->by_key, key);
+    if (entry != NULL) {
+        entry->leader_epoch = asked->leader_epoch;
+        entry->bytes_max = asked->bytes_max;
+        entry->offset = asked->offset;
+        return true;
+    }
+    if (session->by_key.count == ENTRIES_MAX ||
+        !esk_broker_memory_take_spare(session->broker, bytes_of(asked))) {
+        return false;
+    }
+    entry = esk_alloc(sizeof *entry + asked->name.size);
+    *entry = *asked;
+    entry->name.data = memcpy(entry + 1, asked->name.data, asked->name.size);
+    esk_map_put(&session->by_key, key, entry);
+    esk_list_append(&session->entries, &entry->link);
+    return true;
+}
+
+static void forget_topic(struct session *session,
+                         const struct esk_kafka_fetch_request_forgotten_topic *topic) {
+    for (int32_t i = 0; i < topic->partitions.count; i++) {
+        uint8_t room[KEY_BYTES_MAX];
+        struct eski_fetch_entry *entry =
+            esk_map_remove(&session->by_key, key_of(topic->topic, &topic->topic_id,
+                                                    topic->partitions.items[i], room));
+        if (entry != NULL) {
+            free_entry(session, entry);
+        }
+    }
+}
+
+/* Those that the request itself names, in the call's arena. */
+static struct eski_fetch_list list_request(struct esk_kafka_call *call) {
+    const struct esk_kafka_fetch_request *request = call->request;
+    struct eski_fetch_list list = {0};
+    esk_list_init(ESK_KAFKA_NEW(call, list.entries, 1));
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        const struct esk_kafka_fetch_request_fetch_topic *topic = &request->topics.items[t];
+        for (int32_t p = 0; p < topic->partitions.count; p++, list.count++) {
+            const struct esk_kafka_fetch_request_fetch_partition *asked =
+                &topic->partitions.items[p];
+            struct eski_fetch_entry *entry = esk_kafka_alloc(call, 1, sizeof *entry);
+            *entry = (struct eski_fetch_entry){
+                .name = topic->topic,
+                .id = topic->topic_id,
+                .partition = asked->partition,
+                .leader_epoch = asked->current_leader_epoch,
+                .bytes_max = asked->partition_max_bytes,
+                .offset = asked->fetch_offset,
+                .told_high_watermark = -1,
+            };
+            esk_list_append(list.entries, &entry->link);
+        }
+    }
+    return list;
+}
+
+static int16_t check_incremental(const struct esk_kafka_call *call, const struct session *session) {
+    const struct esk_kafka_fetch_request *request = call->request;
+    if (session == NULL || session->id != request->session_id) {
+        return ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND;
+    }
+    if (session->epoch != request->session_epoch) {
+        return ESK_KAFKA_ERR_INVALID_FETCH_SESSION_EPOCH;
+    }
+    if (session->has_ids != (call->version >= ESKI_KAFKA_TOPIC_ID_VERSION)) {
+        return ESK_KAFKA_ERR_FETCH_SESSION_TOPIC_ID_ERROR;
+    }
+    return ESK_KAFKA_ERR_NONE;
+}
+
+int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *list) {
+    const struct esk_kafka_fetch_request *request = call->request;
+    struct session *session = call->session->fetch;
+    *list = list_request(call);
+    if (request->session_epoch == EPOCH_NONE) {
+        if (session != NULL && session->id == request->session_id) {
+            end_session(call->session);
+        }
+        return ESK_KAFKA_ERR_NONE;
+    }
+    bool is_incremental = request->session_epoch != EPOCH_NEW;
+    if (!is_incremental) {
+        end_session(call->session);
+        session = begin_session(call);
+    } else if (check_incremental(call, session) != ESK_KAFKA_ERR_NONE) {
+        return check_incremental(call, session);
+    }
+    for (struct esk_link *link = list->entries->next; link != list->entries; link = link->next) {
+        if (!remember(session, ESK_CONTAINER(link, struct eski_fetch_entry, link))) {
+            end_session(call->session);
+            return is_incremental ? ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND : ESK_KAFKA_ERR_NONE;
+        }
+    }
+    for (int32_t i = 0; is_incremental && i < request->forgotten_topics_data.count; i++) {
+        forget_topic(session, &request->forgotten_topics_data.items[i]);
+    }
+    if (session->by_key.count == 0) {
+        end_session(call->session);
+        return ESK_KAFKA_ERR_NONE;
+    }
+    session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
+    *list = (struct eski_fetch_list){&session->entries, session->by_key.count, session->id,
+                                     is_incremental};
+    return ESK_KAFKA_ERR_NONE;
+}

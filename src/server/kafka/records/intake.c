@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A batch is stored as it came. It is written anew only for the topic's codec, and its head is
+ * corrected for the topic's kind of time and for a wrong largest timestamp. */
+#include "server/kafka/records/intake_private.h"
+
+#include "base/hash.h"
+#include "broker/produce/append.h"
+#include "wire/kafka/message_set.h"
+
+#include <inttypes.h>
+
+#define BATCH_VERSION 3 /* of Produce: no message sets any more */
+#define ZSTD_VERSION 7
+#define INFLATING_EFFORT 16 /* of an inflated byte, to one that is only checked */
+#define RECORD_ERRORS_MAX 1000
+
+struct candidate {
+    struct esk_slice bytes;
+    struct esk_batch_header header;
+    enum esk_codec codec;     /* to be stored in */
+    struct esk_slice records; /* inflated */
+    struct esk_batch_survey survey;
+};
+
+static bool reject(struct eski_intake *intake, enum esk_kafka_code code, const char *text) {
+    intake->result->error_code = (int16_t)code;
+    intake->result->error_message = esk_arena_copy(&intake->call->arena, esk_slice_text(text));
+    return false;
+}
+
+static bool check_size(struct eski_intake *intake, size_t size) {
+    int64_t most = intake->config->max_message_bytes;
+    most = most < ESK_APPEND_BYTES_MAX ? most : ESK_APPEND_BYTES_MAX;
+    if ((int64_t)size > most) {
+        intake->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
+        intake->result->error_message = esk_kafka_format(
+            intake->call, "a batch of %zu bytes; the topic takes %" PRId64 " (max.message.bytes)",
+            size, most);
+    }
+    return (int64_t)size <= most;
+}
+
+/* What no producer may send; NULL: nothing of that. */
+static const char *fault_of_head(const struct esk_batch_header *header) {
+    if (header->base_offset != 0) {
+        return "the base offset of a new batch must be 0";
+    }
+    if (header->attributes & (ESK_BATCH_CONTROL | ESK_BATCH_DELETE_HORIZON)) {
+        return "control batches and delete horizons are the broker's own";
+    }
+    if (header->producer_id >= 0 && (header->base_sequence < 0 || header->producer_epoch < 0)) {
+        return "a batch with a producer id needs an epoch and a sequence";
+    }
+    return NULL;
+}
+
+static bool check_head(struct eski_intake *intake, struct candidate *batch) {
+    struct esk_batch_header *header = &batch->header;
+    struct esk_error error;
+    if (esk_batch_parse(batch->bytes, header, &error) != ESK_OK) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_RECORD, error.text);
+    }
+    if (header->size_bytes != batch->bytes.size) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_RECORD, "exactly one batch a partition is due");
+    }
+    if (!esk_batch_crc_valid(batch->bytes.data, header)) {
+        return reject(intake, ESK_KAFKA_ERR_CORRUPT_MESSAGE, "batch: CRC does not match");
+    }
+    batch->codec = esk_batch_codec(header);
+    if (batch->codec > (intake->call->version < ZSTD_VERSION ? ESK_CODEC_LZ4 : ESK_CODEC_ZSTD)) {
+        return reject(intake, ESK_KAFKA_ERR_UNSUPPORTED_COMPRESSION_TYPE,
+                      "this version of Produce has no such codec");
+    }
+    if (fault_of_head(header) != NULL) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_RECORD, fault_of_head(header));
+    }
+    if (header->attributes & ESK_BATCH_TRANSACTIONAL) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_TXN_STATE, "transactions are not served");
+    }
+    if (header->attributes & ESK_BATCH_LOG_APPEND_TIME) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_TIMESTAMP, "only the broker sets append times");
+    }
+    return true;
+}
+
+static bool is_in_time(const struct eski_intake *intake, int64_t timestamp_ms) {
+    const struct esk_topic_config *config = intake->config;
+    uint64_t ahead = (uint64_t)timestamp_ms - (uint64_t)intake->now_ms;
+    return config->timestamp_type == ESK_TIMESTAMP_APPEND ||
+           (timestamp_ms >= intake->now_ms ? ahead <= (uint64_t)config->timestamp_after_max_ms
+                                           : -ahead <= (uint64_t)config->timestamp_before_max_ms);
+}
+
+/* What the topic asks of each record. The survey says whether any can be at fault. */
+static bool check_records(struct eski_intake *intake, const struct candidate *batch) {
+    static const char keyless[] = "a record of a compacted topic needs a key";
+    static const char untimely[] = "the timestamp is outside of message.timestamp.before.max.ms "
+                                   "and message.timestamp.after.max.ms";
+    bool needs_keys = (intake->config->cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+    if (!(needs_keys && batch->survey.has_keyless) && is_in_time(intake, batch->survey.oldest_ms) &&
+        is_in_time(intake, batch->survey.newest_ms)) {
+        return true;
+    }
+    int32_t most = batch->header.record_count < RECORD_ERRORS_MAX ? batch->header.record_count
+                                                                  : RECORD_ERRORS_MAX;
+    struct esk_kafka_produce_response_batch_index_and_error_message *errors;
+    intake->result->record_errors.items = ESK_KAFKA_NEW(intake->call, errors, most);
+    struct esk_record_iterator iterator =
+        esk_record_iterator(batch->records, batch->header.record_count);
+    struct esk_record record;
+    int32_t count = 0;
+    bool has_untimely = false;
+    while (count < most && esk_record_next(&iterator, &record)) {
+        int64_t timestamp_ms = esk_record_timestamp_ms(&batch->header, &record);
+        bool lacks_key = needs_keys && record.key.data == NULL;
+        if (lacks_key || (timestamp_ms != -1 && !is_in_time(intake, timestamp_ms))) {
+            errors[count].batch_index = record.offset_delta;
+            errors[count++].batch_index_error_message =
+                esk_slice_text(lacks_key ? keyless : untimely);
+            has_untimely |= !lacks_key;
+        }
+    }
+    intake->result->record_errors.count = count;
+    if (has_untimely) {
+        return reject(intake, ESK_KAFKA_ERR_INVALID_TIMESTAMP, untimely);
+    }
+    return count == 0 || reject(intake, ESK_KAFKA_ERR_INVALID_RECORD, keyless);
+}
+
+/* The head, corrected where it has to be, before these bytes of records. */
+static void store_batch(struct eski_intake *intake, const struct candidate *batch,
+                        struct esk_slice body) {
+    uint32_t size = (uint32_t)(ESK_BATCH_HEADER_BYTES + body.size);
+    intake->batch = esk_block_create(size + ESK_APPEND_SPARE_BYTES);
+    intake->batch->size = size;
+    uint8_t *at = intake->batch->data;
+    memcpy(at, batch->bytes.data, ESK_BATCH_HEADER_BYTES);
+    memcpy(at + ESK_BATCH_HEADER_BYTES, body.data, body.size);
+    /* Bits that mean nothing to Kafka are cleared: they may mean something to the log. */
+    uint16_t attributes =
+        (uint16_t)((batch->header.attributes & ESK_BATCH_TRANSACTIONAL) | batch->codec);
+    int64_t newest_ms = batch->survey.newest_ms;
+    if (intake->config->timestamp_type == ESK_TIMESTAMP_APPEND) {
+        attributes |= ESK_BATCH_LOG_APPEND_TIME;
+        newest_ms = intake->result->log_append_time_ms = intake->now_ms;
+    }
+    if (attributes != batch->header.attributes || newest_ms != batch->header.max_timestamp_ms) {
+        esk_store_u32(at + ESK_BATCH_AT_LENGTH, size - ESK_BATCH_LENGTH_BYTES);
+        esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES, attributes);
+        esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP, (uint64_t)newest_ms);
+        esk_store_u32(at + ESK_BATCH_AT_CRC,
+                      esk_crc32c(0, at + ESK_BATCH_AT_ATTRIBUTES, size - ESK_BATCH_AT_ATTRIBUTES));
+    }
+}
+
+static void pack_and_store(struct eski_intake *intake, const struct candidate *batch) {
+    struct esk_slice body = esk_slice(batch->bytes.data + ESK_BATCH_HEADER_BYTES,
+                                      batch->bytes.size - ESK_BATCH_HEADER_BYTES);
+    struct esk_buffer packed = {0};
+    struct esk_error error;
+    enum esk_err err = ESK_OK;
+    if (batch->codec != esk_batch_codec(&batch->header)) {
+        err = esk_compress(batch->codec, batch->records, &packed, &error);
+        body = esk_buffer_slice(&packed);
+    }
+    if (err != ESK_OK) {
+        (void)reject(intake, ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR, error.text);
+    } else if (check_size(intake, ESK_BATCH_HEADER_BYTES + body.size)) {
+        store_batch(intake, batch, body);
+    }
+    esk_buffer_fini(&packed);
+}
+
+/* Of a batch whose head is checked; returns as eski_intake_run. */
+static bool take_records(struct eski_intake *intake, struct candidate *batch, size_t *effort) {
+    if (intake->config->compression_type != ESK_COMPRESSION_PRODUCER) {
+        batch->codec = (enum esk_codec)intake->config->compression_type;
+    }
+    size_t inflatable = effort != NULL ? *effort / INFLATING_EFFORT : ESK_INFLATED_BYTES_MAX;
+    if (effort != NULL &&
+        (batch->codec != esk_batch_codec(&batch->header) ||
+         (batch->codec != ESK_CODEC_NONE && batch->bytes.size > inflatable / 4))) {
+        return false;
+    }
+    const struct esk_batch_limits limits = {
+        .record_bytes = (uint32_t)esk_broker_shard_options(intake->call->broker)->record_bytes_max,
+        .dense = true,
+    };
+    struct esk_buffer inflated = {0};
+    struct esk_error error;
+    enum esk_err err = esk_batch_records(batch->bytes, &batch->header, inflatable, &inflated,
+                                         &batch->records, &error);
+    bool is_decided = effort == NULL || err == ESK_OK;
+    if (effort != NULL) {
+        *effort -= inflated.size * INFLATING_EFFORT;
+    }
+    if (err == ESK_OK) {
+        err = esk_batch_survey(batch->records, &limits, &batch->header, &batch->survey, &error);
+    }
+    if (err == ESK_OK && check_records(intake, batch)) {
+        pack_and_store(intake, batch);
+    } else if (err != ESK_OK && is_decided) {
+        (void)reject(intake,
+                     err == ESK_ERR_TOO_LARGE ? ESK_KAFKA_ERR_MESSAGE_TOO_LARGE
+                                              : ESK_KAFKA_ERR_INVALID_RECORD,
+                     error.text);
+    }
+    esk_buffer_fini(&inflated);
+    return is_decided;
+}
+
+static void take_message_set(struct eski_intake *intake) {
+    struct candidate batch;
+    struct esk_block *block;
+    struct esk_error error;
+    enum esk_err err = esk_message_set_to_batch(intake->records, ESK_INFLATED_BYTES_MAX, &block,
+                                                &batch.codec, &error);
+    if (err == ESK_OK) {
+        batch.bytes = esk_slice(block->data, block->size);
+        err = esk_batch_parse(batch.bytes, &batch.header, &error);
+    }
+    if (err == ESK_OK) {
+        (void)take_records(intake, &batch, NULL);
+    } else {
+        (void)reject(intake, (enum esk_kafka_code)esk_err_kafka_code(err), error.text);
+    }
+    esk_block_release(block);
+}
+
+bool eski_intake_run(struct eski_intake *intake, size_t *effort) {
+    struct candidate batch = {.bytes = intake->records};
+    bool is_message_set = intake->call->version < BATCH_VERSION &&
+                          batch.bytes.size > ESK_BATCH_AT_MAGIC &&
+                          batch.bytes.data[ESK_BATCH_AT_MAGIC] < ESK_BATCH_MAGIC;
+    if (!check_size(intake, batch.bytes.size)) {
+        return true;
+    }
+    if (effort != NULL) {
+        if (is_message_set || batch.bytes.size > *effort) {
+            return false;
+        }
+        *effort -= batch.bytes.size;
+    }
+    if (is_message_set) {
+        take_message_set(intake);
+        return true;
+    }
+    return !check_head(intake, &batch) || take_records(intake, &batch, effort);
+}

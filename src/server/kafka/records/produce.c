@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Produce: each partition is checked and written on its own, and all are answered together.
+ *
+ * The connection's next request begins when this one's batches are on their way, so batches reach a
+ * partition in the order of their arrival, also when the helper had to check some. */
+#include "server/kafka/records/handlers.h"
+
+#include "broker/produce/append.h"
+#include "broker/shards/place.h"
+#include "server/kafka/protocol/door.h"
+#include "server/kafka/records/intake_private.h"
+#include "server/kafka/records/topic_private.h"
+
+#define LOOP_EFFORT (1280 * 1024) /* a usual request at its largest: about 0.2 ms */
+
+struct part {
+    struct part *next;
+    struct eski_intake intake;
+    struct esk_append append;
+};
+
+struct produce {
+    struct esk_kafka_produce_response response;
+    int16_t acks;
+    bool has_failure;
+    struct part *parts; /* those that have a partition to go to */
+    struct part **end;
+    struct part *unchecked;
+    uint64_t received_bytes;
+    uint64_t stored_bytes; /* more than that where the topic's codec packs less */
+    uint32_t writing;
+};
+
+static void answer_produce(struct esk_kafka_call *call) {
+    struct produce *produce = call->state;
+    if (produce->has_failure) {
+        (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
+    }
+    if (produce->acks == 0 && produce->has_failure) { /* the one way to tell the client */
+        esk_kafka_close_behind(call, "a Produce with acks=0 failed");
+    }
+    esk_kafka_answer(call, produce->acks == 0 ? NULL : &produce->response);
+}
+
+static void on_appended(struct esk_append *append, enum esk_err err) {
+    const struct eski_intake *intake = &ESK_CONTAINER(append, struct part, append)->intake;
+    struct produce *produce = intake->call->state;
+    if (err != ESK_ERR_NOT_FOUND) {
+        intake->result->log_start_offset = (int64_t)append->start_offset;
+    }
+    if (err == ESK_OK) {
+        intake->result->base_offset = (int64_t)append->base_offset;
+    } else {
+        intake->result->error_code = eski_kafka_partition_code(intake->call, err);
+        intake->result->error_message = esk_slice_text(esk_err_meaning(err));
+        intake->result->log_append_time_ms = -1;
+        produce->has_failure = true;
+    }
+    if (--produce->writing == 0) {
+        answer_produce(intake->call);
+    }
+}
+
+static void append_parts(struct esk_kafka_call *call) {
+    struct produce *produce = call->state;
+    if (produce->stored_bytes > produce->received_bytes) {
+        esk_kafka_charge(call, produce->stored_bytes - produce->received_bytes);
+    }
+    for (struct part *part = produce->parts; part != NULL; part = part->next) {
+        if (part->intake.batch == NULL) {
+            produce->has_failure = true;
+            continue;
+        }
+        part->append.batch = part->intake.batch;
+        part->append.owner = call->caller->owner;
+        part->append.done = on_appended;
+        produce->writing++;
+        esk_broker_append(call->broker, &part->append);
+    }
+    esk_kafka_overlap(call);
+    if (produce->writing == 0) {
+        answer_produce(call);
+    }
+}
+
+/* false: the effort is spent before the last. */
+static bool check_parts(struct produce *produce, size_t *effort) {
+    for (; produce->unchecked != NULL; produce->unchecked = produce->unchecked->next) {
+        struct eski_intake *intake = &produce->unchecked->intake;
+        if (produce->stored_bytes > ESK_KAFKA_REQUEST_BYTES_MAX) {
+            intake->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
+        } else if (!eski_intake_run(intake, effort)) {
+            return false;
+        }
+        produce->stored_bytes += intake->batch != NULL ? intake->batch->size : 0;
+    }
+    return true;
+}
+
+static void check_on_helper(struct esk_kafka_call *call) {
+    (void)check_parts(call->state, NULL);
+}
+
+/* Adds a part, or returns the code for why not. */
+static int16_t add_part(const struct eski_intake *intake, const struct esk_topic_view *topic) {
+    struct esk_kafka_call *call = intake->call;
+    struct produce *produce = call->state;
+    uint32_t partition = (uint32_t)intake->result->index;
+    if (partition >= topic->partition_count) {
+        return ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    if (produce->acks < -1 || produce->acks > 1) {
+        return ESK_KAFKA_ERR_INVALID_REQUIRED_ACKS;
+    }
+    uint64_t group_id = esk_partition_group(&topic->groups, partition);
+    if (produce->acks == -1 &&
+        topic->config.min_insync_replicas > esk_broker_place(call->broker, group_id).voters.count) {
+        return ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS;
+    }
+    struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
+    part->intake = *intake;
+    part->append.group_id = group_id;
+    *produce->end = part;
+    produce->end = &part->next;
+    return ESK_KAFKA_ERR_NONE;
+}
+
+static void add_topic(struct esk_kafka_call *call,
+                      const struct esk_kafka_produce_request_topic_produce_data *data,
+                      struct esk_kafka_produce_response_topic_produce_response *answer) {
+    struct produce *produce = call->state;
+    struct esk_topic_view topic;
+    int16_t code =
+        eski_kafka_open_topic(call, data->name, &data->topic_id, ESK_ACTION_WRITE, &topic);
+    struct eski_intake intake = {.call = call, .now_ms = esk_wall_ms(call->options->platform)};
+    if (code == ESK_KAFKA_ERR_NONE) {
+        intake.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config), &topic.config,
+                               sizeof topic.config);
+    }
+    answer->name = esk_arena_copy(&call->arena, data->name);
+    answer->topic_id = data->topic_id;
+    answer->partition_responses.count = data->partition_data.count;
+    answer->partition_responses.items =
+        ESK_KAFKA_NEW(call, intake.result, data->partition_data.count);
+    for (int32_t i = 0; i < data->partition_data.count; i++, intake.result++) {
+        *intake.result = (struct esk_kafka_produce_response_partition_produce_response){
+            .index = data->partition_data.items[i].index,
+            .error_code = code,
+            .base_offset = -1,
+            .log_append_time_ms = -1,
+            .log_start_offset = -1,
+            .current_leader = {-1, -1, NULL},
+        };
+        intake.records = data->partition_data.items[i].records;
+        produce->received_bytes += intake.records.size;
+        if (code == ESK_KAFKA_ERR_NONE) {
+            intake.result->error_code = add_part(&intake, &topic);
+        }
+        produce->has_failure |= intake.result->error_code != ESK_KAFKA_ERR_NONE;
+    }
+}
+
+void esk_kafka_produce(struct esk_kafka_call *call) {
+    const struct esk_kafka_produce_request *request = call->request;
+    struct esk_kafka_produce_response_topic_produce_response *topics;
+    struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
+    produce->acks = request->acks;
+    produce->end = &produce->parts;
+    produce->response.responses.count = request->topic_data.count;
+    produce->response.responses.items = ESK_KAFKA_NEW(call, topics, request->topic_data.count);
+    for (int32_t i = 0; i < request->topic_data.count; i++) {
+        add_topic(call, &request->topic_data.items[i], &topics[i]);
+    }
+    size_t effort = LOOP_EFFORT;
+    produce->unchecked = produce->parts;
+    if (check_parts(produce, &effort)) {
+        append_parts(call);
+    } else {
+        esk_kafka_defer(call, check_on_helper, append_parts);
+    }
+}

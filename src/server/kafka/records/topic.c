@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A name is authorized before it is looked up, so the answer does not tell whether it exists. */
+#include "server/kafka/records/topic_private.h"
+
+int16_t eski_kafka_open_topic(struct esk_kafka_call *call, struct esk_slice name,
+                              const struct esk_kafka_uuid *id, enum esk_action action,
+                              struct esk_topic_view *view) {
+    bool has_id = call->version >= ESKI_KAFKA_TOPIC_ID_VERSION;
+    struct esk_error error;
+    if (has_id && !esk_broker_topic_find_uuid(call->broker, id->bytes, view)) {
+        (void)esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+        return ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;
+    }
+    if (esk_caller_check(call->caller, action, has_id ? view->name : name, &error) != ESK_OK) {
+        return esk_kafka_fail(call, error.code, error.text);
+    }
+    if (!has_id && !esk_broker_topic_find(call->broker, name, view)) {
+        return esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+    }
+    return ESK_KAFKA_ERR_NONE;
+}
+
+/* Clients give up on codes that Kafka never gives for a partition, or did not in their version. */
+int16_t eski_kafka_partition_code(struct esk_kafka_call *call, enum esk_err err) {
+    int16_t code = esk_kafka_fail(call, err, NULL);
+    if (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION || err == ESK_ERR_LIMIT) {
+        code = ESK_KAFKA_ERR_KAFKA_STORAGE_ERROR;
+    }
+    if (err == ESK_ERR_UNAVAILABLE ||
+        (code == ESK_KAFKA_ERR_KAFKA_STORAGE_ERROR && call->version < 4)) {
+        return ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER;
+    }
+    return code;
+}

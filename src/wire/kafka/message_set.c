@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A message is: i64 offset, i32 size, u32 CRC-32 of the rest, magic, attributes, with magic 1 an
+ * i64 time, key, value. A compressed one has a message set as its value. */
+#include "wire/kafka/message_set.h"
+
+#include "model/limits.h"
+
+#include <zlib.h>
+
+#define AT_CRC 12
+#define AT_MAGIC 16
+
+/* --- LZ4 of magic 0 -------------------------------------------------------------------------- */
+
+#define LZ4_MAGIC_BYTES 4
+#define LZ4_HAS_SIZE 8       /* bits of the first byte behind the magic */
+#define LZ4_HAS_DICTIONARY 1 /* its id */
+
+/* XXH32 with seed 0 of fewer than 16 bytes. */
+static uint32_t hash_descriptor(const uint8_t *at, size_t size) {
+    uint32_t hash = 374761393U + (uint32_t)size;
+    for (; size >= 4; size -= 4, at += 4) {
+        hash += __builtin_bswap32(esk_load_u32(at)) * 3266489917U;
+        hash = (hash << 17 | hash >> 15) * 668265263U;
+    }
+    for (; size > 0; size--, at++) {
+        hash += *at * 374761393U;
+        hash = (hash << 11 | hash >> 21) * 2654435761U;
+    }
+    hash = (hash ^ hash >> 15) * 2246822519U;
+    hash = (hash ^ hash >> 13) * 3266489917U;
+    return hash ^ hash >> 16;
+}
+
+struct esk_slice esk_message_mend_lz4(struct esk_slice frame, struct esk_buffer *copy) {
+    if (frame.size < LZ4_MAGIC_BYTES + 3)
+        return frame;
+    uint8_t flags = frame.data[LZ4_MAGIC_BYTES];
+    size_t size = 2 + (flags & LZ4_HAS_SIZE ? 8U : 0U) + (flags & LZ4_HAS_DICTIONARY ? 4U : 0U);
+    if (frame.size <= LZ4_MAGIC_BYTES + size)
+        return frame;
+    esk_buffer_append(copy, frame.data, frame.size);
+    uint8_t *descriptor = copy->data + LZ4_MAGIC_BYTES;
+    descriptor[size] = (uint8_t)(hash_descriptor(descriptor, size) >> 8);
+    return esk_buffer_slice(copy);
+}
+
+/* --- to a batch --- */
+
+struct conversion {
+    struct esk_batch_builder builder;
+    size_t inflatable_bytes;
+    enum esk_codec codec;
+    struct esk_error *error;
+};
+
+struct message {
+    uint8_t magic;
+    enum esk_codec codec;
+    int64_t timestamp_ms;
+    struct esk_slice key;
+    struct esk_slice value;
+};
+
+static struct esk_slice read_nullable(struct esk_reader *reader) {
+    int32_t size = esk_read_i32(reader);
+    const uint8_t *bytes = size == -1 ? NULL : esk_read_span(reader, (uint32_t)size);
+    return esk_slice(bytes, bytes != NULL ? (size_t)size : 0);
+}
+
+/* From its CRC on. NULL, or what is wrong with it. */
+static const char *read_message(struct esk_slice bytes, struct message *message) {
+    struct esk_reader reader = esk_reader(bytes);
+    uint32_t crc = esk_read_u32(&reader);
+    message->magic = esk_read_u8(&reader);
+    message->codec = (enum esk_codec)(esk_read_u8(&reader) & ESK_BATCH_CODEC_MASK);
+    message->timestamp_ms = message->magic > 0 ? esk_read_i64(&reader) : -1;
+    message->key = read_nullable(&reader);
+    message->value = read_nullable(&reader);
+    if (reader.failed || esk_reader_left(&reader) > 0 || message->magic > 1 ||
+        message->codec > ESK_CODEC_LZ4) {
+        return "malformed";
+    }
+    return crc32_z(0, bytes.data + 4, bytes.size - 4) == crc ? NULL : "its CRC does not match";
+}
+
+static enum esk_err add_messages(struct conversion *conversion, struct esk_slice set,
+                                 bool is_inner);
+
+static enum esk_err add_compressed(struct conversion *conversion, const struct message *message) {
+    struct esk_buffer mended = {0};
+    struct esk_buffer inner = {0};
+    struct esk_slice packed = message->magic == 0 && message->codec == ESK_CODEC_LZ4
+                                  ? esk_message_mend_lz4(message->value, &mended)
+                                  : message->value;
+    conversion->codec = message->codec;
+    enum esk_err err = esk_inflate(message->codec, packed, conversion->inflatable_bytes, &inner,
+                                   conversion->error);
+    if (err == ESK_OK) {
+        conversion->inflatable_bytes -= inner.size;
+        err = add_messages(conversion, esk_buffer_slice(&inner), true);
+    }
+    esk_buffer_fini(&mended);
+    esk_buffer_fini(&inner);
+    return err;
+}
+
+static enum esk_err add_plain(struct conversion *conversion, const struct message *message) {
+    struct esk_batch_builder *builder = &conversion->builder;
+    if (builder->record_count == 0) {
+        builder->timestamp_ms = message->timestamp_ms;
+    }
+    if (__builtin_sub_overflow(message->timestamp_ms, builder->timestamp_ms, &builder->delta_ms)) {
+        return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: time out of range",
+                        builder->record_count);
+    }
+    enum esk_err err = esk_batch_builder_add(builder, message->key, message->value, NULL, 0);
+    return err == ESK_OK ? err : esk_fail(conversion->error, err, "more than a batch holds");
+}
+
+static enum esk_err add_messages(struct conversion *conversion, struct esk_slice set,
+                                 bool is_inner) {
+    struct esk_reader reader = esk_reader(set);
+    enum esk_err err = ESK_OK;
+    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
+        (void)esk_read_i64(&reader); /* offsets are the broker's to give */
+        struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
+        struct message message;
+        const char *fault = read_message(bytes, &message);
+        if (fault == NULL && is_inner && message.codec != ESK_CODEC_NONE) {
+            fault = "compressed twice";
+        }
+        if (fault != NULL) {
+            return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: %s",
+                            conversion->builder.record_count, fault);
+        }
+        err = message.codec == ESK_CODEC_NONE ? add_plain(conversion, &message)
+                                              : add_compressed(conversion, &message);
+    }
+    return err;
+}
+
+enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
+                                      struct esk_block **batch, enum esk_codec *codec,
+                                      struct esk_error *error) {
+    struct conversion conversion = {.inflatable_bytes = limit_bytes, .error = error};
+    esk_batch_builder_begin(&conversion.builder, -1, set.size + ESK_BATCH_HEADER_BYTES);
+    enum esk_err err = add_messages(&conversion, set, false);
+    if (err == ESK_OK && conversion.builder.record_count == 0) {
+        err = esk_fail(error, ESK_ERR_CORRUPT, "a message set without a message");
+    }
+    *batch = err == ESK_OK ? esk_batch_builder_finish(&conversion.builder) : NULL;
+    *codec = conversion.codec;
+    esk_batch_builder_abandon(&conversion.builder);
+    return err;
+}
+
+/* --- from batches --- */
+
+static void write_nullable(struct esk_buffer *set, struct esk_slice bytes) {
+    esk_buffer_u32(set, bytes.data != NULL ? (uint32_t)bytes.size : UINT32_MAX);
+    if (bytes.size > 0) {
+        esk_buffer_append(set, bytes.data, bytes.size);
+    }
+}
+
+static void write_message(struct esk_message_set_writer *writer,
+                          const struct esk_batch_header *header, const struct esk_record *record) {
+    struct esk_buffer *set = &writer->set;
+    size_t start = set->size;
+    esk_buffer_u64(set, (uint64_t)(header->base_offset + record->offset_delta));
+    esk_buffer_u64(set, 0); /* size and CRC */
+    esk_buffer_u8(set, (uint8_t)writer->magic);
+    esk_buffer_u8(set, writer->magic > 0 ? header->attributes & ESK_BATCH_LOG_APPEND_TIME : 0);
+    if (writer->magic > 0) {
+        esk_buffer_u64(set, (uint64_t)esk_record_timestamp_ms(header, record));
+    }
+    write_nullable(set, record->key);
+    write_nullable(set, record->value);
+    uint8_t *message = set->data + start;
+    size_t size = set->size - start;
+    esk_store_u32(message + ESK_BATCH_AT_LENGTH, (uint32_t)(size - AT_CRC));
+    esk_store_u32(message + AT_CRC, (uint32_t)crc32_z(0, message + AT_MAGIC, size - AT_MAGIC));
+    writer->is_full = set->size > writer->bytes_max;
+    if (writer->is_full && start > 0) {
+        set->size = start;
+    }
+}
+
+static enum esk_err write_batch(struct esk_message_set_writer *writer, struct esk_slice batch,
+                                const struct esk_batch_header *header) {
+    struct esk_buffer scratch = {0};
+    struct esk_slice records;
+    struct esk_record record;
+    enum esk_err err =
+        esk_batch_records(batch, header, ESK_INFLATED_BYTES_MAX, &scratch, &records, NULL);
+    struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
+    while (err == ESK_OK && !writer->is_full && esk_record_next(&iterator, &record)) {
+        if (header->base_offset + record.offset_delta >= writer->offset) {
+            write_message(writer, header, &record);
+        }
+    }
+    esk_buffer_fini(&scratch);
+    return iterator.failed ? ESK_ERR_CORRUPT : err;
+}
+
+enum esk_err esk_message_set_add(struct esk_message_set_writer *writer, struct esk_slice batches) {
+    while (batches.size > 0 && !writer->is_full) {
+        struct esk_batch_header header;
+        enum esk_err err = esk_batch_parse(batches, &header, NULL);
+        if (err == ESK_OK && !(header.attributes & ESK_BATCH_CONTROL)) {
+            err = write_batch(writer, batches, &header);
+        }
+        if (err != ESK_OK) {
+            return err;
+        }
+        batches = esk_slice(batches.data + header.size_bytes, batches.size - header.size_bytes);
+    }
+    return ESK_OK;
+}
