@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Esker over its binary protocol beside Kafka and NATS on the same work, in turn. The peers are
 kept in $ESKER_PEERS, by default build/peers of the tree."""
-import dataclasses
 import os
 import pathlib
 import shutil
@@ -9,20 +8,10 @@ import subprocess
 import sys
 
 from lib import Process, Run, median
+from peers.pair import Case
 from peers.peers import Kafka, Nats
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-
-
-@dataclasses.dataclass(frozen=True)
-class Case:
-    name: str
-    connections: int
-    in_flight: int
-    records: int  # of a request
-    size: int
-    partitions: int
-
 
 CASES = (
     Case("64 connections, 1 record of 100 B in flight", 64, 1, 1, 100, 16),

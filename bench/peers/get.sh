@@ -8,8 +8,10 @@ mkdir -p "$1"
 folder=$(cd "$1" && pwd)
 
 missing() { echo "left out: $1" >&2; }
+# is_old RESULT SOURCE
+is_old() { ! [ -e "$1" ] || [ -n "$(find "$2" -type f -newer "$1")" ]; }
 
-if ! [ -e "$folder/kafka/done" ]; then
+if is_old "$folder/kafka/done" "$here/kafka.pom.xml"; then
     if mvn -q -B -f "$here/kafka.pom.xml" dependency:copy-dependencies \
         -DoutputDirectory="$folder/kafka" -DincludeScope=runtime; then
         touch "$folder/kafka/done"
@@ -17,12 +19,19 @@ if ! [ -e "$folder/kafka/done" ]; then
         missing "Kafka: Maven does not answer, or is not installed"
     fi
 fi
-if ! [ -x "$folder/peerload" ]; then
+if is_old "$folder/peerload" "$here/peerload"; then
     (cd "$here/peerload" && go build -o "$folder/peerload" .) ||
         missing "the loads: Go's registry does not answer, or go is not installed"
 fi
 if ! [ -x "$folder/nats-server" ]; then
     GOBIN="$folder" go install github.com/nats-io/nats-server/v2@v2.15.2 ||
         missing "NATS: Go's registry does not answer, or go is not installed"
+fi
+if ! [ -x "$folder/rdkafka_performance" ]; then
+    grep -v -e '"rdtime.h"' -e '"../src/rd.h"' \
+        /usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c |
+        cc -O2 -w -x c - -I"$here/rdkafka" -I/usr/include/librdkafka -lrdkafka \
+            -o "$folder/rdkafka_performance" ||
+        missing "librdkafka's performance tool: it needs the package librdkafka-dev"
 fi
 exit 0

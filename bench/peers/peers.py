@@ -95,6 +95,7 @@ class Kafka(Peer):
             "transaction.state.log.replication.factor": 1,
             "transaction.state.log.min.isr": 1,
             "log.retention.bytes": 64 << 20,
+            "log.segment.delete.delay.ms": 100,
             "log.segment.bytes": 64 << 20,
         }
         if self.flushing:

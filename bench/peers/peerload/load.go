@@ -18,6 +18,7 @@ type load struct {
 type report struct {
 	Requests          int     `json:"requests"`
 	RequestsPerSecond float64 `json:"requests_per_second"`
+	Records           int     `json:"records"`
 	RecordsPerSecond  float64 `json:"records_per_second"`
 	P50               float64 `json:"p50_ms"`
 	P99               float64 `json:"p99_ms"`
@@ -27,6 +28,7 @@ type report struct {
 type outcome struct {
 	latencies []time.Duration
 	errors    int
+	fetched   int // records
 }
 
 func quantile(sorted []time.Duration, share float64) float64 {
@@ -52,12 +54,13 @@ func (l load) run(drive func(connection int, end time.Time) outcome) report {
 	wait.Wait()
 	seconds := time.Since(began).Seconds()
 	var all []time.Duration
-	errors := 0
+	errors, records := 0, 0
 	for _, each := range found {
 		all = append(all, each.latencies...)
 		errors += each.errors
+		records += len(each.latencies)*l.batch + each.fetched
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
-	return report{len(all), float64(len(all)) / seconds, float64(len(all)*l.batch) / seconds,
+	return report{len(all), float64(len(all)) / seconds, records, float64(records) / seconds,
 		quantile(all, .5), quantile(all, .99), errors}
 }

@@ -5,6 +5,7 @@
 //	peerload ready   -addr A -secs N              waits until the Kafka broker answers
 //	peerload create  -addr A -topic T -parts N    makes a Kafka topic
 //	peerload kafka   -addr A -topic T -parts N -conns C -depth D -batch B -size S -secs N
+//	peerload fetch   -addr A -topic T -parts N -conns C -secs N
 //	peerload nats    -addr A -topic T -conns C -size S -secs N
 //
 // kafka sends produce requests that are built once, over plain TCP with many in flight; nats publishes
@@ -29,7 +30,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|nats [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|nats [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -51,6 +52,8 @@ func main() {
 		fail(createTopic(*addr, *topic, int32(*parts)))
 	case "kafka":
 		tell(load.kafka())
+	case "fetch":
+		tell(load.fetch())
 	case "nats":
 		tell(load.nats())
 	default:

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Esker and Kafka side by side, both spoken to in Kafka's protocol."""
+import contextlib
+import dataclasses
+import os
+import pathlib
+import subprocess
+from collections.abc import Callable, Iterator
+from statistics import median
+from typing import Any
+
+from harness.kafka import KafkaClient
+from lib import Process
+from peers.peers import Kafka
+
+HERE = pathlib.Path(__file__).resolve().parent
+Figures = dict[str, float]
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    name: str
+    connections: int
+    in_flight: int
+    records: int  # of a request
+    size: int
+    partitions: int
+
+
+class Pair:
+    """with Pair(run) as pair: both serve."""
+
+    def __init__(self, run: Any) -> None:
+        self.run = run
+        self.tools = pathlib.Path(os.environ.get("ESKER_PEERS", HERE.parents[1] / "build/peers"))
+        subprocess.run([HERE / "get.sh", self.tools], check=True)
+        self.kafka = Kafka(self.tools, run.folder / "kafka", False)
+        # The same loads, at another port and process.
+        self.esker: Any = Kafka(self.tools, run.folder / "esker", False)
+        self.peers = (self.esker, self.kafka)
+        self.topics = 0
+
+    def __enter__(self) -> "Pair":
+        self.esker.name = "Esker"
+        self.esker.broker = self.run.broker()
+        self.esker.process = self.esker.broker.process
+        self.esker.port = int(self.esker.broker.door("kafka").rpartition(":")[2])
+        self.kafka.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kafka.stop()
+
+    @contextlib.contextmanager
+    def topic(self, partitions: int) -> Iterator[str]:
+        self.topics += 1
+        name = f"case{self.topics}"
+        for peer in self.peers:
+            peer.load_program("create", topic=name, parts=partitions)
+            # Metadata names a leader before that takes produces.
+            while '"errors":0' not in peer.load_program("kafka", topic=name, parts=partitions,
+                                                        conns=partitions, secs=0.02):
+                pass
+        yield name
+        for peer in self.peers:
+            with contextlib.closing(KafkaClient(f"127.0.0.1:{peer.port}")) as client:
+                client.call("DeleteTopics", 5, TopicNames=[name], TimeoutMs=60000)
+
+    def in_turn(self, work: Callable[[Any], Figures]) -> tuple[Figures, Figures]:
+        """Medians of Esker and of Kafka, with cpu_us a record; a first round only warms them."""
+        reports: tuple[list[Figures], ...] = ([], [])
+        for _ in range(1 + self.run.rounds):
+            for peer, found in zip(self.peers, reports, strict=True):
+                used = Process(peer.pid)
+                report = work(peer)
+                os.sync()
+                found.append(report | {"cpu_us": used.used_cpu_seconds() * 1e6 / report["records"]})
+        ours, theirs = ({name: median(report[name] for report in found[1:]) for name in found[0]}
+                        for found in reports)
+        return ours, theirs
+
+    def tell(self, what: str, ours: Figures, theirs: Figures, rate_goal: float,
+             cpu_goal: float | None) -> None:
+        rate, other = ours["records_per_second"], theirs["records_per_second"]
+        self.run.note(f"{what}: " + "; ".join(
+            f"{name} {found['records_per_second']:,.0f}/s, CPU {found['cpu_us']:.3g} µs a record"
+            + (f", p99 {found['p99_ms']:.2f} ms" if "p99_ms" in found else "")
+            for name, found in (("Esker", ours), ("Kafka", theirs))))
+        self.run.headline(f"Kafka door: {what}", rate, " records/s", {self.kafka.name: other})
+        self.run.goal("rate to Kafka's", rate / other, rate_goal, at_least=True)
+        if cpu_goal is not None:
+            self.run.goal("CPU to Kafka's", ours["cpu_us"] / theirs["cpu_us"], cpu_goal)
