@@ -7,7 +7,7 @@ import pathlib
 import subprocess
 from collections.abc import Callable, Iterator
 from statistics import median
-from typing import Any
+from typing import Any, Self
 
 from harness.kafka import KafkaClient
 from lib import Process
@@ -40,7 +40,7 @@ class Pair:
         self.peers = (self.esker, self.kafka)
         self.topics = 0
 
-    def __enter__(self) -> "Pair":
+    def __enter__(self) -> Self:
         self.esker.name = "Esker"
         self.esker.broker = self.run.broker()
         self.esker.process = self.esker.broker.process

@@ -90,17 +90,19 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
 }
 
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
-    ESK_ASSERT(builder->record_count > 0);
+    ESK_ASSERT(builder->block != NULL);
+    bool is_empty = builder->record_count == 0; /* then it stands for one offset */
     struct esk_block *block = builder->block;
     uint8_t *at = block->data;
     esk_batch_patch(at, 0, -1);
     esk_store_u32(at + ESK_BATCH_AT_LENGTH, block->size - ESK_BATCH_LENGTH_BYTES);
     at[ESK_BATCH_AT_MAGIC] = ESK_BATCH_MAGIC;
     esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES, 0);
-    esk_store_u32(at + ESK_BATCH_AT_LAST_DELTA, (uint32_t)(builder->record_count - 1));
+    esk_store_u32(at + ESK_BATCH_AT_LAST_DELTA,
+                  is_empty ? 0 : (uint32_t)(builder->record_count - 1));
     esk_store_u64(at + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)builder->timestamp_ms);
     esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP,
-                  (uint64_t)(builder->timestamp_ms + builder->delta_ms_max));
+                  (uint64_t)(builder->timestamp_ms + (is_empty ? 0 : builder->delta_ms_max)));
     esk_store_u64(at + ESK_BATCH_AT_PRODUCER_ID, (uint64_t)builder->producer_id);
     esk_store_u16(at + ESK_BATCH_AT_PRODUCER_EPOCH, (uint16_t)builder->producer_epoch);
     esk_store_u32(at + ESK_BATCH_AT_BASE_SEQUENCE, (uint32_t)builder->base_sequence);

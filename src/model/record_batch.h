@@ -186,7 +186,7 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
                                    struct esk_slice value, const struct esk_record_header *headers,
                                    int32_t header_count);
 /* The finished batch (base offset 0, leader epoch -1: esk_batch_patch sets them); returns owned,
- * the builder is empty then. At least one record was added. */
+ * the builder is empty then. */
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder);
 void esk_batch_builder_abandon(struct esk_batch_builder *builder); /* also after finish */
 

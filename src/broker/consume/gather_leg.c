@@ -85,6 +85,18 @@ static void watch_or_end(struct esk_gather_item *item, struct esk_partition *par
                           esk_partition_watch(partition, &item->watch);
 }
 
+/* A log that an older release compacted may end in a gap, and clients move on by batches only: this
+ * one has no records, and the gap's last offset. */
+static void bridge_gap(struct esk_gather_item *item, uint64_t end_offset) {
+    struct esk_batch_builder builder;
+    esk_batch_builder_begin(&builder, -1, 0);
+    const struct esk_read_part part = {esk_batch_builder_finish(&builder), 0,
+                                       ESK_BATCH_HEADER_BYTES};
+    esk_batch_patch(part.block->data, (int64_t)end_offset - 1, -1);
+    (void)take_batches(item, &part);
+    esk_block_release(part.block);
+}
+
 static void on_read(struct esk_read *read, enum esk_err err) {
     struct eski_gather_leg *leg = ESK_CONTAINER(read, struct eski_gather_leg, read);
     struct esk_gather_item *item = leg->current;
@@ -103,8 +115,8 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     while (taken < read->part_count && take_batches(item, &read->parts[taken])) {
         taken++;
     }
-    if (taken == read->part_count) {
-        item->offset = read->next_offset; /* also behind a gap that compaction left */
+    if (read->part_count == 0 && item->err == ESK_OK && read->next_offset > item->offset) {
+        bridge_gap(item, read->next_offset);
     }
     esk_read_release(read);
     watch_or_end(item, partition);

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The Kafka door of a whole broker in this process, on loopback. An input is what one client sends:
+ * frames with a u16 size each, cut to what is there. Batches get their right CRC, or no mutation
+ * would pass it. Whatever comes, the broker must stay up, answer in whole frames and close. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "model/record_batch.h"
+#include "runtime/loop.h"
+#include "runtime/platform.h"
+#include "server/connection/server.h"
+#include "server/kafka/apis.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define INPUT_BYTES_MAX 8192 /* fits the socket, so all is sent before anything is read */
+#define INPUTS_PER_LIFE 500  /* then what they made is thrown away */
+
+static struct {
+    char folder[32];
+    struct esk_platform *platform;
+    struct esk_loop *loop;
+    struct esk_broker *broker;
+    struct esk_kafka *kafka;
+    struct esk_server *server;
+    uint16_t port;
+} world;
+
+static void on_failed(void *context, const struct esk_error *error) {
+    (void)context;
+    fprintf(stderr, "%s\n", error->text);
+    abort();
+}
+
+static void open_door(void) {
+    struct esk_error error;
+    struct esk_server_options options;
+    struct esk_server_addresses addresses;
+    esk_server_options_init(&options);
+    options.platform = world.platform;
+    options.loops = &world.loop;
+    options.shard_count = 1;
+    options.broker = world.broker;
+    ESK_ASSERT(esk_server_create(&options, &world.server, &error) == ESK_OK);
+    world.kafka = esk_kafka_create(&(struct esk_kafka_options){
+        .platform = world.platform,
+        .broker = world.broker,
+        .shard_count = 1,
+        .apis = esk_kafka_apis,
+        .auto_create_partitions = 2,
+        .connections_per_address_max = 100,
+        .idle_ms = 60000,
+    });
+    ESK_ASSERT(esk_server_listen(world.server, esk_kafka_door(world.kafka), "127.0.0.1:0",
+                                 &addresses, &error) == ESK_OK);
+    world.port = (uint16_t)atoi(strrchr(addresses.texts[0], ':') + 1);
+}
+
+static void start_world(void) {
+    struct esk_error error;
+    struct esk_broker_options options;
+    strcpy(world.folder, "/tmp/esker-fuzz-XXXXXX");
+    ESK_ASSERT(mkdtemp(world.folder) != NULL);
+    world.platform = esk_runtime_platform_create();
+    ESK_ASSERT(esk_loop_launch("shard 0", &world.loop, &error) == ESK_OK);
+    esk_broker_options_init(&options);
+    options.platform = world.platform;
+    options.loops = &world.loop;
+    options.shard_count = 1;
+    options.data_folder = world.folder;
+    options.memory_bytes = 256 << 20;
+    options.failed = on_failed;
+    ESK_ASSERT(esk_broker_start(&options, &world.broker, &error) == ESK_OK);
+    open_door();
+}
+
+static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk) {
+    (void)status, (void)kind, (void)walk;
+    return remove(path);
+}
+
+static void end_world(void) {
+    struct esk_error error;
+    esk_server_stop(world.server);
+    esk_kafka_destroy(world.kafka);
+    ESK_ASSERT(esk_broker_stop(world.broker, &error) == ESK_OK);
+    esk_loop_stop(world.loop);
+    esk_loop_join(world.loop);
+    esk_loop_destroy(world.loop);
+    esk_runtime_platform_destroy(world.platform);
+    ESK_ASSERT(nftw(world.folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
+}
+
+static void make_frames(struct esk_slice input, struct esk_buffer *out) {
+    struct esk_reader reader = esk_reader(input);
+    while (esk_reader_left(&reader) > 2) {
+        size_t size = esk_read_u16(&reader);
+        size = size < esk_reader_left(&reader) ? size : esk_reader_left(&reader);
+        esk_buffer_u32(out, (uint32_t)size);
+        esk_buffer_append(out, esk_read_span(&reader, size), size);
+    }
+    for (size_t at = 0; at < out->size; at++) {
+        struct esk_batch_header header;
+        uint8_t *batch = out->data + at;
+        if (esk_batch_parse(esk_slice(batch, out->size - at), &header, NULL) == ESK_OK) {
+            esk_store_u32(batch + ESK_BATCH_AT_CRC,
+                          esk_crc32c(0, batch + ESK_BATCH_AT_ATTRIBUTES,
+                                     header.size_bytes - ESK_BATCH_AT_ATTRIBUTES));
+        }
+    }
+}
+
+/* Sends the bytes, and replaces them by all that is answered. */
+static void exchange(struct esk_buffer *bytes) {
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(world.port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    /* The fuzzer's clock interrupts calls. */
+    ESK_ASSERT(TEMP_FAILURE_RETRY(connect(fd, (const struct sockaddr *)&address, sizeof address)) ==
+                   0 ||
+               errno == EISCONN);
+    ESK_ASSERT(send(fd, bytes->data, bytes->size, MSG_NOSIGNAL) == (ssize_t)bytes->size);
+    shutdown(fd, SHUT_WR);
+    bytes->size = 0;
+    ssize_t count;
+    while ((count = TEMP_FAILURE_RETRY(recv(fd, esk_buffer_grow(bytes, 4096), 4096, 0))) > 0) {
+        bytes->size += (size_t)count;
+    }
+    close(fd);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static unsigned inputs;
+    if (inputs % INPUTS_PER_LIFE == 0) {
+        if (inputs == 0) {
+            atexit(end_world);
+        } else {
+            end_world();
+        }
+        start_world();
+    }
+    inputs++;
+    struct esk_buffer bytes = {0};
+    make_frames(esk_slice(data, size < INPUT_BYTES_MAX ? size : INPUT_BYTES_MAX), &bytes);
+    exchange(&bytes);
+    struct esk_reader answers = esk_reader(esk_buffer_slice(&bytes));
+    while (esk_reader_left(&answers) > 0) {
+        (void)esk_read_bytes(&answers, esk_read_u32(&answers));
+    }
+    ESK_ASSERT(!answers.failed);
+    esk_buffer_fini(&bytes);
+    return 0;
+}
