@@ -24,6 +24,7 @@
     X(CHECKPOINT_TAKES_UNDURABLE, "a checkpoint covers entries whose segment is not durable yet")  \
     X(COMMIT_BEFORE_DURABLE, "a group's commit is answered before it is durable")                  \
     X(ASSIGNMENT_BEFORE_DURABLE, "a group's assignment is told before it is durable")              \
+    X(GROWTH_NOT_IN_SNAPSHOT, "a snapshot leaves out the partitions that were added")              \
     X(SEGMENTS_NOT_CUT, "recovery takes segments as they are, not as the checkpoint has them")     \
     X(CLEANING_ABOVE_CHECKPOINT, "compaction and retention go beyond the last checkpoint")         \
     X(COMPACTION_UNSYNCED, "a segment that was written anew counts before it is synced")           \
@@ -61,6 +62,7 @@
     X(SNAPSHOT, "a snapshot file is stored")                                                       \
     X(SNAPSHOT_USED, "recovery loads a snapshot file")                                             \
     X(REPLAY, "recovery applies an entry above its group's checkpoint")                            \
+    X(PARTITIONS_ADDED, "a topic serves with more partitions")                                     \
     X(SEGMENT_ROLL, "a partition goes on in its next segment")                                     \
     X(SEGMENT_CUT, "recovery cuts a segment to its checkpoint")                                    \
     X(SEGMENT_CLOSED, "a segment file is closed because others are to be opened")                  \

@@ -3,6 +3,8 @@
  * so a name is freed before it is taken again, and no id seems to be used twice. */
 #include "catalogue/topics_private.h"
 
+#include "base/mutation.h"
+
 #include <stdlib.h>
 
 struct group_block {
@@ -62,7 +64,7 @@ void eski_topics_snapshot(const struct esk_catalogue *catalogue,
     while (esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
         const struct esk_topic *topic = value;
         blocks[count++] = (struct group_block){id, topic};
-        if (topic->groups.added != 0) {
+        if (topic->groups.added != 0 && !ESK_MUTATED(GROWTH_NOT_IN_SNAPSHOT)) {
             blocks[count++] = (struct group_block){topic->groups.added, topic};
         }
     }

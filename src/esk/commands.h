@@ -9,6 +9,7 @@ esk_command_function esk_topic_create;
 esk_command_function esk_topic_list;
 esk_command_function esk_topic_describe;
 esk_command_function esk_topic_config_command;
+esk_command_function esk_topic_add_partitions;
 esk_command_function esk_topic_delete;
 esk_command_function esk_produce;
 esk_command_function esk_consume;

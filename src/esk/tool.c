@@ -19,6 +19,7 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_TOPIC_LIST] = esk_topic_list,
     [ESK_TOOL_TOPIC_DESCRIBE] = esk_topic_describe,
     [ESK_TOOL_TOPIC_CONFIG] = esk_topic_config_command,
+    [ESK_TOOL_TOPIC_ADD_PARTITIONS] = esk_topic_add_partitions,
     [ESK_TOOL_TOPIC_DELETE] = esk_topic_delete,
     [ESK_TOOL_PRODUCE] = esk_produce,
     [ESK_TOOL_CONSUME] = esk_consume,

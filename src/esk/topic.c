@@ -162,6 +162,26 @@ int esk_topic_config_command(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+int esk_topic_add_partitions(struct esk_session *session) {
+    const char *text = session->arguments->arguments[1];
+    uint64_t total;
+    if (!esk_number_read(text, ESK_TOOL_INTEGER, &total)) {
+        return esk_complain(ESK_EXIT_USAGE, "'%s' is no number of partitions", text);
+    }
+    char *path = esk_path("/topics/", first_argument(session), "/partitions");
+    char *body = esk_text_format("{\"partitions\":%llu}", (unsigned long long)total);
+    struct esk_json_value root;
+    int code = esk_session_call(session, "PUT", path, esk_slice_text(body), &root);
+    free(path);
+    free(body);
+    if (code != ESK_EXIT_DONE || session->is_json) {
+        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    }
+    esk_buffer_format(&session->out, "%s has %llu partition%s\n", first_argument(session),
+                      (unsigned long long)total, total == 1 ? "" : "s");
+    return esk_session_flush(session);
+}
+
 int esk_topic_delete(struct esk_session *session) {
     return esk_listing_delete_each(session, "/topics/", "deleted");
 }

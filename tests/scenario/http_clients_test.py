@@ -270,6 +270,7 @@ OPERATIONS = {
     "topic_create": ("POST", "/topics", '{"name":"new"}'),
     "topic_list": ("GET", "/topics", None),
     "topic_describe": ("GET", "/topics/orders", None),
+    "partitions_put": ("PUT", "/topics/orders/partitions", {"partitions": 9}),
     "topic_delete": ("DELETE", "/topics/orders", None),
     "config_get": ("GET", "/topics/orders/config", None),
     "config_put": ("PUT", "/topics/orders/config", "{}"),

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Topics, configs and the cluster through the Kafka door: every version, and what Kafka cannot
 judge (other doors, keys, restarts). Its own judgement is in kafka_agreed_test.py."""
+from data.stored import Stored
+from harness.broker import ROOT
+from harness.es01 import Es01Client
 from harness.kafka import versions
 
 TOPIC, BROKER = 2, 4
@@ -160,3 +163,35 @@ def test_ids_and_configs_survive_a_kill_and_epochs_rise(broker):
     epoch = before["Topics"][0]["Partitions"][0]["LeaderEpoch"]
     assert [p["LeaderEpoch"] for p in after["Topics"][1]["Partitions"]] == [epoch + 1, epoch]
     assert set_configs(kafka, "t") == configs
+
+
+def test_a_folder_of_an_earlier_release_gets_ids_once(make_broker, data_root):
+    Stored(ROOT / "tests" / "data" / "v1").unpack(data_root / "old")
+    broker = make_broker(data_dir=data_root / "old")
+
+    def ids():
+        answer = broker.kafka().call("Metadata", 12, Topics=None)
+        return [answer["ClusterId"], *(topic["TopicId"] for topic in answer["Topics"])]
+    first = ids()
+    assert len({"", bytes(16), *first}) == len(first) + 2 > 4
+    broker.kill9()
+    broker.start("--shards", "5")
+    assert ids() == first
+
+
+def test_the_longest_name_is_read_through_every_door(make_broker):
+    broker = make_broker("--bind-binary", "127.0.0.1:0")
+    name, client = "n" * 249, broker.client()
+    assert [create(broker.kafka(), n)["ErrorCode"] for n in (name, name + "n")] == [0, 17]
+    assert "1 to 200" in client.post("/topics", {"name": name[:201]}).error
+    client.produce(name, "a")
+    with Es01Client(broker.door("binary")) as binary:
+        binary.produce(name, "b")
+        assert len(binary.values(name)) == 2
+    joined = client.post("/groups/g/join", {"topics": [name]}).json
+    assert joined["assignment"] == [{"topic": name, "partition": 0}]
+    assert name.encode() in client.get("/metrics").body
+    assert name in broker.esk("topic", "list").stdout
+    broker.restart()
+    assert broker.client().values(name) == ["a", "b"]
+    assert broker.client().delete(f"/topics/{name}").status == 200

@@ -64,7 +64,7 @@ struct produce {
 /* Where the answer says that a record is; false: it can't be there. */
 static bool placed(struct produce *own, uint32_t i, uint32_t partition, uint64_t offset) {
     struct bm_record *record = &own->request->records[i];
-    if (partition >= own->request->topic->partitions ||
+    if (partition >= own->request->topic->partitions_asked ||
         (record->offset >= 0 &&
          (record->offset != (int64_t)offset || record->partition != (int32_t)partition))) {
         sim_run_fail(own->client->bs->run, "request %" PRIu64 ".%u: answered %u/%" PRIu64,
@@ -254,6 +254,7 @@ static void created(struct esk_topic_operation *operation, enum esk_err err) {
     if (err == ESK_OK) {
         sim_trace(&own->client->bs->run->world, "created", own->topic->name, 0, 0);
         own->topic->created = true;
+        own->topic->uuid = operation->uuid;
     } else {
         refused(own->client, "create", own->topic, err, &operation->error);
     }
@@ -268,6 +269,17 @@ static void configured(struct esk_topic_operation *operation, enum esk_err err) 
         apply_change(own->topic, &own->change);
     } else { /* it may have come through */
         refused(own->client, "configure", own->topic, err, &operation->error);
+    }
+    free(own);
+}
+
+static void grown(struct esk_topic_operation *operation, enum esk_err err) {
+    struct admin *own = ESK_CONTAINER(operation, struct admin, operation);
+    end(own->client);
+    if (err == ESK_OK) {
+        own->topic->partitions = operation->partition_count;
+    } else { /* it may have come through */
+        refused(own->client, "grow", own->topic, err, &operation->error);
     }
     free(own);
 }
@@ -322,7 +334,7 @@ static void do_create(struct bc_client *client, size_t index) {
     struct bm_topic *topic = esk_alloc_zeroed(1, sizeof(*topic));
     bs->model.names[index] = topic;
     snprintf(topic->name, sizeof(topic->name), "topic-%zu", index);
-    topic->partitions = (uint32_t)sim_between(random, 1, BM_PARTITIONS);
+    topic->partitions = topic->partitions_asked = (uint32_t)sim_between(random, 1, BM_PARTITIONS);
     struct admin *own = admin_create(client, topic);
     esk_setting_give(&own->change.values, ESK_SETTING_SEGMENT_BYTES,
                      (uint32_t)sim_between(random, 4096, 16384));
@@ -391,6 +403,12 @@ static void do_admin(struct bc_client *client) {
         esk_broker_topic_delete(client->shard, &own->operation);
     } else if (sim_one_in(random, 3)) {
         do_clean(client);
+    } else if (topic->partitions_asked < BM_PARTITIONS && sim_one_in(random, 3)) {
+        struct admin *own = admin_create(client, topic);
+        own->operation.partition_count = ++topic->partitions_asked;
+        own->operation.done = grown;
+        sim_trace(&bs->run->world, "grow", topic->name, topic->partitions_asked, 0);
+        esk_broker_topic_grow(client->shard, &own->operation);
     } else if (sim_one_in(random, 2)) {
         struct admin *own = admin_create(client, topic);
         draw_limits(bs, &own->change);

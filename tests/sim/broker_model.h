@@ -63,9 +63,11 @@ struct bm_commit {
 /* One topic from its creation to its deletion; a name may have several, one after the other. */
 struct bm_topic {
     char name[16];
-    uint32_t partitions;
-    bool created;           /* answered, or seen by a start */
-    bool deleting, deleted; /* sent; answered, or seen by a start */
+    uint32_t partitions;       /* answered, or seen by a start */
+    uint32_t partitions_asked; /* more while a growth has no answer */
+    struct esk_uuid uuid;      /* once it was told */
+    bool created;              /* answered, or seen by a start */
+    bool deleting, deleted;    /* sent; answered, or seen by a start */
     struct esk_topic_config config;
     bool config_pending;
     struct esk_topic_config_change change;

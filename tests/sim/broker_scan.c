@@ -176,7 +176,11 @@ static bool settle_topic(struct bs *bs, struct bm_topic *topic) {
         sim_run_fail(bs->run, "%s was deleted and is there again", topic->name);
     } else if (!found && topic->created && !topic->deleting) {
         sim_run_fail(bs->run, "%s is gone", topic->name);
-    } else if (found && view.partition_count != topic->partitions) {
+    } else if (found && topic->created &&
+               memcmp(&view.uuid, &topic->uuid, sizeof(view.uuid)) != 0) {
+        sim_run_fail(bs->run, "%s has another uuid", topic->name);
+    } else if (found && (view.partition_count < topic->partitions ||
+                         view.partition_count > topic->partitions_asked)) {
         sim_run_fail(bs->run, "%s has %u partitions, not %u", topic->name, view.partition_count,
                      topic->partitions);
     }
@@ -186,6 +190,8 @@ static bool settle_topic(struct bs *bs, struct bm_topic *topic) {
     }
     topic->created = true;
     topic->deleting = false;
+    topic->uuid = view.uuid;
+    topic->partitions = topic->partitions_asked = view.partition_count;
     struct esk_topic_config changed = topic->config;
     if (topic->config_pending) {
         esk_topic_config_overlay(&changed, &topic->change.values);

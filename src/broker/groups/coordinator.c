@@ -192,6 +192,19 @@ static enum esk_err foreign_member(struct eski_member_job *job) {
     return esk_fail(&job->error, ESK_ERR_FORBIDDEN, "member_id: the member is of another key");
 }
 
+void eski_group_follow_growth(struct eski_group *group) {
+    const struct esk_consumer_group *state = eski_group_state(group);
+    const struct esk_catalogue *catalogue = &group->coordinator->shard->catalogue;
+    for (uint32_t t = 0; state != NULL && t < state->membership.topic_count; t++) {
+        const struct esk_group_topic *read = &state->membership.topics[t];
+        const struct esk_topic *topic = esk_catalogue_topic(catalogue, read->id);
+        if (topic != NULL && !topic->deleted && topic->partition_count > read->partition_count) {
+            queue_own(group, ESKI_TIDY, 0);
+            return;
+        }
+    }
+}
+
 static enum esk_err heartbeat(struct eski_group *group, struct eski_member_job *job) {
     const struct esk_consumer_group *state = group == NULL ? NULL : eski_group_state(group);
     const struct esk_group_member *member = member_of(state, job->member_id);
@@ -207,6 +220,9 @@ static enum esk_err heartbeat(struct eski_group *group, struct eski_member_job *
     job->status = job->operation->known_generation == state->generation
                       ? ESK_MEMBER_OK
                       : ESK_MEMBER_REBALANCE_REQUIRED;
+    if (!group->busy) {
+        eski_group_follow_growth(group); /* a full disk may have refused that before */
+    }
     return ESK_OK;
 }
 
@@ -320,6 +336,14 @@ void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t part
             group->rebalances++;
             queue_own(group, ESKI_TIDY, 0);
         }
+    }
+}
+
+void eski_membership_topic_grew(struct esk_broker_shard *shard) {
+    size_t position = 0;
+    void *group;
+    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &group)) {
+        eski_group_follow_growth(group);
     }
 }
 

@@ -121,6 +121,8 @@ void eski_membership_stop(struct esk_broker_shard *shard);
 void eski_membership_fini(struct esk_broker_shard *shard);
 /* A topic's entry was applied to this offset partition: groups that read it are evened out. */
 void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t partition);
+/* More partitions serve in this shard: groups that read their topic share them out. */
+void eski_membership_topic_grew(struct esk_broker_shard *shard);
 /* Visits the groups that had a rebalance since the start. */
 void eski_membership_each(const struct esk_broker_shard *shard,
                           void (*visit)(void *context, struct esk_slice group, uint64_t rebalances),
@@ -142,6 +144,8 @@ static inline const struct esk_consumer_group *eski_group_state(const struct esk
 void eski_member_arrive(struct esk_mail *mail);
 /* Watches exactly the members that there are. */
 void eski_group_sync(struct eski_group *group);
+/* Queues a rebalance if one of its topics has more partitions than are assigned. */
+void eski_group_follow_growth(struct eski_group *group);
 void eski_group_refresh(struct eski_group *group, uint64_t member_id, uint64_t in_ms);
 /* The job is a sign of life of its member, if that is the caller's. */
 void eski_group_hear(struct eski_group *group, const struct eski_member_job *job);

@@ -108,7 +108,17 @@ static void list_edits(struct rebalance *rebalance) {
     }
 }
 
-/* The membership as it is, without topics that are going. */
+static void widen_topic(const struct esk_broker_shard *shard, struct esk_group_topic *topic) {
+    uint32_t count = esk_catalogue_topic(&shard->catalogue, topic->id)->partition_count;
+    if (count > topic->partition_count) {
+        topic->owners = esk_realloc(topic->owners, count * sizeof(topic->owners[0]));
+    }
+    while (topic->partition_count < count) {
+        topic->owners[topic->partition_count++] = ESK_NOBODY;
+    }
+}
+
+/* The membership as it is, without topics that are going; added partitions are nobody's. */
 static void copy_state(struct rebalance *rebalance) {
     const struct esk_consumer_group *state = eski_group_state(rebalance->group);
     const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
@@ -122,6 +132,8 @@ static void copy_state(struct rebalance *rebalance) {
     for (uint32_t i = rebalance->old.topic_count; i-- > 0;) {
         if (!is_alive(shard, rebalance->old.topics[i].id)) {
             esk_membership_drop_topic(&rebalance->old, rebalance->old.topics[i].id);
+        } else {
+            widen_topic(shard, &rebalance->old.topics[i]);
         }
     }
 }
@@ -205,6 +217,7 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
     if (err == ESK_OK) {
         rebalance->group->rebalances++;
         eski_group_sync(rebalance->group);
+        eski_group_follow_growth(rebalance->group); /* since a join counted them */
     }
     finish(rebalance, err);
 }

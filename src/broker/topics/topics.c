@@ -5,6 +5,8 @@
 #include "broker/topics/topics_private.h"
 
 #include "base/assert.h"
+#include "base/mutation.h"
+#include "broker/groups/membership_private.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -40,6 +42,12 @@ static void configure_partitions(struct esk_broker_shard *shard,
     }
 }
 
+static void serve_added(struct esk_broker_shard *shard, const struct esk_catalogue_change *entry) {
+    ESK_REACHED(PARTITIONS_ADDED);
+    eski_topic_serve_partitions(shard, entry);
+    eski_membership_topic_grew(shard);
+}
+
 static const struct esk_change_work creation_work = {
     .before_copies = eski_topic_make_partitions,
     .in_copy = eski_topic_serve_partitions,
@@ -47,7 +55,7 @@ static const struct esk_change_work creation_work = {
 /* The topic serves meanwhile: no other change may meet it with half of its partitions. */
 static const struct esk_change_work growth_work = {
     .before_copies = eski_topic_make_partitions,
-    .in_copy = eski_topic_serve_partitions,
+    .in_copy = serve_added,
     .holds_line = true,
 };
 static const struct esk_change_work configuration_work = {.in_copy = configure_partitions};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Topics: create, list, describe, config, delete. */
+/* Topics: create, list, describe, config, more partitions, delete. */
 #include "server/http/calls/calls_private.h"
 
 #include "model/limits.h"
@@ -319,6 +319,52 @@ void eski_config_put_run(struct esk_request *request) {
     call->operation.config = &call->change;
     call->operation.done = configured;
     esk_broker_topic_configure(request->broker, &call->operation);
+}
+
+/* --- partitions --- */
+
+enum esk_err eski_partitions_put_read(struct esk_request *request,
+                                      const struct esk_json_value *body, struct esk_error *error) {
+    static const char *const known[] = {"partitions", NULL};
+    struct change_call *call = esk_request_call(request, sizeof *call);
+    struct esk_json_value value;
+    int64_t count = 0;
+    enum esk_err err = esk_request_topic(request, error);
+    err = err ? err : esk_body_object(body, error);
+    err = err ? err : esk_body_check("", body, known, error);
+    if (err == ESK_OK) {
+        err =
+            esk_json_find(body, "partitions", &value)
+                ? esk_body_integer("partitions", &value, 1, ESK_TOPIC_PARTITIONS_MAX, &count, error)
+                : esk_body_missing("partitions", error);
+    }
+    call->operation.partition_count = (uint32_t)count;
+    return err;
+}
+
+static void partitions_added(struct esk_topic_operation *operation, enum esk_err err) {
+    struct esk_request *request = request_of(operation);
+    if (err) {
+        esk_respond_error(request, err, &operation->error);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "name");
+    esk_json_write_string(&writer, operation->name);
+    esk_json_write_key(&writer, "partitions");
+    esk_json_write_uint64(&writer, operation->partition_count);
+    esk_json_write_key(&writer, "added");
+    esk_json_write_uint64(&writer, operation->partition_count - operation->partition_count_before);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+void eski_partitions_put_run(struct esk_request *request) {
+    struct change_call *call = esk_request_call(request, sizeof *call);
+    call->operation.name = request->parameters[0];
+    call->operation.done = partitions_added;
+    esk_broker_topic_grow(request->broker, &call->operation);
 }
 
 /* --- delete --- */
