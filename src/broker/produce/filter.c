@@ -29,10 +29,11 @@ void eski_sequenced_filter(struct eski_sequenced_part *part) {
     struct esk_record_iterator iterator = esk_record_iterator(records, header.record_count);
     struct esk_batch_builder builder;
     struct esk_record record;
-    esk_batch_builder_begin(&builder, part->part->timestamp_ms,
+    esk_batch_builder_begin(&builder, header.base_timestamp_ms,
                             block->size + ESK_SEQUENCE_TRAILER_BYTES);
     for (uint32_t i = 0; esk_record_next(&iterator, &record); i++) {
         if (!part->sequences.items[i].duplicate) {
+            builder.delta_ms = esk_record_timestamp_ms(&header, &record) - builder.timestamp_ms;
             copy_record(&builder, &record);
         }
     }

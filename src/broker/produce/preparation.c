@@ -193,6 +193,19 @@ static enum esk_err add_with_headers(struct esk_batch_builder *builder,
     return err;
 }
 
+/* The times of a batch count from that of its first record. */
+static void set_time(const struct eski_produce_job *job, struct eski_produce_part *part,
+                     const struct esk_produce_record *record) {
+    struct esk_batch_builder *builder = &part->builder;
+    struct esk_platform *platform = job->home->broker->options.platform;
+    int64_t time_ms = record->has_timestamp ? record->timestamp_ms : esk_wall_ms(platform);
+    if (!part->has_own_times) {
+        part->has_own_times = true;
+        builder->timestamp_ms = builder->record_count ? esk_wall_ms(platform) : time_ms;
+    }
+    builder->delta_ms = time_ms - builder->timestamp_ms;
+}
+
 /* --- for doors --- */
 
 enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produce_record *record) {
@@ -221,6 +234,9 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     }
     if (produce->producer_id.data != NULL) {
         keep_sequence(job, record->sequence);
+    }
+    if (record->has_timestamp || part->has_own_times) {
+        set_time(job, part, record);
     }
     job->record_count++;
     job->bytes += bytes;
@@ -260,7 +276,10 @@ enum esk_err esk_produce_seal(struct esk_produce *produce) {
         part->owner =
             eski_owner(job->home->broker, esk_partition_group(&job->groups, part->partition));
         part->record_count = (uint32_t)part->builder.record_count;
-        part->builder.timestamp_ms = part->timestamp_ms = now_ms;
+        part->timestamp_ms = now_ms;
+        if (!part->has_own_times) {
+            part->builder.timestamp_ms = now_ms;
+        }
         part->submit.block = finish_batch(&part->builder, trailer);
         part->submit.record_count = part->record_count;
         part->submit.kind = ESK_ENTRY_BATCH;

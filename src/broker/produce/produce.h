@@ -27,6 +27,7 @@ struct esk_caller;
 
 #define ESK_PARTITION_ANY (-1)
 #define ESK_SEQUENCE_NONE (-1)
+#define ESK_PRODUCE_TIMESTAMP_MS_MAX INT64_C(253402300799999) /* the end of the year 9999 */
 
 struct esk_produce_header {
     struct esk_slice name;
@@ -37,8 +38,10 @@ struct esk_produce_record {
     struct esk_slice value; /* data NULL: Kafka's null */
     const struct esk_produce_header *headers;
     uint32_t header_count;
-    int32_t partition; /* or ESK_PARTITION_ANY: by key, else round-robin */
-    int64_t sequence;  /* with a producer_id: 0 or more, required; else ESK_SEQUENCE_NONE */
+    int32_t partition;    /* or ESK_PARTITION_ANY: by key, else round-robin */
+    int64_t sequence;     /* with a producer_id: 0 or more, required; else ESK_SEQUENCE_NONE */
+    int64_t timestamp_ms; /* 0 to ESK_PRODUCE_TIMESTAMP_MS_MAX */
+    bool has_timestamp;   /* false: it gets the time of its receipt */
     /* out */
     uint32_t written_partition;
     uint64_t written_offset; /* a duplicate's: that of the original */

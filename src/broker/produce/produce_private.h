@@ -20,6 +20,7 @@ struct eski_produce_part {
     uint32_t partition;
     uint32_t record_count;
     uint64_t bytes;       /* of its records, as quotas count */
+    bool has_own_times;   /* some record came with its time */
     int64_t timestamp_ms; /* of its records */
     struct esk_batch_builder builder;
     struct esk_submit submit;

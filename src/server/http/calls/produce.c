@@ -4,6 +4,7 @@
 #include "server/http/calls/calls_private.h"
 
 #include "wire/json/base64.h"
+#include "wire/json/source.h"
 
 #include <inttypes.h>
 
@@ -16,6 +17,8 @@ struct produce_call {
 struct place {
     struct esk_request *request;
     bool is_base64;
+    bool is_json;            /* values are stored as their JSON text */
+    struct esk_slice source; /* then: the record as it was written */
     uint32_t record;
     struct esk_error *error;
 };
@@ -149,6 +152,30 @@ static enum esk_err read_sequence(const struct place *place, const struct esk_js
     return ESK_OK;
 }
 
+static enum esk_err read_timestamp(const struct place *place, const struct esk_json_value *value,
+                                   struct esk_produce_record *record) {
+    if (!esk_json_int64(value, &record->timestamp_ms) || record->timestamp_ms < 0 ||
+        record->timestamp_ms > ESK_PRODUCE_TIMESTAMP_MS_MAX) {
+        return esk_fail(place->error, ESK_ERR_INVALID,
+                        "records[%" PRIu32 "].timestamp_ms must be an integer from 0 to %" PRId64
+                        ": milliseconds since 1970",
+                        place->record, ESK_PRODUCE_TIMESTAMP_MS_MAX);
+    }
+    record->has_timestamp = true;
+    return ESK_OK;
+}
+
+static enum esk_err read_json_value(const struct place *place, const struct esk_json_value *object,
+                                    struct esk_produce_record *record) {
+    struct esk_slice source = esk_json_source_field(place->source, object, "value");
+    uint8_t *text = esk_arena_alloc(&place->request->arena, source.size);
+    if (!text) {
+        return esk_request_out_of_memory(place->error);
+    }
+    record->value = esk_slice(text, esk_json_source_compact(source, text));
+    return ESK_OK;
+}
+
 static bool is_key(struct esk_slice key, const char *name, size_t size) {
     return key.size == size && memcmp(key.data, name, size) == 0;
 }
@@ -169,7 +196,9 @@ static enum esk_err read_record(const struct place *place, const struct esk_json
         enum esk_err err = ESK_OK;
         if (IS_KEY(key, "value")) {
             has_value = true;
-            err = read_nullable(place, ".value", &value, &record->value);
+            err = place->is_json && value.type != ESK_JSON_NULL
+                      ? read_json_value(place, object, record)
+                      : read_nullable(place, ".value", &value, &record->value);
         } else if (value.type == ESK_JSON_NULL) {
             continue; /* what is optional is absent then */
         } else if (IS_KEY(key, "key")) {
@@ -180,6 +209,8 @@ static enum esk_err read_record(const struct place *place, const struct esk_json
             err = read_headers(place, &value, record);
         } else if (IS_KEY(key, "sequence")) {
             err = read_sequence(place, &value, record);
+        } else if (IS_KEY(key, "timestamp_ms")) {
+            err = read_timestamp(place, &value, record);
         }
         if (err) {
             return err;
@@ -192,7 +223,8 @@ static enum esk_err read_record(const struct place *place, const struct esk_json
     return ESK_OK;
 }
 
-static enum esk_err read_records(struct place *place, const struct esk_json_value *array) {
+static enum esk_err read_records(struct place *place, const struct esk_json_value *body,
+                                 const struct esk_json_value *array) {
     struct produce_call *call = esk_request_call(place->request, sizeof *call);
     struct esk_produce *produce = &call->produce;
     if (array->type != ESK_JSON_ARRAY) {
@@ -215,7 +247,15 @@ static enum esk_err read_records(struct place *place, const struct esk_json_valu
     }
     produce->record_count = (uint32_t)count;
     struct esk_json_iterator iterator = esk_json_each(array);
+    struct esk_slice sources = {0};
+    if (place->is_json) {
+        sources =
+            esk_json_source_open(esk_json_source_field(place->request->source, body, "records"));
+    }
     for (place->record = 0; esk_json_next_element(&iterator, &element); place->record++) {
+        if (place->is_json) {
+            place->source = esk_json_source_next(&sources);
+        }
         enum esk_err err = read_record(place, &element, &produce->records[place->record]);
         if (err) {
             return err;
@@ -224,16 +264,17 @@ static enum esk_err read_records(struct place *place, const struct esk_json_valu
     return ESK_OK;
 }
 
-static enum esk_err read_encoding(const struct esk_json_value *value, bool *is_base64,
+static enum esk_err read_encoding(const struct esk_json_value *value, struct place *place,
                                   struct esk_error *error) {
     struct esk_slice text;
     enum esk_err err = esk_body_text("encoding", value, &text, error);
     if (err) {
         return err;
     }
-    *is_base64 = IS_KEY(text, "base64");
-    if (!*is_base64 && !IS_KEY(text, "utf8")) {
-        return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8 or base64");
+    place->is_base64 = IS_KEY(text, "base64");
+    place->is_json = IS_KEY(text, "json");
+    if (!place->is_base64 && !place->is_json && !IS_KEY(text, "utf8")) {
+        return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8, base64 or json");
     }
     return ESK_OK;
 }
@@ -264,12 +305,12 @@ enum esk_err eski_produce_read(struct esk_request *request, const struct esk_jso
         err = read_producer_id(request, &value, error);
     }
     if (err == ESK_OK && find_given(body, "encoding", &value)) {
-        err = read_encoding(&value, &place.is_base64, error);
+        err = read_encoding(&value, &place, error);
     }
     if (err == ESK_OK && !esk_json_find(body, "records", &value)) {
         err = esk_body_missing("records", error);
     }
-    return err ? err : read_records(&place, &value);
+    return err ? err : read_records(&place, body, &value);
 }
 
 /* --- results --- */

@@ -131,14 +131,14 @@ static void on_helper(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     request->document = esk_json_document_create();
     struct esk_json_value body;
-    size_t size = request->body.size;
-    request->read_result = esk_json_document_parse(
-        request->document, esk_slice(request->body.data, size), &body, &request->error);
-    esk_buffer_fini(&request->body);
-    esk_buffer_init(&request->body);
+    request->source = esk_buffer_slice(&request->body);
+    request->read_result =
+        esk_json_document_parse(request->document, request->source, &body, &request->error);
     if (request->read_result == ESK_OK) {
         request->read_result = request->route->read(request, &body, &request->error);
     }
+    esk_buffer_fini(&request->body);
+    esk_buffer_init(&request->body);
     request->mail.run = on_read;
     esk_post(&esk_broker_shard_loop(request->broker)->executor, &request->mail);
 }
@@ -157,6 +157,7 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
     error.text[0] = '\0';
     enum esk_err err = esk_json_document_parse(document, text, &body, &error);
     if (err == ESK_OK) {
+        request->source = text;
         err = request->route->read(request, &body, &error);
     }
     esk_json_document_trim(document, PARSER_BYTES_KEPT);

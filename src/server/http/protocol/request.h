@@ -78,7 +78,8 @@ struct esk_request {
     void (*unpacked)(struct esk_request *request, struct esk_slice body); /* goes on then */
     uint64_t content_length;
     struct esk_http_chunks *chunks;
-    struct esk_buffer body; /* what was collected, with padding behind it */
+    struct esk_buffer body;  /* what was collected, with padding behind it */
+    struct esk_slice source; /* the text of the body that `read` is given, while it runs */
     uint64_t body_started_ns;
     struct esk_request_pace pace;
     bool is_in_line; /* for room to collect it in */

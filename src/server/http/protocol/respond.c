@@ -241,6 +241,12 @@ static bool is_cut_off(const struct esk_request *request) {
            request->route->method == ESK_HTTP_GET;
 }
 
+/* JSON ends in a line feed, so that a shell's prompt behind it begins a line. */
+static bool ends_in_line_feed(const struct esk_request *request) {
+    const char *type = request->response.content_type;
+    return request->response.status != 204 && type && strstr(type, "json");
+}
+
 bool eski_answer_continue(struct esk_request *request) {
     if (is_cut_off(request)) {
         struct esk_error error;
@@ -262,6 +268,9 @@ bool eski_answer_continue(struct esk_request *request) {
     }
     if (out->size == 0 && !is_last) {
         return false;
+    }
+    if (is_last && ends_in_line_feed(request)) {
+        esk_buffer_u8(out, '\n');
     }
     if (!request->is_head_sent) {
         if (!is_last && !esk_request_charge(request, ANSWER_BYTES)) {
