@@ -90,10 +90,12 @@ DOCUMENT = """<!-- Made from definitions/esk.toml by tools/generate_esk.py; do n
 `esk help COMMAND` shows what is below. Options and arguments may come in any order; behind `--`
 nothing is an option. Durations are a number of seconds, or one with `ms`, `s`, `m`, `h`, `d`; in a
 topic's settings, named `…_ms`, a number alone is milliseconds. Sizes are a number of bytes, or one
-with `kB`, `MB`, `GB` (1000) or `KiB`, `MiB`, `GiB` (1024).
+with `kB` to `TB` (1000), or `KiB` to `TiB` or `K` to `T` (1024), in any case: `64k`, `1.5GiB`.
 
 Results go to standard output: tables and lines for people, with `--json` JSON for programs.
-Trouble goes to standard error. Progress is shown there only when it is a terminal.
+Trouble goes to standard error. Progress is shown there only when it is a terminal. A terminal
+gets rounded sizes, help that fits its width, and colours unless `NO_COLOR` is set. Completion for
+bash, zsh and fish asks the broker for topics, groups and partitions.
 
 Exit codes: 0 done; 1 the broker could not be reached or answered with an error, or a file could
 not be read; 2 the command line is wrong. Ended by a signal it is 128 and the signal's number, as
@@ -183,21 +185,9 @@ def check_option(entry, names, letters):
     letters.add(letter)
 
 
-def check_texts(value):
-    """Texts go into C literals and tables as they are."""
-    if isinstance(value, dict):
-        value = list(value.values())
-    if isinstance(value, list):
-        for part in value:
-            check_texts(part)
-    elif isinstance(value, str) and "\\" in value:
-        raise Invalid(f"{value}: a backslash in a text")
-
-
 def load(text):
     """Returns (global options, commands), or raises Invalid."""
     table = tomllib.loads(text)
-    check_texts(table)
     global_options, commands = table.get("global", []), table.get("command", [])
     names, letters, seen = set(), set(), set()
     for entry in global_options:
@@ -243,7 +233,7 @@ def shown_value(entry):
 def literal(text):
     if text is None:
         return "NULL"
-    escaped = text.replace('"', '\\"')
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
     return "\n        ".join(f'"{line}"' for line in escaped.replace("\n", "\\n\n").split("\n"))
 
 

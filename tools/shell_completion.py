@@ -2,7 +2,8 @@
 """Completion for bash, zsh and fish, made of the tables of commands and options.
 
 A program is a list of (words, summary, options); esker has one with no words. An option completes
-to its choices, to files where its value is FILE or DIR, and else to nothing.
+to its choices, to files where its value is FILE or DIR, and else to nothing. Before that, a program
+with commands is asked for the names that fit: PROGRAM __names WORD...
 """
 FILE_VALUES = {"FILE", "DIR"}
 
@@ -55,6 +56,35 @@ def subcommands(program):
     return {first: seconds for first, seconds in groups_of(program).items() if "" not in seconds}
 
 
+# COMP_WORDS is split at the colons of a URL, so the line is read anew. Names are never expanded.
+BASH_NAMES = """    local -a typed
+    local line=${COMP_LINE:0:COMP_POINT}
+    read -a typed <<<"${line//[\\"\\']/}_"
+    COMPREPLY=()
+    if [[ -n $first && $current != -* && ${#typed[@]} -gt 2 ]]; then
+        local begun=${typed[-1]%_}
+        while IFS= read -r word; do
+            [[ $word == "$begun"* ]] || continue
+            [[ $COMP_WORDBREAKS == *:* ]] && word=${word#"${begun%"${begun##*:}"}"}
+            printf -v word %q "$word"
+            COMPREPLY+=("$word")
+        done < <("${typed[0]}" __names "${typed[@]:1:${#typed[@]}-2}" 2>/dev/null)
+        [ ${#COMPREPLY[@]} -gt 0 ] && return
+    fi
+"""
+ZSH_NAMES = """    if [[ -n $first && ${words[CURRENT]} != -* ]]; then
+        local -a names=(${(f)"$(${words[1]} __names "${(@Q)words[2,CURRENT - 1]}" 2>/dev/null)"})
+        (( $#names )) && compadd -- $names && return
+    fi
+"""
+FISH_NAMES = """function __{name}_names
+    set -l words (commandline -opc)
+    command -q $words[1]; and command $words[1] __names $words[2..] 2>/dev/null
+end
+complete -c {name} -a '(__{name}_names)'
+"""
+NAMED_OPTIONS = {"topic", "group", "partition"}
+
 BASH = """# SPDX-License-Identifier: Apache-2.0
 # Completion of {name} for bash. Generated from definitions/; do not edit.
 _{name}() {{
@@ -70,7 +100,7 @@ _{name}() {{
     done
     case "$first $second $previous" in
 {values}    esac
-    case $previous in
+{names}    case $previous in
     {files}) COMPREPLY=($(compgen -f -- "$current")); return ;;
     {takers}) COMPREPLY=(); return ;;
     esac
@@ -100,7 +130,7 @@ def bash(name, global_options, program):
         names = " ".join("--" + entry["name"] for entry in options)
         cases += f'    {pattern}) options="{names}" ;;\n'
     return BASH.format(
-        name=name, values=values, cases=cases,
+        name=name, names=BASH_NAMES if firsts else "", values=values, cases=cases,
         takers=patterns(entry for entry in entries if takes_value(entry)),
         files=patterns(entry for entry in entries if is_file(entry)),
         globals=" ".join("--" + entry["name"] for entry in global_options))
@@ -122,7 +152,7 @@ _{name}() {{
     done
     case "$first $second $previous" in
 {values}    esac
-    case $previous in
+{names}    case $previous in
     {files}) _files; return ;;
     {takers}) _message 'a value'; return ;;
     esac
@@ -170,7 +200,7 @@ def zsh(name, global_options, program):
         pattern = quoted(words) if " " in words else quoted(words + " ") + "*"
         cases += f"    {pattern}) options=({list_of(options)}) ;;\n"
     return ZSH.format(
-        name=name, values=values, cases=cases,
+        name=name, names=ZSH_NAMES if summaries else "", values=values, cases=cases,
         takers=patterns(entry for entry in entries if takes_value(entry)),
         files=patterns(entry for entry in entries if is_file(entry)),
         globals=list_of(global_options))
@@ -211,6 +241,7 @@ def fish(name, global_options, program):
         line += " -x" if takes_value(entry) and not is_file(entry) else ""
         line += " -rF" if is_file(entry) else ""
         line += f" -a {quoted(' '.join(entry['choices']))}" if "choices" in entry else ""
+        line += f" -a '(__{name}_names)'" if entry["name"] in NAMED_OPTIONS else ""
         return f"{line} -d {quoted(entry['help'])}\n"
 
     def when(words):
@@ -222,6 +253,7 @@ def fish(name, global_options, program):
                        groups=" ".join(subcommands(program)) or "''")
     text += "".join(option(entry, "") for entry in global_options)
     if program[0][0]:
+        text += FISH_NAMES.format(name=name)
         text += f"complete -c {name}{when('')} -a help -d 'show what a command does'\n"
     for first, seconds in groups_of(program).items():
         if first:
@@ -232,6 +264,6 @@ def fish(name, global_options, program):
                 text += f"complete -c {name}{when(first)} -a {second} -d {quoted(summary)}\n"
     for words, _, options in program:
         text += "".join(option(entry, when(words)) for entry in options)
-        if words and " " not in words:
+        if words and (" " not in words or words.endswith((" export", " import"))):
             text += f"complete -c {name}{when(words)} -F\n"
     return text

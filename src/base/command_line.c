@@ -4,10 +4,12 @@
 
 #include "base/checked.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
-#define WIDTH 100 /* columns of a line, as far as words allow */
+#define SCALE_MAX 1000000 /* six digits behind the point, which times any unit fit 64 bits */
 #define WORD_BYTES 40
 
 /* --- numbers --- */
@@ -19,8 +21,21 @@ struct unit {
 
 static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
 static const struct unit size_units[] = {
-    {"", 1},           {"kB", 1000},      {"MB", 1000000},   {"GB", 1000000000},
-    {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}, {NULL, 0},
+    {"", 1},
+    {"B", 1},
+    {"kB", 1000},
+    {"MB", 1000000},
+    {"GB", 1000000000},
+    {"TB", 1000000000000},
+    {"KiB", 1u << 10},
+    {"MiB", 1u << 20},
+    {"GiB", 1u << 30},
+    {"TiB", 1ull << 40},
+    {"K", 1u << 10},
+    {"M", 1u << 20},
+    {"G", 1u << 30},
+    {"T", 1ull << 40},
+    {NULL, 0},
 };
 static const struct unit duration_units[] = {
     {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {NULL, 0},
@@ -39,10 +54,20 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
     if (at == text) {
         return false;
     }
+    bool is_size = quantity == ESK_QUANTITY_BYTES;
+    uint64_t fraction = 0;
+    uint64_t scale = 1;
+    if (is_size && at[0] == '.' && isdigit((uint8_t)at[1])) {
+        for (at++; isdigit((uint8_t)*at) && scale < SCALE_MAX; at++, scale *= 10) {
+            fraction = fraction * 10 + (uint64_t)(*at - '0');
+        }
+    }
     at += strspn(at, " ");
     for (const struct unit *unit = units_of[quantity]; unit->name; unit++) {
-        if (strcmp(at, unit->name) == 0) {
-            return !ESK_MULTIPLY_OVERFLOWS(value, unit->factor, number);
+        if ((is_size ? strcasecmp(at, unit->name) : strcmp(at, unit->name)) == 0) {
+            return (scale == 1 || unit->factor > 1) &&
+                   !ESK_MULTIPLY_OVERFLOWS(value, unit->factor, number) &&
+                   !ESK_ADD_OVERFLOWS(*number, fraction * unit->factor / scale, number);
         }
     }
     return false;
@@ -81,10 +106,11 @@ unsigned esk_unlike(struct esk_slice word, const char *known) {
 
 /* --- help --- */
 
-void esk_help_words(struct esk_buffer *out, const char *text, size_t indent, size_t *column) {
+void esk_help_words(struct esk_buffer *out, const char *text, size_t indent, size_t width,
+                    size_t *column) {
     while (*text) {
         size_t size = strcspn(text, " ");
-        if (*column + 1 + size > WIDTH && *column > indent) {
+        if (*column + 1 + size > width && *column > indent) {
             esk_buffer_format(out, "\n%*s", (int)indent, "");
             *column = indent;
         } else if (*column > indent) {
@@ -97,7 +123,7 @@ void esk_help_words(struct esk_buffer *out, const char *text, size_t indent, siz
     }
 }
 
-void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent,
+void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent, size_t width,
                       const struct esk_help_meaning *meaning) {
     size_t column = out->size - line;
     if (column + 2 > indent) {
@@ -106,7 +132,7 @@ void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent,
     }
     esk_buffer_format(out, "%*s", (int)(indent - column), "");
     column = indent;
-    esk_help_words(out, meaning->help, indent, &column);
+    esk_help_words(out, meaning->help, indent, width, &column);
     char range[160] = "";
     if (meaning->min_text) {
         snprintf(range, sizeof(range), "(%s to %s; default: %s)", meaning->min_text,
@@ -114,7 +140,7 @@ void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent,
     } else if (meaning->default_text) {
         snprintf(range, sizeof(range), "(default: %s)", meaning->default_text);
     }
-    esk_help_words(out, range, indent, &column);
-    esk_help_words(out, meaning->note ? meaning->note : "", indent, &column);
+    esk_help_words(out, range, indent, width, &column);
+    esk_help_words(out, meaning->note ? meaning->note : "", indent, width, &column);
     esk_buffer_append_text(out, "\n");
 }

@@ -8,12 +8,12 @@
 
 enum esk_quantity {
     ESK_QUANTITY_COUNT, /* no unit */
-    ESK_QUANTITY_BYTES, /* none, kB MB GB (1000), KiB MiB GiB (1024) */
+    ESK_QUANTITY_BYTES, /* none, B, kB to TB (1000), KiB to TiB, K to T (1024); any case */
     ESK_QUANTITY_MS,    /* ms s m h d */
 };
 
-/* Digits, then perhaps spaces and a unit; the number is in bytes or milliseconds. False: neither
- * that nor within 64 bits. */
+/* Digits, of a size perhaps with a fraction, then perhaps spaces and a unit; the number is in bytes
+ * or milliseconds. False: neither that nor within 64 bits. */
 bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *number);
 
 #define ESK_UNLIKE_MAX 2 /* up to here one word may be meant for the other */
@@ -22,9 +22,11 @@ bool esk_quantity_read(const char *text, enum esk_quantity quantity, uint64_t *n
  * has more than 40 bytes. */
 unsigned esk_unlike(struct esk_slice word, const char *known);
 
-/* Appends words, in lines of at most 100 columns that begin at `indent`; *column is where the line
- * stands. */
-void esk_help_words(struct esk_buffer *out, const char *text, size_t indent, size_t *column);
+#define ESK_HELP_WIDTH 100 /* columns, where nothing asks for less */
+/* Appends words, in lines of at most `width` columns that begin at `indent`; *column is where the
+ * line stands. */
+void esk_help_words(struct esk_buffer *out, const char *text, size_t indent, size_t width,
+                    size_t *column);
 
 /* An option's meaning; but for the first, each may be NULL. */
 struct esk_help_meaning {
@@ -36,7 +38,7 @@ struct esk_help_meaning {
 };
 /* Appends it from column `indent` on and ends the line, which began at byte `line` of out with the
  * option's name. */
-void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent,
+void esk_help_meaning(struct esk_buffer *out, size_t line, size_t indent, size_t width,
                       const struct esk_help_meaning *meaning);
 
 #endif

@@ -20,6 +20,9 @@ static void numbers_have_the_units_of_their_kind(void **state) {
         {"3kB", ESK_QUANTITY_BYTES, 3000},
         {"3 MiB", ESK_QUANTITY_BYTES, 3u << 20},
         {"17179869183GiB", ESK_QUANTITY_BYTES, UINT64_C(17179869183) << 30},
+        {"1.5G", ESK_QUANTITY_BYTES, 3u << 29},
+        {"0.25 tb", ESK_QUANTITY_BYTES, 250000000000},
+        {"64k", ESK_QUANTITY_BYTES, 65536},
         {"250ms", ESK_QUANTITY_MS, 250},
         {"2d", ESK_QUANTITY_MS, 172800000},
     };
@@ -30,7 +33,7 @@ static void numbers_have_the_units_of_their_kind(void **state) {
         {"", ESK_QUANTITY_COUNT},       {"-1", ESK_QUANTITY_COUNT},
         {" 1", ESK_QUANTITY_COUNT},     {"1.5", ESK_QUANTITY_COUNT},
         {"1s", ESK_QUANTITY_COUNT},     {"18446744073709551616", ESK_QUANTITY_COUNT},
-        {"kB", ESK_QUANTITY_BYTES},     {"1kb", ESK_QUANTITY_BYTES},
+        {"kB", ESK_QUANTITY_BYTES},     {"1.5", ESK_QUANTITY_BYTES},
         {"1s", ESK_QUANTITY_BYTES},     {"17179869184GiB", ESK_QUANTITY_BYTES},
         {"1 kB x", ESK_QUANTITY_BYTES}, {"5", ESK_QUANTITY_MS},
         {"1kB", ESK_QUANTITY_MS},       {"213503982335d", ESK_QUANTITY_MS},

@@ -2,6 +2,7 @@
 /* esk producer, raft, admin, and what lists or deletes groups. */
 #include "esk/commands.h"
 #include "esk/listing.h"
+#include "esk/terminal.h"
 
 #include <stdlib.h>
 
@@ -68,6 +69,14 @@ int esk_admin_run_compaction(struct esk_session *session) {
 }
 
 int esk_admin_reset_offsets(struct esk_session *session) {
+    char *question =
+        esk_text_format("Every group on %s will read it again from its first records. Go on?",
+                        session->arguments->arguments[0]);
+    int code = esk_confirm(session, question);
+    free(question);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
     struct esk_buffer body;
     struct esk_json_value root;
     esk_buffer_init(&body);
@@ -76,7 +85,7 @@ int esk_admin_reset_offsets(struct esk_session *session) {
     esk_json_write_key(&writer, "topic");
     esk_json_write_text(&writer, session->arguments->arguments[0]);
     esk_json_close_object(&writer);
-    int code =
+    code =
         esk_session_call(session, "POST", "/admin/reset-offsets", esk_buffer_slice(&body), &root);
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
@@ -99,6 +108,15 @@ int esk_admin_tiered(struct esk_session *session) {
 
 /* --- the catalogue --- */
 
+/* The last answer without its line feed. */
+static struct esk_slice answer_text(const struct esk_session *session) {
+    struct esk_slice text = esk_buffer_slice(&session->client.answer.body);
+    while (text.size && text.data[text.size - 1] <= ' ') {
+        text.size--;
+    }
+    return text;
+}
+
 /* Adds "name": the list of that name in the answer, or with its text the answer's own. */
 static int add_list(struct esk_session *session, struct esk_buffer *all, const char *path,
                     const char *name) {
@@ -108,11 +126,7 @@ static int add_list(struct esk_session *session, struct esk_buffer *all, const c
         return code;
     }
     /* The answer is {"name":[...]}: what stands between its braces goes on in ours. */
-    const struct esk_buffer *body = &session->client.answer.body;
-    struct esk_slice text = esk_slice(body->data, body->size);
-    while (text.size && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == ' ')) {
-        text.size--;
-    }
+    struct esk_slice text = answer_text(session);
     struct esk_json_value list;
     if (text.size < 2 || text.data[0] != '{' || !esk_json_find(&root, name, &list)) {
         return esk_complain(ESK_EXIT_FAILED, "the broker's answer to %s has no %s", path, name);
@@ -146,9 +160,9 @@ static int add_topics(struct esk_session *session, struct esk_buffer *all) {
         char *path = esk_path("/topics/", names[i], "");
         if (code == ESK_EXIT_DONE) {
             code = esk_session_get(session, path, &root);
-            const struct esk_buffer *body = &session->client.answer.body;
+            struct esk_slice text = answer_text(session);
             esk_buffer_append_text(all, i ? "," : "");
-            esk_buffer_append(all, body->data, body->size);
+            esk_buffer_append(all, text.data, text.size);
         }
         free(path);
         free(names[i]);

@@ -76,7 +76,7 @@ static const char *wrong_value(const struct esk_tool_option *option, const char 
             (option->type != ESK_TOOL_DURATION || !read_seconds(text, number))) {
             return option->type == ESK_TOOL_INTEGER ? "not a whole number"
                    : option->type == ESK_TOOL_SIZE
-                       ? "not a size (bytes, or kB MB GB KiB MiB GiB behind a whole number)"
+                       ? "not a size (bytes, or such as 64k, 10MB, 1.5GiB)"
                        : "not a duration (a whole number of seconds, or one with ms, s, m, h or d)";
         }
         return *number < option->min ? "too small" : *number > option->max ? "too large" : NULL;
@@ -168,7 +168,13 @@ static enum esk_err take_value(struct esk_arguments *arguments,
         return esk_fail(error, ESK_ERR_INVALID, "--%s: its value is missing (%s)", option->name,
                         option->value);
     }
-    return set_value(&arguments->values[index], option, attached ? attached : argv[++*at], error);
+    const char *text = attached ? attached : argv[++*at];
+    if (strcmp(option->name, "key") == 0 && text[0] == '.') { /* no secret begins so */
+        static const char field[] = "--key-field";
+        option = find(arguments->command, field, strlen(field), &index);
+    }
+    return option ? set_value(&arguments->values[index], option, text, error)
+                  : esk_fail(error, ESK_ERR_INVALID, "--key: a field is for esk produce only");
 }
 
 static void set_flag(struct esk_arguments *arguments, unsigned index) {

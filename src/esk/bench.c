@@ -218,12 +218,16 @@ static void make_variants(const struct esk_session *session, const char *topic,
     uint64_t seed = 1;
     for (uint32_t i = 0; i < load->variant_count; i++) {
         struct esk_produce_request request;
-        esk_produce_request_init(&request, NULL, 0, names ? (int64_t)i : -1);
+        esk_produce_request_init(&request, NULL, 0);
+        struct esk_tool_record record = ESK_TOOL_RECORD_EMPTY;
+        record.partition = names ? (int64_t)i : -1;
+        record.value = esk_slice(value, size);
         for (uint64_t k = 0; k < load->records_per_request; k++) {
             fill_value(value, size, &seed);
-            esk_produce_request_add(&request, esk_slice(NULL, 0), esk_slice(value, size));
+            esk_produce_request_add(&request, &record);
         }
-        esk_http_request(out, &session->server, "POST", path, esk_produce_request_body(&request));
+        esk_http_request(out, &session->server, "POST", path,
+                         esk_produce_request_body(&request, ""));
         ends[i] = out->size;
         esk_produce_request_fini(&request);
     }

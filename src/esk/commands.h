@@ -36,6 +36,15 @@ esk_command_function esk_admin_tiered;
 esk_command_function esk_admin_catalogue;
 esk_command_function esk_bench_produce;
 esk_command_function esk_bench_consume;
+esk_command_function esk_topic_export;
+esk_command_function esk_topic_import;
+esk_command_function esk_status_command;
+esk_command_function esk_ping_command;
+esk_command_function esk_version_command;
+
+/* Prints the names that fit where the command line has esk_names_cursor, known by its address. */
+esk_command_function esk_names;
+extern const char esk_names_cursor[];
 
 /* Records the next offset that a group reads; enum esk_exit. */
 int esk_commit(struct esk_session *session, const char *group, const char *topic,

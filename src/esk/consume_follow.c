@@ -75,7 +75,7 @@ static int take(struct following *following, struct follower *follower) {
         return lose(following);
     }
     int code = eski_consume_take(consuming, &consuming->readings[follower->reading], answer);
-    if (code != ESK_EXIT_DONE && consuming->session->is_unreachable) { /* for the commit */
+    if (code == ESK_EXIT_FAILED && consuming->session->is_unreachable) { /* for the commit */
         esk_fail(&following->error, ESK_ERR_UNAVAILABLE, "what was printed is not committed yet");
         return lose(following);
     }
@@ -86,7 +86,7 @@ static int take(struct following *following, struct follower *follower) {
 
 /* Waits for answers and takes each. Ends when nobody reads what is printed any more. */
 static int turn(struct following *following) {
-    struct pollfd pollers[CONNECTIONS_MAX + 1];
+    struct pollfd pollers[CONNECTIONS_MAX + 2];
     size_t count = following->count;
     for (size_t i = 0; i < count; i++) {
         const struct follower *follower = &following->followers[i];
@@ -94,8 +94,9 @@ static int turn(struct following *following) {
                                      .events = POLLIN};
     }
     pollers[count] = (struct pollfd){.fd = STDOUT_FILENO};
+    pollers[count + 1] = eski_member_poller(following->consuming->member);
     int timeout_ms = (int)following->consuming->session->client.timeout_ms + WAIT_MS;
-    int ready = esk_interrupt_poll(pollers, count + 1, timeout_ms);
+    int ready = esk_interrupt_poll(pollers, count + 2, timeout_ms);
     if (ready == 0) {
         esk_fail(&following->error, ESK_ERR_TIMEOUT, "no answer within %d ms", timeout_ms);
         return lose(following);
@@ -108,7 +109,7 @@ static int turn(struct following *following) {
     if (pollers[count].revents) {
         return esk_session_lose_reader(following->consuming->session);
     }
-    int code = ESK_EXIT_DONE;
+    int code = pollers[count + 1].revents ? ESKI_CONSUME_OUTDATED : ESK_EXIT_DONE;
     for (size_t i = 0; i < count && code == ESK_EXIT_DONE && following->consuming->left; i++) {
         if (pollers[i].revents && esk_http_client_read_ahead(&following->followers[i].client)) {
             code = take(following, &following->followers[i]);

@@ -40,28 +40,34 @@ void eski_consume_hand_end(struct eski_consuming *consuming) {
 }
 
 /* Waits until the pipe's reader took the record. */
-static int wait_for_reader(struct eski_consuming *consuming) {
-    struct pollfd poller = {.fd = STDOUT_FILENO, .events = POLLOUT};
+static int wait_for_reader(struct eski_consuming *consuming, struct eski_reading *reading) {
+    struct pollfd pollers[] = {{.fd = STDOUT_FILENO, .events = POLLOUT},
+                               eski_member_poller(consuming->member)};
     int patience_ms = consuming->printed ? -1 : PATIENCE_MS;
-    int ready = esk_interrupt_poll(&poller, 1, patience_ms);
+    int ready = esk_interrupt_poll(pollers, 2, patience_ms);
+    if (ready > 0 && !pollers[0].revents) {
+        /* The partition's next member can't wait for this reader, and a later commit would set
+         * it back. */
+        (void)eski_consume_commit(consuming, reading);
+        consuming->is_outdated = true;
+        ready = esk_interrupt_poll(pollers, 1, patience_ms);
+    }
     if (ready == 0) { /* it waits for the end */
         eski_consume_hand_end(consuming);
         return ESK_EXIT_DONE;
     }
-    if (ready > 0 && !(poller.revents & POLLOUT)) {
+    if (ready > 0 && !(pollers[0].revents & POLLOUT)) {
         return esk_session_lose_reader(consuming->session);
     }
     return ready < 0 ? ESK_EXIT_FAILED : ESK_EXIT_DONE; /* a signal came */
 }
 
-int eski_consume_hand_over(struct eski_consuming *consuming) {
+int eski_consume_hand_over(struct eski_consuming *consuming, struct eski_reading *reading) {
     if (!consuming->is_stepwise) {
         return ESK_EXIT_DONE;
     }
-    if (esk_interrupted()) {
-        consuming->session->out.size = 0;
-        return ESK_EXIT_FAILED;
-    }
     int code = esk_session_flush(consuming->session);
-    return code == ESK_EXIT_DONE && consuming->waits_for_reader ? wait_for_reader(consuming) : code;
+    return code == ESK_EXIT_DONE && consuming->waits_for_reader
+               ? wait_for_reader(consuming, reading)
+               : code;
 }

@@ -3,10 +3,13 @@
 #ifndef ESK_ESK_CONSUME_PRIVATE_H
 #define ESK_ESK_CONSUME_PRIVATE_H
 
+#include "esk/member_private.h"
 #include "esk/record_print.h"
-#include "esk/session.h"
 
 #include <esker/client.h>
+
+/* Beside enum esk_exit: reading ends, since the member has to ask for its partitions again. */
+#define ESKI_CONSUME_OUTDATED (-1)
 
 struct eski_reading {
     uint32_t partition;
@@ -20,10 +23,11 @@ struct eski_consuming {
     struct esk_session *session;
     struct esk_client *binary; /* NULL: records come over HTTP */
     const char *topic;
-    const char *group; /* NULL: nothing is committed */
-    const char *separator;
-    const char *encoding; /* that is asked for */
-    enum esk_print_form form;
+    const char *group;          /* NULL: nothing is committed */
+    struct eski_member *member; /* NULL: it is none */
+    bool is_outdated;           /* the group has changed: its partitions may be others' by now */
+    bool has_stopped;           /* some reading was stopped */
+    struct esk_printer printer;
     uint64_t left; /* records that may still be printed */
     uint64_t printed;
     bool shows_progress;
@@ -34,9 +38,20 @@ struct eski_consuming {
     size_t reading_count;
 };
 
-/* Finds the partitions that --partition names, or all, and where --offset or the group begins;
- * enum esk_exit. */
-int eski_consume_find(struct eski_consuming *consuming);
+/* Finds the partitions that --partition names, or all, and where --offset begins; enum esk_exit.
+ * To be freed in either case, which makes the command's exit code of `code`. */
+int eski_consume_init(struct eski_consuming *consuming, struct esk_session *session,
+                      const char *group);
+int eski_consume_fini(struct eski_consuming *consuming, int code);
+/* Moves each reading up to the group's commit; enum esk_exit. */
+int eski_consume_from_commits(struct eski_consuming *consuming, struct esk_retry *retry);
+/* Reads the partitions to their ends, or follows them; enum esk_exit. */
+int eski_consume_read(struct eski_consuming *consuming);
+/* The same as a member of the group, with the partitions that it is given. */
+int eski_consume_as_member(struct eski_consuming *consuming);
+/* Prints a record and moves the reading behind it; enum esk_exit. */
+int eski_consume_print(struct eski_consuming *consuming, struct eski_reading *reading,
+                       const struct esk_tool_record *record);
 /* The path that reads on; owned, free(). wait_ms 0: does not wait. */
 char *eski_consume_path(const struct eski_consuming *consuming, const struct eski_reading *reading,
                         uint32_t wait_ms);
@@ -54,12 +69,12 @@ void eski_consume_go_on(const struct eski_consuming *consuming, struct eski_read
  * read is committed. _over: after each record. ESK_EXIT_FAILED: it was not taken, and the command
  * ends. */
 void eski_consume_hand_begin(struct eski_consuming *consuming);
-int eski_consume_hand_over(struct eski_consuming *consuming);
+int eski_consume_hand_over(struct eski_consuming *consuming, struct eski_reading *reading);
 void eski_consume_hand_end(struct eski_consuming *consuming);
 /* Writes out what was printed and commits it; code is what came of printing. enum esk_exit. */
 int eski_consume_finish(struct eski_consuming *consuming, struct eski_reading *reading, int code);
 /* Marks a reading whose next record is no text, and complains of it. */
-void eski_consume_stop(struct eski_reading *reading);
+void eski_consume_stop(struct eski_consuming *consuming, struct eski_reading *reading);
 /* As asking and eski_consume_take in one, over the binary protocol. */
 int eski_consume_binary(struct eski_consuming *consuming, struct eski_reading *reading);
 /* Reads all partitions in turn, until there is nothing left to print; enum esk_exit. */

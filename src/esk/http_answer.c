@@ -21,7 +21,7 @@ void esk_http_answer_fini(struct esk_http_answer *answer) {
 void esk_http_answer_begin(struct esk_http_answer *answer) {
     answer->state = ESK_HTTP_ANSWER_HEAD;
     answer->status = 0;
-    answer->left = answer->body_bytes = 0;
+    answer->left = answer->body_bytes = answer->retry_after_s = 0;
     answer->text.size = answer->body.size = answer->tail_size = 0;
 }
 
@@ -81,6 +81,9 @@ static enum esk_err read_header(struct esk_http_answer *answer, struct esk_slice
             return refuse_as_no_http(error, "its Content-Length");
         }
         answer->has_length = true;
+    } else if (is_named(line, "retry-after", &value)) {
+        uint64_t seconds;
+        answer->retry_after_s = read_number(value, 10, &seconds) ? seconds : 0;
     } else if (is_named(line, "transfer-encoding", &value)) {
         if (answer->is_chunked || !is_text(value, "chunked")) {
             return refuse_as_no_http(error, "its Transfer-Encoding");
@@ -177,7 +180,7 @@ static enum esk_err take_body(struct esk_http_answer *answer, struct esk_slice i
         size = (size_t)answer->left;
     }
     answer->body_bytes += size;
-    if (answer->body_bytes > ESK_HTTP_ANSWER_BODY_BYTES_MAX) {
+    if (answer->body.size + size > ESK_HTTP_ANSWER_BODY_BYTES_MAX) { /* a stream's is taken out */
         return refuse_as_no_http(error, "its body is too large");
     }
     if (answer->keeps_body) {

@@ -27,6 +27,7 @@ enum esk_http_answer_state {
 struct esk_http_answer {
     enum esk_http_answer_state state;
     int status;
+    uint64_t retry_after_s; /* 0: it names none */
     bool keeps_alive;
     bool keeps_body;        /* collect it in `body`; else only its end is kept */
     bool is_chunked;        /* while the head is read */

@@ -2,20 +2,14 @@
 /* Requests and answers over one connection; every wait is a poll with what is left of its time. */
 #include "esk/http_client.h"
 
+#include "esk/moment.h"
 #include "wire/json/document.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 
 #define READ_BYTES (64 * 1024)
-
-static uint64_t now_ms(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 void esk_http_append_encoded(struct esk_buffer *out, const char *text) {
     static const char plain[] = "-._~";
@@ -77,7 +71,7 @@ void esk_http_client_fini(struct esk_http_client *client) {
 static enum esk_err wait_ready(struct esk_http_client *client, short events, uint64_t deadline_ms,
                                struct esk_error *error) {
     for (;;) {
-        uint64_t now = now_ms();
+        uint64_t now = esk_steady_ms();
         int left = now < deadline_ms ? (int)(deadline_ms - now) : 0;
         struct pollfd poller = {.fd = client->stream.fd, .events = events};
         int ready = poll(&poller, 1, left);
@@ -103,7 +97,7 @@ static enum esk_err fail_stream(const struct esk_http_client *client, const char
 }
 
 static enum esk_err send_all(struct esk_http_client *client, struct esk_error *error) {
-    uint64_t deadline = now_ms() + client->timeout_ms;
+    uint64_t deadline = esk_steady_ms() + client->timeout_ms;
     size_t sent = 0;
     client->is_cut = false;
     while (sent < client->request.size) {
@@ -217,7 +211,7 @@ static enum esk_err pull(struct esk_http_client *client, uint64_t deadline,
 
 enum esk_err esk_http_client_pull(struct esk_http_client *client, uint32_t timeout_ms,
                                   struct esk_error *error) {
-    enum esk_err err = pull(client, now_ms() + timeout_ms, error);
+    enum esk_err err = pull(client, esk_steady_ms() + timeout_ms, error);
     if ((err != ESK_OK && err != ESK_ERR_AGAIN) ||
         (err == ESK_OK && (!client->answer.keeps_alive || client->is_cut))) {
         disconnect(client);
@@ -227,7 +221,7 @@ enum esk_err esk_http_client_pull(struct esk_http_client *client, uint32_t timeo
 
 enum esk_err esk_http_client_receive(struct esk_http_client *client, uint32_t extra_ms,
                                      struct esk_error *error) {
-    uint64_t deadline = now_ms() + client->timeout_ms + extra_ms;
+    uint64_t deadline = esk_steady_ms() + client->timeout_ms + extra_ms;
     struct esk_http_answer *answer = &client->answer;
     enum esk_err err = ESK_ERR_AGAIN;
     while (err == ESK_ERR_AGAIN) {

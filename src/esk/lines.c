@@ -4,6 +4,7 @@
 
 #include "esk/interrupt.h"
 #include "esk/text.h"
+#include "wire/json/document.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -63,7 +64,7 @@ static enum esk_err fill(struct esk_lines *lines, struct esk_error *error) {
         return esk_fail(error, ESK_ERR_TOO_LARGE, "%s: a line is over %d bytes",
                         esk_lines_name(lines), ESK_LINE_BYTES_MAX);
     }
-    uint8_t *room = esk_buffer_grow(buffer, READ_BYTES);
+    uint8_t *room = esk_buffer_grow(buffer, READ_BYTES + ESK_JSON_PADDING);
     struct pollfd poller = {.fd = lines->fd, .events = POLLIN};
     ssize_t count;
     do {
@@ -141,6 +142,7 @@ static enum esk_lines_state take(struct esk_lines *lines, struct esk_slice *line
         look(lines, *line, end != NULL, error) != ESK_OK) {
         return ESK_LINES_FAILED;
     }
+    lines->position += line->size + (end != NULL);
     lines->begin = lines->scanned = stop + (end != NULL);
     if (lines->is_text && !clean(line, end != NULL)) {
         return ESK_LINES_WAIT;
@@ -176,6 +178,20 @@ enum esk_lines_state esk_lines_next(struct esk_lines *lines, bool blocks, struct
             return err == ESK_ERR_AGAIN ? ESK_LINES_WAIT : ESK_LINES_FAILED;
         }
     }
+}
+
+uint64_t esk_lines_size(const struct esk_lines *lines) {
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < lines->path_count; i++) {
+        const char *path = lines->paths[i];
+        struct stat status;
+        int result = strcmp(path, "-") == 0 ? fstat(STDIN_FILENO, &status) : stat(path, &status);
+        if (result != 0 || !S_ISREG(status.st_mode)) {
+            return 0;
+        }
+        size += (uint64_t)status.st_size;
+    }
+    return size;
 }
 
 const char *esk_lines_name(const struct esk_lines *lines) {

@@ -10,7 +10,9 @@
 #include "base/error.h"
 #include "base/memory.h"
 
-#define ESK_LINE_BYTES_MAX (16 * 1024 * 1024) /* above any record that a broker takes */
+#define ESK_LINE_BYTES_MAX                                                                         \
+    (32 * 1024 * 1024) /* above any record that a broker takes, in base64                          \
+                        */
 
 struct esk_lines {
     const char *const *paths; /* borrowed */
@@ -21,9 +23,10 @@ struct esk_lines {
     bool is_text;        /* the file of the last line */
     bool fd_ended;
     struct esk_buffer buffer;
-    size_t begin;    /* of the line that is next */
-    size_t scanned;  /* up to here there is no line end */
-    uint64_t number; /* of the last line, in its file; from 1 */
+    size_t begin;      /* of the line that is next */
+    size_t scanned;    /* up to here there is no line end */
+    uint64_t position; /* bytes of all lines so far */
+    uint64_t number;   /* of the last line, in its file; from 1 */
 };
 
 enum esk_lines_state {
@@ -42,10 +45,14 @@ enum esk_err esk_lines_check(const char *const *paths, uint32_t path_count, bool
 void esk_lines_init(struct esk_lines *lines, const char *const *paths, uint32_t path_count);
 void esk_lines_fini(struct esk_lines *lines);
 
-/* The next line without its line feed, valid until the next call. blocks: gives ESK_LINES_WAIT
- * only when a signal came. A last line without a line feed counts. */
+/* The next line without its line feed, valid until the next call, with ESK_JSON_PADDING bytes
+ * behind it that can be read. blocks: gives ESK_LINES_WAIT only when a signal came. A last line
+ * without a line feed counts. */
 enum esk_lines_state esk_lines_next(struct esk_lines *lines, bool blocks, struct esk_slice *line,
                                     struct esk_error *error);
+
+/* Bytes of all files together; 0: one of them is no plain file. */
+uint64_t esk_lines_size(const struct esk_lines *lines);
 
 /* The file of the last line, as people call it. */
 const char *esk_lines_name(const struct esk_lines *lines);

@@ -3,12 +3,14 @@
 #include "esk/listing.h"
 
 #include "esk/table.h"
+#include "esk/terminal.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #define SHORT_FIELDS_MAX 3 /* of an object whose values say enough without their names */
 #define DEPTH_MAX 4        /* of arrays and objects in a cell; what is deeper shows as ... */
@@ -67,6 +69,17 @@ void esk_listing_value(struct esk_buffer *out, const struct esk_json_value *valu
     append_value(out, value, 0);
 }
 
+void esk_listing_field(struct esk_buffer *out, struct esk_slice name,
+                       const struct esk_json_value *value) {
+    uint64_t bytes;
+    if (memmem(name.data, name.size, "bytes", 5) && esk_json_uint64(value, &bytes) &&
+        isatty(STDOUT_FILENO)) {
+        esk_buffer_append_text(out, esk_figure_size(bytes).text);
+    } else {
+        append_value(out, value, 0);
+    }
+}
+
 static void append_time(struct esk_buffer *out, const struct esk_json_value *value) {
     uint64_t ms;
     struct tm parts;
@@ -106,7 +119,7 @@ void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root
                 if (columns[i].is_time) {
                     append_time(&cell, &value);
                 } else {
-                    append_value(&cell, &value, 0);
+                    esk_listing_field(&cell, esk_slice_text(columns[i].field), &value);
                 }
                 esk_table_text(&table, esk_buffer_slice(&cell));
             }
@@ -177,7 +190,7 @@ int esk_listing_fields(struct esk_session *session, const struct esk_json_value 
     struct esk_slice key;
     while (root->type == ESK_JSON_OBJECT && esk_json_next_field(&each, &key, &value)) {
         esk_buffer_format(&session->out, "%-22.*s  ", (int)key.size, (const char *)key.data);
-        append_value(&session->out, &value, 0);
+        esk_listing_field(&session->out, key, &value);
         esk_buffer_append_text(&session->out, "\n");
     }
     return esk_session_flush(session);

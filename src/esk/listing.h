@@ -17,6 +17,11 @@ struct esk_column {
  * a larger object as name=value with spaces. */
 void esk_listing_value(struct esk_buffer *out, const struct esk_json_value *value);
 
+/* The same for a field. On a terminal, a number whose name has "bytes" in it is rounded: 1.5 GiB.
+ */
+void esk_listing_field(struct esk_buffer *out, struct esk_slice name,
+                       const struct esk_json_value *value);
+
 /* Appends the array of that name as a table; columns end with one without a head. */
 void esk_listing_table(struct esk_buffer *out, const struct esk_json_value *root, const char *name,
                        const struct esk_column *columns);

@@ -1,42 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* esk produce: lines become records, gathered into requests; a request is sent when it is full or
- * when the input has nothing more to read for now. */
+/* esk produce: what record a line is. One that should give a record and does not is named, and the
+ * others are sent. */
+#include "base/list.h"
 #include "esk/binary.h"
 #include "esk/commands.h"
-#include "esk/interrupt.h"
+#include "esk/json_path.h"
 #include "esk/produce_private.h"
-#include "model/limits.h"
 #include "model/names.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 
-#define REQUEST_BYTES_MAX (1024 * 1024) /* of keys and values, unless one record is larger */
+#define LISTED_MAX 20 /* lines without a record that are named one by one */
 
-#define LISTED_MAX 20 /* lines without a key that are named one by one */
-
-/* --- lines --- */
-
-static struct eski_place place_of(const struct eski_producing *producing) {
-    return (struct eski_place){esk_lines_name(&producing->lines), producing->lines.number};
-}
+struct command {
+    struct eski_producing producing;
+    const char *separator; /* at most one of these three */
+    const char *key_field;
+    bool takes_records;
+    bool is_undecided; /* whether it does */
+    int64_t partition; /* -1: none is named */
+    uint64_t empty;    /* lines that were passed over */
+    struct eski_place first_empty;
+    bool is_text_told;
+    bool is_bytes_told;
+};
 
 /* Tells once of each thing that was done to a text, or was not. */
-static void tell_of_text(struct eski_producing *producing, struct esk_slice line) {
+static void tell_of_text(struct command *command, struct esk_slice line) {
+    const struct eski_producing *producing = &command->producing;
     if (!producing->lines.is_text) {
         return;
     }
     const char *name = esk_lines_name(&producing->lines);
-    if (!producing->is_text_told) {
-        producing->is_text_told = true;
+    if (!command->is_text_told) {
+        command->is_text_told = true;
         (void)esk_complain(0,
                            "%s is a text of Windows: byte order mark and CR at line ends are left "
                            "out; --raw keeps them",
                            name);
     }
-    if (!producing->is_bytes_told && !esk_utf8_valid(line)) {
-        producing->is_bytes_told = true;
+    if (!command->is_bytes_told && !esk_utf8_valid(line)) {
+        command->is_bytes_told = true;
         (void)esk_complain(0, "%s, line %" PRIu64 " is not UTF-8; such lines go byte for byte",
                            name, producing->lines.number);
     }
@@ -50,130 +54,102 @@ static bool is_blank(struct esk_slice line) {
     return i == line.size;
 }
 
-/* Goes on behind a line that gives no record. */
-static int pass_over(struct eski_producing *producing, struct esk_slice line) {
-    const char *separator = strcmp(producing->separator, "\t") == 0 ? "\\t" : producing->separator;
-    if (is_blank(line)) {
-        if (producing->empty++ == 0) {
-            producing->first_empty = place_of(producing);
+static enum esk_err split(const char *separator, struct esk_slice line,
+                          struct esk_tool_record *record, struct esk_error *error) {
+    size_t size = strlen(separator);
+    const uint8_t *found = line.size ? memmem(line.data, line.size, separator, size) : NULL;
+    if (!found) {
+        return esk_fail(error, ESK_ERR_INVALID, "no '%s' between key and value",
+                        strcmp(separator, "\t") == 0 ? "\\t" : separator);
+    }
+    record->key = esk_slice(line.data, (size_t)(found - line.data));
+    record->value = esk_slice(found + size, line.size - record->key.size - size);
+    return ESK_OK;
+}
+
+/* Whether it has all that esk consume --json writes of every record. */
+static bool is_consumed(const struct esk_json_value *root) {
+    static const char *const fields[] = {"partition", "offset", "timestamp_ms", "key", "value"};
+    struct esk_json_value value;
+    bool has_all = true;
+    for (size_t i = 0; has_all && i < sizeof(fields) / sizeof(*fields); i++) {
+        has_all = esk_json_find(root, fields[i], &value);
+    }
+    return has_all;
+}
+
+/* With --json, the first line that is not blank says whether the lines are records. */
+static void look_for_records(struct command *command, struct esk_slice line) {
+    struct eski_producing *producing = &command->producing;
+    struct esk_json_value root;
+    if (command->is_undecided && !is_blank(line)) {
+        command->is_undecided = false;
+        command->takes_records =
+            esk_json_document_parse(producing->document, line, &root, NULL) == ESK_OK &&
+            is_consumed(&root);
+    }
+}
+
+static enum esk_err read_line(struct command *command, struct esk_slice line,
+                              struct esk_tool_record *record, struct esk_error *error) {
+    struct eski_producing *producing = &command->producing;
+    struct esk_json_value root;
+    *record = ESK_TOOL_RECORD_EMPTY;
+    record->value = line;
+    if (!command->key_field && !command->takes_records) {
+        return command->separator ? split(command->separator, line, record, error) : ESK_OK;
+    }
+    enum esk_err err = esk_json_document_parse(producing->document, line, &root, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    return command->key_field
+               ? esk_json_path_text(command->key_field, line, &root, &producing->arena,
+                                    &record->key, error)
+               : esk_tool_record_read(&root, false, &producing->arena, record, error);
+}
+
+static int take_line(struct eski_producing *producing, struct esk_slice line) {
+    struct command *command = ESK_CONTAINER(producing, struct command, producing);
+    struct esk_tool_record record;
+    struct esk_error error;
+    tell_of_text(command, line);
+    look_for_records(command, line);
+    if (command->takes_records && producing->binary) {
+        return esk_complain(ESK_EXIT_USAGE,
+                            "--binary would lose the times and headers of these records");
+    }
+    if (read_line(command, line, &record, &error) == ESK_OK) {
+        if (command->partition >= 0) {
+            record.partition = command->partition;
+            record.offset = -1;
         }
-    } else if (producing->keyless++ < LISTED_MAX) {
-        (void)esk_complain(0,
-                           "%s, line %" PRIu64 ": no '%s' between key and value; it was not sent",
-                           esk_lines_name(&producing->lines), producing->lines.number, separator);
+        return eski_produce_gather(producing, &record);
+    }
+    struct eski_place place = {esk_lines_name(&producing->lines), producing->lines.number};
+    if (is_blank(line)) {
+        command->first_empty = command->empty++ ? command->first_empty : place;
+    } else if (producing->refused++ < LISTED_MAX) {
+        (void)esk_complain(0, "%s, line %" PRIu64 ": %s; it was not sent", place.name, place.line,
+                           error.text);
     }
     return ESK_EXIT_DONE;
 }
 
-static int add_line(struct eski_producing *producing, struct esk_slice line) {
-    struct esk_produce_request *request = &producing->request;
-    struct esk_slice key = esk_slice(NULL, 0);
-    tell_of_text(producing, line);
-    if (producing->separator) {
-        size_t size = strlen(producing->separator);
-        const uint8_t *found =
-            line.size ? memmem(line.data, line.size, producing->separator, size) : NULL;
-        if (!found) {
-            return pass_over(producing, line);
-        }
-        key = esk_slice(line.data, (size_t)(found - line.data));
-        line = esk_slice(found + size, line.size - key.size - size);
-    }
-    int code = ESK_EXIT_DONE;
-    if (request->bytes.size + line.size > REQUEST_BYTES_MAX) {
-        code = eski_produce_send(producing);
-    }
-    if (code != ESK_EXIT_DONE) {
-        return code;
-    }
-    producing->last = place_of(producing);
-    if (request->record_count == 0) {
-        producing->first = producing->last;
-    }
-    esk_produce_request_add(request, key, line);
-    return request->record_count >= producing->batch ? eski_produce_send(producing) : code;
-}
-
-static int send_lines(struct eski_producing *producing) {
-    struct esk_error error;
-    bool blocks = false;
-    while (!esk_interrupted()) {
-        struct esk_slice line;
-        int code = ESK_EXIT_DONE;
-        switch (esk_lines_next(&producing->lines, blocks, &line, &error)) {
-        case ESK_LINES_LINE:
-            code = add_line(producing, line);
-            blocks = false;
-            break;
-        case ESK_LINES_WAIT:
-            code = esk_interrupted() ? code : eski_produce_send(producing);
-            blocks = true;
-            break;
-        case ESK_LINES_END:
-            code = eski_produce_send(producing);
-            if (!esk_interrupted()) {
-                return code;
-            }
-            break;
-        case ESK_LINES_FAILED:
-            code = eski_produce_send(producing);
-            return code != ESK_EXIT_DONE ? code : esk_complain(ESK_EXIT_FAILED, "%s", error.text);
-        }
-        if (code != ESK_EXIT_DONE) {
-            return code;
-        }
-    }
-    eski_produce_say_how_far(producing);
-    return ESK_EXIT_FAILED;
-}
-
 /* What became of the lines that are no records; ESK_EXIT_FAILED when some should have been. */
-static int tell_of_rest(const struct eski_producing *producing) {
-    if (producing->empty) {
+static int tell_of_rest(const struct command *command) {
+    uint64_t refused = command->producing.refused;
+    if (command->empty) {
         (void)esk_complain(0,
                            "%" PRIu64 " empty line%s passed over, the first is %s, line %" PRIu64,
-                           producing->empty, producing->empty == 1 ? " was" : "s were",
-                           producing->first_empty.name, producing->first_empty.line);
+                           command->empty, command->empty == 1 ? " was" : "s were",
+                           command->first_empty.name, command->first_empty.line);
     }
-    if (producing->keyless > 1) {
-        (void)esk_complain(0, "%" PRIu64 " lines without a key were not sent", producing->keyless);
+    if (refused > 1) {
+        (void)esk_complain(0, "%" PRIu64 " lines without a %s were not sent", refused,
+                           command->takes_records ? "record" : "key");
     }
-    return producing->keyless ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
-}
-
-static void write_summary(const struct eski_producing *producing) {
-    struct esk_json_writer writer = esk_json_writer(&producing->session->out);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_text(&writer, producing->session->arguments->arguments[0]);
-    esk_json_write_key(&writer, "records");
-    esk_json_write_uint64(&writer, producing->records);
-    esk_json_write_key(&writer, "requests");
-    esk_json_write_uint64(&writer, producing->requests);
-    esk_json_write_key(&writer, "partitions");
-    esk_json_open_array(&writer);
-    for (uint64_t i = 0; i < ESK_TOPIC_PARTITIONS_MAX; i++) {
-        const struct eski_destination *destination = &producing->destinations[i];
-        if (destination->records) {
-            esk_json_open_object(&writer);
-            esk_json_write_key(&writer, "partition");
-            esk_json_write_uint64(&writer, i);
-            esk_json_write_key(&writer, "records");
-            esk_json_write_uint64(&writer, destination->records);
-            esk_json_write_key(&writer, "first_offset");
-            esk_json_write_uint64(&writer, destination->first_offset);
-            esk_json_write_key(&writer, "last_offset");
-            esk_json_write_uint64(&writer, destination->last_offset);
-            esk_json_close_object(&writer);
-        }
-    }
-    esk_json_close_array(&writer);
-    if (producing->keyless) {
-        esk_json_write_key(&writer, "lines_not_sent");
-        esk_json_write_uint64(&writer, producing->keyless);
-    }
-    esk_json_close_object(&writer);
-    esk_buffer_append_text(&producing->session->out, "\n");
+    return refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
 
 static int check_options(const struct esk_arguments *arguments) {
@@ -195,6 +171,16 @@ static int check_options(const struct esk_arguments *arguments) {
     if (separator && !*separator) {
         return esk_complain(ESK_EXIT_USAGE, "--key-separator: it is empty");
     }
+    const char *field = esk_arguments_text(arguments, "key-field");
+    if (field && !esk_json_path_is_valid(field)) {
+        return esk_complain(
+            ESK_EXIT_USAGE,
+            "--key-field '%s': allowed is a path such as .user.id, .items[0] or .\"a.b\"", field);
+    }
+    if ((separator != NULL) + (field != NULL) + esk_arguments_given(arguments, "records") > 1) {
+        return esk_complain(ESK_EXIT_USAGE,
+                            "--key-separator, --key-field and --records exclude each other");
+    }
     return esk_binary_check(arguments);
 }
 
@@ -215,37 +201,25 @@ int esk_produce(struct esk_session *session) {
     if (esk_arguments_number(arguments, "binary") && !(binary = esk_binary_open(session))) {
         return ESK_EXIT_FAILED;
     }
-    bool has_partition = esk_arguments_given(arguments, "partition");
-    struct eski_producing producing = {
-        .session = session,
-        .binary = binary,
+    session->was_reached = binary != NULL;
+    const struct esk_tool_value *partition = esk_arguments_value(arguments, "partition");
+    struct command command = {
         .separator = esk_separator(arguments),
-        .path = esk_path("/topics/", arguments->arguments[0], "/produce"),
-        .batch = esk_arguments_number(arguments, "batch"),
-        .destinations = esk_alloc_zeroed(ESK_TOPIC_PARTITIONS_MAX, sizeof(struct eski_destination)),
+        .key_field = esk_arguments_text(arguments, "key-field"),
+        .takes_records = esk_arguments_given(arguments, "records"),
+        .partition = partition->count ? (int64_t)partition->number : -1,
     };
-    esk_lines_init(&producing.lines, arguments->arguments + 1, arguments->count - 1);
-    esk_produce_request_init(&producing.request, headers->texts, headers->count,
-                             has_partition ? (int64_t)esk_arguments_number(arguments, "partition")
-                                           : -1);
-    producing.lines.keeps_bytes = keeps_bytes;
-    esk_interrupt_say("esk: interrupted: nothing was sent\n");
-    esk_interrupt_begin();
-    code = send_lines(&producing);
-    eski_produce_show_progress(&producing, true);
-    int rest = tell_of_rest(&producing);
-    code = code == ESK_EXIT_DONE ? rest : code;
-    if (session->is_json) {
-        write_summary(&producing);
-    } else {
-        esk_buffer_format(&session->out, "%" PRIu64 " record%s written\n", producing.records,
-                          producing.records == 1 ? "" : "s");
-    }
-    int written = esk_session_flush(session);
-    esk_produce_request_fini(&producing.request);
-    esk_lines_fini(&producing.lines);
-    esk_client_close(producing.binary);
-    free(producing.destinations);
-    free(producing.path);
-    return code != ESK_EXIT_DONE ? code : written;
+    command.is_undecided = session->is_json && !keeps_bytes && !command.separator &&
+                           !command.key_field && !command.takes_records;
+    struct eski_producing *producing = &command.producing;
+    eski_produce_init(producing, session, arguments->arguments + 1, arguments->count - 1);
+    producing->topic = arguments->arguments[0];
+    producing->take_line = take_line;
+    producing->binary = binary;
+    producing->lines.keeps_bytes = keeps_bytes;
+    producing->request.headers = headers->texts;
+    producing->request.header_count = headers->count;
+    code = eski_produce_run(producing);
+    int rest = tell_of_rest(&command);
+    return eski_produce_finish(producing, code == ESK_EXIT_DONE ? rest : code);
 }

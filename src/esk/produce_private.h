@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What esk produce keeps: where it reads, what is gathered, and how far the broker has it. */
+/* What esk produce and esk topic import keep: where they read, what is gathered, and how far the
+ * broker has it. */
 #ifndef ESK_ESK_PRODUCE_PRIVATE_H
 #define ESK_ESK_PRODUCE_PRIVATE_H
 
 #include "esk/lines.h"
 #include "esk/produce_request.h"
-#include "esk/session.h"
+#include "esk/progress.h"
+#include "esk/retry.h"
+#include "model/partitioner.h"
 
 #include <esker/client.h>
 
@@ -20,34 +23,77 @@ struct eski_destination {
     uint64_t records;
     uint64_t first_offset;
     uint64_t last_offset;
+    int64_t next_sequence;
+    int64_t known_below; /* the broker has the sequences below this from an earlier run */
+};
+
+/* The topic as it was last seen. */
+struct eski_route {
+    uint32_t partition_count; /* 0: not yet */
+    enum esk_partitioner partitioner;
+    uint64_t seen_ms;
+    uint32_t turn; /* of records without a key */
+    bool is_fixed; /* it is not looked at again */
 };
 
 struct eski_producing {
     struct esk_session *session;
     struct esk_client *binary; /* NULL: requests go over HTTP */
+    struct esk_retry retry;
+    struct esk_progress progress;
+    const char *topic;
+    /* Makes a record of a line and gathers it, or does not; enum esk_exit. */
+    int (*take_line)(struct eski_producing *producing, struct esk_slice line);
     struct esk_lines lines;
+    struct esk_json_document *document; /* these two: of the present line */
+    struct esk_arena arena;
     struct esk_produce_request request;
     struct eski_place first; /* of the request's records */
     struct eski_place last;
     struct eski_place done; /* the last one that was acknowledged */
-    const char *separator;  /* NULL: no keys */
-    char *path;
+    bool is_at_end;         /* no line follows those */
+    struct eski_route route;
+    char producer_id[64]; /* empty: records have no sequences */
+    bool is_resumable;    /* another run has the same id and sequences */
     uint64_t batch;
     uint64_t records; /* acknowledged */
+    uint64_t known;   /* besides: an earlier run had written them */
     uint64_t requests;
-    uint64_t keyless; /* lines that were not sent, since they have no separator */
-    uint64_t empty;   /* lines that were passed over in an import with keys */
-    struct eski_place first_empty;
-    bool is_text_told;
-    bool is_bytes_told;
+    uint64_t refused;                      /* lines that gave no record */
     struct eski_destination *destinations; /* ESK_TOPIC_PARTITIONS_MAX of them */
 };
+
+/* No paths: standard input. topic and take_line are the caller's to set. */
+void eski_produce_init(struct eski_producing *producing, struct esk_session *session,
+                       const char *const *paths, uint32_t path_count);
+/* Takes all lines and sends their records; enum esk_exit. */
+int eski_produce_run(struct eski_producing *producing);
+/* Says what was written, and frees; makes the command's exit code of `code`. */
+int eski_produce_finish(struct eski_producing *producing, int code);
+/* Gathers a record, and sends when the request is full; enum esk_exit. One that has an offset was
+ * read from some topic, and its partition is of that: it goes by its key, or without one stays with
+ * those of its partition. */
+int eski_produce_gather(struct eski_producing *producing, const struct esk_tool_record *record);
+
+/* That of a topic's configuration. */
+enum esk_partitioner eski_produce_partitioner(const struct esk_json_value *config);
+/* Takes the route from a topic's description; enum esk_exit. */
+int eski_produce_take_route(struct eski_producing *producing, const struct esk_json_value *topic);
+/* Gives the gathered records their partitions and sequences, where the broker can't; enum esk_exit.
+ */
+int eski_produce_route(struct eski_producing *producing);
+/* Takes those out of the request that the broker is known to have. */
+void eski_produce_drop_known(struct eski_producing *producing);
+/* After an answer: changes the request, when that helps against a refusal of its producer id or
+ * sequences. true: it is to be sent again. */
+bool eski_produce_mend(struct eski_producing *producing);
+/* Has the broker forget a producer id that nobody will use again, if the key may. */
+void eski_produce_forget(struct eski_producing *producing);
 
 /* Sends what was gathered, if anything was; enum esk_exit. It has complained of what failed, with
  * the lines. */
 int eski_produce_send(struct eski_producing *producing);
 /* Writes how many records are written, and how far in the input that is. */
 void eski_produce_say_how_far(const struct eski_producing *producing);
-void eski_produce_show_progress(const struct eski_producing *producing, bool is_last);
 
 #endif

@@ -9,22 +9,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define NAME_BYTES 104 /* of a file, with what follows; longer ones are cut */
 #define LINES_TEXT_BYTES 320
-
-void eski_produce_show_progress(const struct eski_producing *producing, bool is_last) {
-    if (!producing->session->shows_progress || isatty(STDIN_FILENO)) {
-        return; /* who types sees it among the lines */
-    }
-    if (is_last) {
-        fputs("\r\x1b[K", stderr);
-    } else {
-        fprintf(stderr, "\r%" PRIu64 " record%s", producing->records,
-                producing->records == 1 ? "" : "s");
-    }
-}
 
 /* --- lines, for people --- */
 
@@ -87,6 +74,7 @@ static void prepare_to_end(const struct eski_producing *producing, bool is_out) 
 /* --- requests --- */
 
 static void count_result(struct eski_producing *producing, uint64_t partition, uint64_t offset) {
+    producing->records++;
     if (partition < ESK_TOPIC_PARTITIONS_MAX) {
         struct eski_destination *destination = &producing->destinations[partition];
         if (destination->records++ == 0) {
@@ -96,49 +84,40 @@ static void count_result(struct eski_producing *producing, uint64_t partition, u
     }
 }
 
-static void count_request(struct eski_producing *producing) {
-    producing->records += producing->request.record_count;
-    producing->requests++;
-    eski_produce_show_progress(producing, false);
-}
-
 static int send_binary(struct eski_producing *producing) {
-    const struct esk_produce_request *request = &producing->request;
-    size_t count = request->record_count;
+    struct esk_retry *retry = &producing->retry;
+    size_t count = producing->request.record_count;
     struct esk_client_record *records = esk_alloc_zeroed(count, sizeof(*records));
     struct esk_client_written *written = esk_alloc_zeroed(count, sizeof(*written));
-    struct esk_client_error error;
     for (size_t i = 0; i < count; i++) {
-        const struct esk_input_record *record = &request->records[i];
-        const uint8_t *bytes = request->bytes.size ? request->bytes.data : (const uint8_t *)"";
-        const uint8_t *at = bytes + record->begin;
+        const struct esk_tool_record *record = &producing->request.records[i].record;
         records[i] = (struct esk_client_record){
-            .key = !record->has_key   ? NULL
-                   : record->key_size ? at
-                                      : (const uint8_t *)"",
-            .key_size = record->key_size,
-            .value = at + record->key_size,
-            .value_size = record->value_size,
+            .key = record->key.data,
+            .key_size = record->key.size,
+            .value = record->value.data,
+            .value_size = record->value.size,
             .partition =
-                request->partition < 0 ? ESK_CLIENT_PARTITION_ANY : (int32_t)request->partition,
+                record->partition < 0 ? ESK_CLIENT_PARTITION_ANY : (int32_t)record->partition,
             .sequence = ESK_CLIENT_SEQUENCE_NONE,
         };
     }
-    const char *topic = producing->session->arguments->arguments[0];
-    int code = ESK_EXIT_DONE;
-    if (esk_client_produce(producing->binary, topic, records, count, written, &error) !=
-        ESK_CLIENT_OK) {
-        code = esk_binary_complain(producing->session, &error);
-    }
-    for (size_t i = 0; i < count && code == ESK_EXIT_DONE; i++) {
+    struct esk_client_error error;
+    enum esk_client_code result;
+    esk_retry_reset(retry);
+    do {
+        result = esk_client_produce(producing->binary, producing->topic, records, count, written,
+                                    &error);
+        retry->is_in_doubt |= result == ESK_CLIENT_LOST || result == ESK_CLIENT_TIMEOUT;
+    } while (result != ESK_CLIENT_OK && esk_client_code_retriable(result) &&
+             esk_retry_pause(retry, error.text, 0));
+    for (size_t i = 0; i < count && result == ESK_CLIENT_OK; i++) {
         count_result(producing, written[i].partition, written[i].offset);
     }
-    if (code == ESK_EXIT_DONE) {
-        count_request(producing);
-    }
+    producing->requests += result == ESK_CLIENT_OK;
     free(records);
     free(written);
-    return code;
+    return result == ESK_CLIENT_OK ? ESK_EXIT_DONE
+                                   : esk_binary_complain(producing->session, &error);
 }
 
 static int count_results(struct eski_producing *producing, const struct esk_json_value *root) {
@@ -151,35 +130,62 @@ static int count_results(struct eski_producing *producing, const struct esk_json
     }
     struct esk_json_iterator each = esk_json_each(&results);
     while (esk_json_next_element(&each, &result)) {
+        struct esk_json_value duplicate;
+        if (!producing->retry.is_in_doubt && producing->is_resumable &&
+            esk_json_find(&result, "duplicate", &duplicate)) {
+            producing->known++;
+            continue;
+        }
         count_result(producing, esk_json_field_number(&result, "partition"),
                      esk_json_field_number(&result, "offset"));
     }
-    count_request(producing);
+    producing->requests++;
     return ESK_EXIT_DONE;
 }
 
 static int send_http(struct eski_producing *producing) {
+    struct esk_session *session = producing->session;
     struct esk_json_value root;
-    int code = esk_session_call(producing->session, "POST", producing->path,
-                                esk_produce_request_body(&producing->request), &root);
+    int code;
+    do {
+        eski_produce_drop_known(producing);
+        if (producing->request.record_count == 0) {
+            return ESK_EXIT_DONE;
+        }
+        char *path = esk_path("/topics/", producing->topic, "/produce");
+        code = esk_retry_exchange(
+            &producing->retry, "POST", path,
+            esk_produce_request_body(&producing->request, producing->producer_id));
+        free(path);
+    } while (code == ESK_EXIT_DONE && eski_produce_mend(producing));
+    code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
     return code == ESK_EXIT_DONE ? count_results(producing, &root) : code;
 }
 
 int eski_produce_send(struct eski_producing *producing) {
     size_t count = producing->request.record_count;
+    char lines[LINES_TEXT_BYTES];
     if (count == 0) {
         return ESK_EXIT_DONE;
     }
-    prepare_to_end(producing, true);
-    int code = producing->binary ? send_binary(producing) : send_http(producing);
+    describe_lines(&producing->first, &producing->last, lines);
+    int code = eski_produce_route(producing);
+    if (code == ESK_EXIT_DONE) {
+        prepare_to_end(producing, true);
+        code = producing->binary ? send_binary(producing) : send_http(producing);
+    }
     if (code != ESK_EXIT_DONE) {
-        char lines[LINES_TEXT_BYTES];
-        describe_lines(&producing->first, &producing->last, lines);
         return esk_complain(code, "%s %s not acknowledged, and those behind %s were not sent",
                             lines, count == 1 ? "was" : "were", count == 1 ? "it" : "them");
+    }
+    if (producing->retry.is_in_doubt && !producing->producer_id[0]) {
+        (void)esk_complain(0, "%s had to be sent again, and may have been written twice", lines);
     }
     producing->done = producing->last;
     prepare_to_end(producing, false);
     esk_produce_request_clear(&producing->request);
+    uint64_t position = producing->lines.position;
+    esk_progress_show(&producing->progress, position, producing->records + producing->known,
+                      position);
     return ESK_EXIT_DONE;
 }

@@ -2,7 +2,6 @@
 /* From lines to the body of a request, and from a record to a line. */
 #include "esk/lines.h"
 #include "esk/produce_request.h"
-#include "esk/record_print.h"
 #include "esk/table.h"
 
 #include <setjmp.h>
@@ -79,8 +78,15 @@ static void a_missing_file_is_named(void **state) {
     esk_lines_fini(&lines);
 }
 
+static void add(struct esk_produce_request *request, struct esk_slice key, struct esk_slice value) {
+    struct esk_tool_record record = ESK_TOOL_RECORD_EMPTY;
+    record.key = key;
+    record.value = value;
+    esk_produce_request_add(request, &record);
+}
+
 static void assert_body(struct esk_produce_request *request, const char *expected) {
-    struct esk_slice body = esk_produce_request_body(request);
+    struct esk_slice body = esk_produce_request_body(request, "");
     assert_int_equal(body.size, strlen(expected));
     assert_memory_equal(body.data, expected, body.size);
 }
@@ -91,9 +97,9 @@ static void text_that_is_mostly_escaped_goes_in_base64(void **state) {
     uint8_t *value = esk_alloc(size);
     memset(value, 1, size); /* six bytes of JSON each */
     struct esk_produce_request request;
-    esk_produce_request_init(&request, NULL, 0, -1);
-    esk_produce_request_add(&request, esk_slice(NULL, 0), esk_slice(value, size));
-    struct esk_slice body = esk_produce_request_body(&request);
+    esk_produce_request_init(&request, NULL, 0);
+    add(&request, esk_slice(NULL, 0), esk_slice(value, size));
+    struct esk_slice body = esk_produce_request_body(&request, "");
     assert_memory_equal(body.data, "{\"encoding\":\"base64\"", 20);
     assert_true(body.size < size * 3 / 2);
     esk_produce_request_fini(&request);
@@ -104,9 +110,9 @@ static void records_go_as_text_where_they_are(void **state) {
     (void)state;
     const char *const headers[] = {"a=1", "b=", "a=2=3"};
     struct esk_produce_request request;
-    esk_produce_request_init(&request, headers, 3, 7);
-    esk_produce_request_add(&request, esk_slice_text("k"), esk_slice_text("v\"\n"));
-    assert_body(&request, "{\"records\":[{\"key\":\"k\",\"value\":\"v\\\"\\n\",\"partition\":7,"
+    esk_produce_request_init(&request, headers, 3);
+    add(&request, esk_slice_text("k"), esk_slice_text("v\"\n"));
+    assert_body(&request, "{\"records\":[{\"key\":\"k\",\"value\":\"v\\\"\\n\","
                           "\"headers\":{\"a\":[\"1\",\"2=3\"],\"b\":\"\"}}]}");
     esk_produce_request_fini(&request);
 }
@@ -114,50 +120,51 @@ static void records_go_as_text_where_they_are(void **state) {
 static void one_byte_that_is_no_text_makes_a_request_base64(void **state) {
     (void)state;
     struct esk_produce_request request;
-    esk_produce_request_init(&request, NULL, 0, -1);
-    esk_produce_request_add(&request, esk_slice(NULL, 0), esk_slice_text(""));
-    esk_produce_request_add(&request, esk_slice("", 0), esk_slice_text("\xff"));
+    esk_produce_request_init(&request, NULL, 0);
+    add(&request, esk_slice(NULL, 0), esk_slice_text(""));
+    add(&request, esk_slice("", 0), esk_slice_text("\xff"));
     assert_body(&request, "{\"encoding\":\"base64\",\"records\":[{\"value\":\"\"},"
                           "{\"key\":\"\",\"value\":\"/w==\"}]}");
     esk_produce_request_clear(&request);
-    esk_produce_request_add(&request, esk_slice(NULL, 0), esk_slice_text("x"));
+    add(&request, esk_slice(NULL, 0), esk_slice_text("x"));
     assert_body(&request, "{\"records\":[{\"value\":\"x\"}]}");
     esk_produce_request_fini(&request);
 }
 
-static void assert_printed(const char *json, enum esk_print_form form, const char *separator,
-                           const char *expected) {
+static void assert_read(const char *json, const char *expected) {
     char padded[512] = {0};
     snprintf(padded, sizeof(padded) - ESK_JSON_PADDING, "%s", json);
     struct esk_json_document *document = esk_json_document_create();
-    struct esk_json_value record;
+    struct esk_json_value root;
+    struct esk_tool_record record;
+    struct esk_arena arena;
     struct esk_buffer out;
+    esk_arena_init(&arena, 0);
     esk_buffer_init(&out);
-    assert_int_equal(esk_json_document_parse(document, esk_slice_text(padded), &record, NULL),
+    assert_int_equal(esk_json_document_parse(document, esk_slice_text(padded), &root, NULL),
                      ESK_OK);
-    assert_int_equal(esk_record_print(&record, form, separator, &out), expected != NULL);
+    assert_int_equal(esk_tool_record_read(&root, true, &arena, &record, NULL),
+                     expected ? ESK_OK : ESK_ERR_INVALID);
     if (expected) {
-        assert_int_equal(out.size, strlen(expected));
-        assert_memory_equal(out.data, expected, out.size);
+        esk_tool_record_line(&record, false, &out);
+        esk_buffer_u8(&out, '\0');
+        assert_string_equal((char *)out.data, expected);
     }
     esk_buffer_fini(&out);
+    esk_arena_fini(&arena);
     esk_json_document_destroy(document);
 }
 
-static void records_are_printed_in_each_form(void **state) {
+static void records_are_read_and_written_again(void **state) {
     (void)state;
-    const char *record = "{\"partition\":0,\"offset\":18446744073709551615,\"key\":\"aw==\","
-                         "\"value\":\"/w==\",\"headers\":{\"a\":[\"1\",null]}}";
-    assert_printed(record, ESK_PRINT_TEXT, ":", "aw==:/w==\n");
-    assert_printed(record, ESK_PRINT_RAW, ":", "k:\xff\n");
-    assert_printed(record, ESK_PRINT_RAW, NULL, "\xff\n");
-    assert_printed(record, ESK_PRINT_JSON, NULL,
-                   "{\"partition\":0,\"offset\":18446744073709551615,\"key\":\"aw==\","
-                   "\"value\":\"/w==\",\"headers\":{\"a\":[\"1\",null]}}\n");
-    assert_printed("{\"key\":null,\"value\":null}", ESK_PRINT_RAW, "=", "=\n");
-    assert_printed("{\"key\":null,\"value\":\"no base64\"}", ESK_PRINT_RAW, NULL, NULL);
-    assert_printed("{\"key\":null}", ESK_PRINT_TEXT, NULL, NULL);
-    assert_printed("[]", ESK_PRINT_JSON, NULL, NULL);
+    assert_read("{\"partition\":0,\"offset\":9223372036854775807,\"key\":\"aw==\","
+                "\"value\":null,\"headers\":{\"a\":[\"\",null],\"b\":[]}}",
+                "{\"partition\":0,\"offset\":9223372036854775807,\"timestamp_ms\":-1,"
+                "\"key\":\"k\",\"value\":null,\"headers\":{\"a\":[\"\",null]}}\n");
+    assert_read("{\"key\":null,\"value\":\"no base64\"}", NULL);
+    assert_read("{\"value\":null,\"headers\":{\"a\":[[]]}}", NULL);
+    assert_read("{\"key\":null}", NULL);
+    assert_read("[]", NULL);
 }
 
 static void columns_are_aligned(void **state) {
@@ -196,7 +203,7 @@ int main(void) {
         cmocka_unit_test(text_that_is_mostly_escaped_goes_in_base64),
         cmocka_unit_test(records_go_as_text_where_they_are),
         cmocka_unit_test(one_byte_that_is_no_text_makes_a_request_base64),
-        cmocka_unit_test(records_are_printed_in_each_form),
+        cmocka_unit_test(records_are_read_and_written_again),
         cmocka_unit_test(columns_are_aligned),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

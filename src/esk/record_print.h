@@ -1,21 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One record of a consume answer as output. Pure. */
+/* Records as output, as --json, --format, --encoding and --key-separator ask for. */
 #ifndef ESK_ESK_RECORD_PRINT_H
 #define ESK_ESK_RECORD_PRINT_H
 
-#include "base/memory.h"
-#include "wire/json/document.h"
+#include "esk/record.h"
+#include "esk/session.h"
 
-enum esk_print_form {
-    ESK_PRINT_TEXT,   /* key and value as the answer has them */
-    ESK_PRINT_BASE64, /* the same: the answer has base64 */
-    ESK_PRINT_RAW,    /* the bytes that the answer has in base64 */
-    ESK_PRINT_JSON,   /* the record as an object */
+enum esk_print_form { /* in the order of --encoding */
+                      ESK_PRINT_TEXT,
+                      ESK_PRINT_BASE64,
+                      ESK_PRINT_RAW,
 };
 
-/* Appends the record and a line end. separator NULL: without its key. A null is printed as nothing.
- * false: it is no record. */
-bool esk_record_print(const struct esk_json_value *record, enum esk_print_form form,
-                      const char *separator, struct esk_buffer *out);
+struct esk_printer {
+    struct esk_session *session;
+    enum esk_print_form form;
+    const char *encoding;  /* to ask the broker for */
+    const char *format;    /* NULL: a plain line */
+    const char *separator; /* NULL: that has no key */
+    bool shows_place;      /* it begins with time, partition and offset */
+    struct esk_arena arena;
+};
+
+/* enum esk_exit; to be freed in either case. */
+int esk_printer_init(struct esk_printer *printer, struct esk_session *session);
+void esk_printer_fini(struct esk_printer *printer);
+
+/* Appends a record to the session's output. */
+void esk_printer_put(const struct esk_printer *printer, const struct esk_tool_record *record);
+/* Reads one of the broker's answer, valid until the next; enum esk_exit. */
+int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *object,
+                     struct esk_tool_record *record);
 
 #endif

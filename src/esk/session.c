@@ -2,6 +2,8 @@
 /* Requests with an error text for people, and output. */
 #include "esk/commands.h"
 #include "esk/interrupt.h"
+#include "esk/progress.h"
+#include "esk/terminal.h"
 #include "esk/visible.h"
 
 #include <errno.h>
@@ -18,7 +20,11 @@ int esk_complain(int code, const char *format, ...) {
     int size = vasprintf(&text, format, arguments);
     va_end(arguments);
     esk_buffer_init(&line);
-    esk_buffer_append_text(&line, "esk: ");
+    esk_progress_clear();
+    esk_buffer_append_text(&line, !esk_terminal_has_colours(STDERR_FILENO) ? "esk: "
+                                  : code == ESK_EXIT_DONE                  ? ESK_COLOUR_WARNING
+                                      "esk: " ESK_COLOUR_END
+                                                          : ESK_COLOUR_BAD "esk: " ESK_COLOUR_END);
     if (size > 0 && isatty(STDERR_FILENO)) {
         esk_visible_append(&line, esk_slice(text, (size_t)size), ESK_VISIBLE_LINE);
     } else if (size > 0) {
@@ -50,6 +56,15 @@ struct esk_slice esk_json_field_text(const struct esk_json_value *object, const 
         return value.string;
     }
     return esk_slice(NULL, 0);
+}
+
+struct esk_json_iterator esk_json_field_elements(const struct esk_json_value *object,
+                                                 const char *key) {
+    struct esk_json_value value;
+    if (!esk_json_find(object, key, &value) || value.type != ESK_JSON_ARRAY) {
+        value = (struct esk_json_value){.type = ESK_JSON_NULL};
+    }
+    return esk_json_each(&value);
 }
 
 char *esk_path(const char *before, const char *name, const char *after) {
@@ -86,23 +101,33 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
     return ESK_EXIT_DONE;
 }
 
-int esk_session_exchange(struct esk_session *session, const char *method, const char *path,
-                         struct esk_slice body) {
-    struct esk_error error;
-    enum esk_err err = esk_http_client_send(&session->client, method, path, body, &error);
+enum esk_err esk_session_try(struct esk_session *session, const char *method, const char *path,
+                             struct esk_slice body, bool *was_sent, struct esk_error *error) {
+    enum esk_err err = esk_http_client_send(&session->client, method, path, body, error);
+    *was_sent = err == ESK_OK;
     if (err == ESK_OK) {
-        err = esk_http_client_receive(&session->client, 0, &error);
+        err = esk_http_client_receive(&session->client, 0, error);
     }
     session->is_unreachable = err != ESK_OK;
-    if (err == ESK_OK) {
-        session->was_reached = true;
-        return ESK_EXIT_DONE;
-    }
+    session->was_reached |= err == ESK_OK;
+    return err;
+}
+
+int esk_session_complain(const struct esk_session *session, enum esk_err err,
+                         const struct esk_error *error) {
     bool is_new = err == ESK_ERR_UNAVAILABLE && !session->was_reached;
-    return esk_complain(ESK_EXIT_FAILED, "%s%s", error.text,
+    return esk_complain(ESK_EXIT_FAILED, "%s%s", error->text,
                         is_new ? "; start a broker there (esker), or name another with --server "
                                  "or ESK_SERVER"
                                : "");
+}
+
+int esk_session_exchange(struct esk_session *session, const char *method, const char *path,
+                         struct esk_slice body) {
+    struct esk_error error;
+    bool was_sent;
+    enum esk_err err = esk_session_try(session, method, path, body, &was_sent, &error);
+    return err == ESK_OK ? ESK_EXIT_DONE : esk_session_complain(session, err, &error);
 }
 
 int esk_session_call(struct esk_session *session, const char *method, const char *path,
@@ -141,17 +166,26 @@ static int write_all(struct esk_session *session, struct esk_slice bytes) {
     return ESK_EXIT_DONE;
 }
 
-int esk_session_flush(struct esk_session *session) {
-    struct esk_slice bytes = esk_buffer_slice(&session->out);
-    struct esk_buffer visible;
+static void make_visible(struct esk_session *session) {
+    esk_visible_append(&session->shown, esk_buffer_slice(&session->out), ESK_VISIBLE_LINES);
     session->out.size = 0;
-    if (!isatty(STDOUT_FILENO)) {
-        return write_all(session, bytes);
+}
+
+void esk_session_colour(struct esk_session *session, const char *colour) {
+    if (session->has_colours) {
+        make_visible(session);
+        esk_buffer_append_text(&session->shown, colour);
     }
-    esk_buffer_init(&visible);
-    esk_visible_append(&visible, bytes, ESK_VISIBLE_LINES);
-    int code = write_all(session, esk_buffer_slice(&visible));
-    esk_buffer_fini(&visible);
+}
+
+int esk_session_flush(struct esk_session *session) {
+    struct esk_buffer *ready = &session->out;
+    if (isatty(STDOUT_FILENO)) {
+        make_visible(session);
+        ready = &session->shown;
+    }
+    int code = write_all(session, esk_buffer_slice(ready));
+    ready->size = 0;
     return code;
 }
 

@@ -23,6 +23,8 @@ struct esk_session {
     struct esk_http_client client;
     struct esk_json_document *document; /* the last answer; its values point into it */
     struct esk_buffer out;              /* output that is not written yet */
+    struct esk_buffer shown;            /* before it: what is ready for a terminal, with colours */
+    bool has_colours;                   /* stdout has */
     bool is_json;
     bool shows_progress; /* stderr is a terminal */
     bool has_no_reader;  /* who read the output, such as head, has gone */
@@ -40,6 +42,12 @@ typedef int esk_command_function(struct esk_session *session);
  * code that is given. */
 int esk_complain(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* As esk_session_exchange, without a complaint. *was_sent: the broker may have acted on it. */
+enum esk_err esk_session_try(struct esk_session *session, const char *method, const char *path,
+                             struct esk_slice body, bool *was_sent, struct esk_error *error);
+/* The complaint of what that has failed with; ESK_EXIT_FAILED. */
+int esk_session_complain(const struct esk_session *session, enum esk_err err,
+                         const struct esk_error *error);
 /* Sends a request and receives its answer, session->client.answer, whatever its status. */
 int esk_session_exchange(struct esk_session *session, const char *method, const char *path,
                          struct esk_slice body);
@@ -59,6 +67,8 @@ static inline int esk_session_get(struct esk_session *session, const char *path,
 /* Writes what is in session->out to stdout, on a terminal with control characters made visible;
  * ESK_EXIT_FAILED when nobody takes it. */
 int esk_session_flush(struct esk_session *session);
+/* What follows in session->out has that ESK_COLOUR_ (terminal.h), where stdout has colours. */
+void esk_session_colour(struct esk_session *session, const char *colour);
 /* Waits that long; ESK_EXIT_FAILED: a signal came, or nobody reads the output any more. */
 int esk_session_pause(struct esk_session *session, int pause_ms);
 /* Notes that nobody does; ESK_EXIT_FAILED. */
@@ -69,6 +79,10 @@ int esk_session_print_answer(struct esk_session *session);
 /* The parts of an answer; 0, or nothing, where they are not there. */
 uint64_t esk_json_field_number(const struct esk_json_value *object, const char *key);
 struct esk_slice esk_json_field_text(const struct esk_json_value *object, const char *key);
+
+/* An iterator over the array of that name, or over nothing. */
+struct esk_json_iterator esk_json_field_elements(const struct esk_json_value *object,
+                                                 const char *key);
 
 /* "/topics/NAME" and more; owned, free(). */
 char *esk_path(const char *before, const char *name, const char *after);

@@ -34,7 +34,7 @@ static int open_streams(struct eski_tailing *tailing, bool *is_whole) {
 /* Waits for something to come and takes it. */
 static int turn(struct eski_tailing *tailing) {
     struct pollfd pollers[STREAMS_MAX + 1];
-    uint64_t now = eski_tail_now_ms();
+    uint64_t now = esk_steady_ms();
     uint64_t due = now + SILENCE_MS;
     for (size_t i = 0; i < tailing->count; i++) {
         const struct eski_tail_stream *stream = &tailing->streams[i];
@@ -54,7 +54,7 @@ static int turn(struct eski_tailing *tailing) {
         return esk_session_lose_reader(tailing->session);
     }
     int code = ESK_EXIT_DONE;
-    now = eski_tail_now_ms();
+    now = esk_steady_ms();
     for (size_t i = 0; i < tailing->count && code == ESK_EXIT_DONE && tailing->left; i++) {
         struct eski_tail_stream *stream = &tailing->streams[i];
         if (pollers[i].revents) {
@@ -129,27 +129,14 @@ static int tail_streams(struct eski_tailing *tailing, const struct eski_consumin
 }
 
 int esk_topic_tail(struct esk_session *session) {
-    static const enum esk_print_form forms[] = {ESK_PRINT_TEXT, ESK_PRINT_BASE64, ESK_PRINT_RAW};
-    const struct esk_arguments *arguments = session->arguments;
-    enum esk_print_form form = forms[esk_arguments_number(arguments, "encoding")];
-    struct eski_consuming consuming = {
-        .session = session,
-        .topic = arguments->arguments[0],
-        .encoding = form == ESK_PRINT_TEXT ? "utf8" : "base64",
-        .separator = esk_separator(arguments),
-        .form = session->is_json ? ESK_PRINT_JSON : form,
-        .left = esk_arguments_given(arguments, "max") ? esk_arguments_number(arguments, "max")
-                                                      : UINT64_MAX,
-    };
+    struct eski_consuming consuming;
+    int code = eski_consume_init(&consuming, session, NULL);
     struct eski_tailing tailing = {
         .session = session,
         .topic = consuming.topic,
-        .encoding = consuming.encoding,
-        .separator = consuming.separator,
-        .form = consuming.form,
+        .printer = &consuming.printer,
         .left = consuming.left,
     };
-    int code = eski_consume_find(&consuming);
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consuming.reading_count; i++) {
         struct eski_reading *reading = &consuming.readings[i];
         if (reading->offset > reading->end) {
@@ -160,9 +147,5 @@ int esk_topic_tail(struct esk_session *session) {
         code = consuming.reading_count > STREAMS_MAX ? eski_consume_follow(&consuming)
                                                      : tail_streams(&tailing, &consuming);
     }
-    for (size_t i = 0; i < consuming.reading_count; i++) {
-        code = consuming.readings[i].is_stopped ? ESK_EXIT_FAILED : code;
-    }
-    free(consuming.readings);
-    return code;
+    return eski_consume_fini(&consuming, code);
 }

@@ -3,6 +3,7 @@
 #ifndef ESK_ESK_TAIL_PRIVATE_H
 #define ESK_ESK_TAIL_PRIVATE_H
 
+#include "esk/moment.h"
 #include "esk/record_print.h"
 #include "esk/session.h"
 
@@ -21,9 +22,7 @@ struct eski_tail_stream {
 struct eski_tailing {
     struct esk_session *session;
     const char *topic;
-    const char *encoding;
-    const char *separator;
-    enum esk_print_form form;
+    struct esk_printer *printer;
     uint64_t left; /* records that may still be printed */
     struct eski_tail_stream *streams;
     size_t count;
@@ -32,7 +31,6 @@ struct eski_tailing {
     struct esk_error error; /* how a stream was lost */
 };
 
-uint64_t eski_tail_now_ms(void);
 /* Asks for the partition from where it was read to. false: the broker is not there. */
 bool eski_tail_open(struct eski_tailing *tailing, struct eski_tail_stream *stream);
 /* Takes and prints what has come, without blocking; enum esk_exit. Afterwards the stream may be

@@ -6,15 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define HTTP_NOT_TEXT 422
-
-uint64_t eski_tail_now_ms(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static void begin_event(struct eski_tail_stream *stream) {
     stream->data.size = 0;
@@ -62,9 +55,11 @@ static int take_event(struct eski_tailing *tailing, struct eski_tail_stream *str
         if (stream->is_error) {
             return take_error(tailing, stream, &root);
         }
-        if (!esk_record_print(&root, tailing->form, tailing->separator, &session->out)) {
-            return esk_complain(ESK_EXIT_FAILED, "the broker's event is no record");
+        struct esk_tool_record record;
+        if (esk_printer_read(tailing->printer, &root, &record) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
         }
+        esk_printer_put(tailing->printer, &record);
         tailing->left--;
     }
     uint64_t before;
@@ -141,7 +136,7 @@ static int take_lines(struct eski_tailing *tailing, struct eski_tail_stream *str
 bool eski_tail_open(struct eski_tailing *tailing, struct eski_tail_stream *stream) {
     char query[128];
     snprintf(query, sizeof(query), "/tail?partition=%" PRIu64 "&encoding=%s&offset=%s",
-             stream->partition, tailing->encoding, stream->from);
+             stream->partition, tailing->printer->encoding, stream->from);
     char *path = esk_path("/topics/", tailing->topic, query);
     const struct esk_session *session = tailing->session;
     esk_http_client_fini(&stream->client);
@@ -150,7 +145,7 @@ bool eski_tail_open(struct eski_tailing *tailing, struct eski_tail_stream *strea
         esk_http_client_send(&stream->client, "GET", path, esk_slice(NULL, 0), &tailing->error);
     free(path);
     begin_event(stream);
-    stream->heard_ms = eski_tail_now_ms();
+    stream->heard_ms = esk_steady_ms();
     stream->is_open = err == ESK_OK;
     return stream->is_open;
 }
@@ -192,7 +187,7 @@ int eski_tail_take(struct eski_tailing *tailing, struct eski_tail_stream *stream
             eski_tail_lose(stream);
             return code;
         }
-        stream->heard_ms = eski_tail_now_ms();
+        stream->heard_ms = esk_steady_ms();
         if (client->answer.status == 200) {
             if (tailing->is_away) {
                 tailing->is_away = false;

@@ -7,6 +7,7 @@
 #include "esk/help.h"
 #include "esk/interrupt.h"
 #include "esk/kafka.h"
+#include "esk/terminal.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -46,6 +47,11 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_ADMIN_CATALOGUE] = esk_admin_catalogue,
     [ESK_TOOL_BENCH_PRODUCE] = esk_bench_produce,
     [ESK_TOOL_BENCH_CONSUME] = esk_bench_consume,
+    [ESK_TOOL_TOPIC_EXPORT] = esk_topic_export,
+    [ESK_TOOL_TOPIC_IMPORT] = esk_topic_import,
+    [ESK_TOOL_STATUS] = esk_status_command,
+    [ESK_TOOL_PING] = esk_ping_command,
+    [ESK_TOOL_VERSION] = esk_version_command,
 };
 
 /* Names what a command's words may be meant for. */
@@ -167,8 +173,7 @@ static void end_by_signal(const struct esk_session *session) {
     }
 }
 
-static int run_command(struct esk_session *session) {
-    const struct esk_arguments *arguments = session->arguments;
+static int run_command(struct esk_session *session, esk_command_function *function) {
     struct esk_error error;
     int code;
     if (prepare(session, &error) != ESK_OK) {
@@ -177,7 +182,7 @@ static int run_command(struct esk_session *session) {
         esk_http_client_init(&session->client, &session->server,
                              (uint32_t)session->settings.timeout_ms);
         session->document = esk_json_document_create();
-        code = functions[arguments->command - esk_tool_commands](session);
+        code = function(session);
         esk_json_document_destroy(session->document);
         esk_http_client_fini(&session->client);
     }
@@ -203,6 +208,20 @@ static int pass_on(const struct esk_arguments *arguments, int argc, char **argv)
     return code;
 }
 
+/* Reads the words behind __names with the cursor as one more; --help lets arguments be missing. */
+static int run_names(struct esk_session *session, int argc, char **argv) {
+    static char help[] = "--help";
+    struct esk_error error;
+    char **all = esk_alloc_zeroed((size_t)argc + 2, sizeof(*all));
+    memcpy(all, argv, (size_t)argc * sizeof(*all));
+    all[1] = help;
+    all[argc] = (char *)(uintptr_t)esk_names_cursor;
+    enum esk_err err = esk_arguments_parse(session->arguments, argc + 1, all, &error);
+    free(all);
+    return err == ESK_OK && session->arguments->command ? run_command(session, esk_names)
+                                                        : ESK_EXIT_USAGE;
+}
+
 int esk_tool_run(int argc, char **argv) {
     struct esk_arguments arguments;
     struct esk_session session = {.arguments = &arguments};
@@ -210,8 +229,11 @@ int esk_tool_run(int argc, char **argv) {
     int code;
     fill_descriptors();
     esk_buffer_init(&session.out);
+    esk_buffer_init(&session.shown);
     (void)signal(SIGPIPE, SIG_IGN); /* so that what was printed can be committed */
-    if (esk_arguments_parse(&arguments, argc, argv, &error) != ESK_OK) {
+    if (argc > 1 && strcmp(argv[1], "__names") == 0) {
+        code = run_names(&session, argc, argv);
+    } else if (esk_arguments_parse(&arguments, argc, argv, &error) != ESK_OK) {
         code = esk_complain(ESK_EXIT_USAGE, "%s", error.text);
     } else if (arguments.passed_on) {
         code = pass_on(&arguments, argc - arguments.passed_on, argv + arguments.passed_on);
@@ -226,9 +248,11 @@ int esk_tool_run(int argc, char **argv) {
     } else {
         session.is_json = esk_arguments_number(&arguments, "json") != 0;
         session.shows_progress = isatty(STDERR_FILENO) != 0;
-        code = run_command(&session);
+        session.has_colours = esk_terminal_has_colours(STDOUT_FILENO);
+        code = run_command(&session, functions[arguments.command - esk_tool_commands]);
     }
     esk_buffer_fini(&session.out);
+    esk_buffer_fini(&session.shown);
     esk_arguments_fini(&arguments);
     end_by_signal(&session);
     return code;

@@ -12,21 +12,6 @@ static const char *first_argument(const struct esk_session *session) {
     return session->arguments->arguments[0];
 }
 
-/* A setting for people: null is unlimited. */
-static void append_setting(struct esk_buffer *out, const struct esk_json_value *value) {
-    if (value->type == ESK_JSON_STRING) {
-        esk_buffer_append(out, value->string.data, value->string.size);
-    } else if (value->type == ESK_JSON_INT64) {
-        esk_buffer_format(out, "%lld", (long long)value->int64);
-    } else if (value->type == ESK_JSON_REAL) {
-        esk_buffer_format(out, "%g", value->real);
-    } else if (value->type == ESK_JSON_BOOL) {
-        esk_buffer_append_text(out, value->boolean ? "true" : "false");
-    } else {
-        esk_buffer_append_text(out, value->type == ESK_JSON_NULL ? "unlimited" : "?");
-    }
-}
-
 static void print_settings(struct esk_session *session, const struct esk_json_value *config) {
     struct esk_table table;
     esk_table_init(&table, (const char *const[]){"SETTING", "VALUE", NULL});
@@ -37,9 +22,14 @@ static void print_settings(struct esk_session *session, const struct esk_json_va
     esk_buffer_init(&text);
     while (esk_json_next_field(&each, &key, &value)) {
         text.size = 0;
-        append_setting(&text, &value);
+        if (value.type == ESK_JSON_BOOL) { /* as it is set */
+            esk_buffer_append_text(&text, value.boolean ? "true" : "false");
+        } else {
+            esk_listing_field(&text, key, &value);
+        }
         esk_table_text(&table, key);
-        esk_table_text(&table, esk_buffer_slice(&text));
+        esk_table_text(&table, value.type == ESK_JSON_NULL ? esk_slice_text("unlimited")
+                                                           : esk_buffer_slice(&text));
     }
     esk_table_print(&table, &session->out);
     esk_buffer_fini(&text);
@@ -101,24 +91,12 @@ int esk_topic_list(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
-static void print_partitions(struct esk_session *session, const struct esk_json_value *partitions) {
-    static const char *const fields[] = {"partition", "start_offset", "high_watermark",
-                                         "size_bytes", "segments"};
-    struct esk_table table;
-    esk_table_init(
-        &table, (const char *const[]){">PARTITION", ">START", ">END", ">BYTES", ">SEGMENTS", NULL});
-    struct esk_json_iterator each = esk_json_each(partitions);
-    struct esk_json_value partition;
-    while (partitions->type == ESK_JSON_ARRAY && esk_json_next_element(&each, &partition)) {
-        for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
-            esk_table_number(&table, esk_json_field_number(&partition, fields[i]));
-        }
-    }
-    esk_table_print(&table, &session->out);
-    esk_table_fini(&table);
-}
-
 int esk_topic_describe(struct esk_session *session) {
+    static const struct esk_column columns[] = {
+        {">PARTITION", "partition", false}, {">START", "start_offset", false},
+        {">END", "high_watermark", false},  {">BYTES", "size_bytes", false},
+        {">SEGMENTS", "segments", false},   {0},
+    };
     char *path = esk_path("/topics/", first_argument(session), "");
     struct esk_json_value root;
     struct esk_json_value part;
@@ -127,9 +105,7 @@ int esk_topic_describe(struct esk_session *session) {
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
-    if (esk_json_find(&root, "partitions", &part)) {
-        print_partitions(session, &part);
-    }
+    esk_listing_table(&session->out, &root, "partitions", columns);
     if (esk_json_find(&root, "config", &part)) {
         esk_buffer_append_text(&session->out, "\n");
         print_settings(session, &part);

@@ -34,7 +34,7 @@ static void append_option(struct esk_buffer *out, const struct esk_option_descri
     }
     const struct esk_help_meaning meaning = {option->help, option->min_text, option->max_text,
                                              option->default_meaning, NULL};
-    esk_help_meaning(out, line, HELP_COLUMN, &meaning);
+    esk_help_meaning(out, line, HELP_COLUMN, ESK_HELP_WIDTH, &meaning);
 }
 
 void esk_options_help(struct esk_buffer *out) {

@@ -152,8 +152,7 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
         return read_ranged(option, text, ESK_QUANTITY_COUNT, "not a whole number", number, error);
     case ESK_OPTION_TYPE_SIZE:
         return read_ranged(option, text, ESK_QUANTITY_BYTES,
-                           "not a size (bytes, or kB MB GB KiB MiB GiB behind a whole number)",
-                           number, error);
+                           "not a size (bytes, or such as 64k, 10MB, 1.5GiB)", number, error);
     case ESK_OPTION_TYPE_DURATION:
         return read_ranged(option, text, ESK_QUANTITY_MS,
                            "not a duration (a whole number with ms, s, m, h or d)", number, error);

@@ -136,7 +136,7 @@ def test_an_interrupted_import_says_how_far_it_came(broker, topic, client, numbe
 
 def test_a_second_interrupt_does_not_wait_for_the_answer():
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        process = start(f"http://127.0.0.1:{listener.getsockname()[1]}")
+        process = start(f"http://127.0.0.1:{listener.getsockname()[1]}", "--retries", "0")
         process.stdin.write(b"a\nb\n")
         process.stdin.flush()
         connection, _ = listener.accept()

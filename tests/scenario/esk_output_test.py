@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import threading
@@ -132,7 +133,8 @@ def on_terminal(*arguments):
     """Output and trouble of esk with a terminal for both."""
     main, end = pty.openpty()
     process = subprocess.Popen([esk_binary(), *arguments], stdin=subprocess.DEVNULL, stdout=end,
-                               stderr=end, env={**os.environ, "ESK_PROFILES": "/dev/null"})
+                               stderr=end, env={**os.environ, "ESK_PROFILES": "/dev/null",
+                                                "NO_COLOR": "1"})
     os.close(end)
     output = b""
     try:
@@ -141,7 +143,8 @@ def on_terminal(*arguments):
     except OSError:  # the last user of the other end has gone
         pass
     os.close(main)
-    return process.wait(TIMEOUT_S), output.replace(b"\r\n", b"\n").decode()
+    text = output.replace(b"\r\n", b"\n").decode()
+    return process.wait(TIMEOUT_S), re.sub(r"^\S+ 0/0  ", "", text)  # a record's time and place
 
 
 HOSTILE = "\x1b]0;title\x07\x1b[2Jred\u009b31m\u202egpj.exe\r\ttab"

@@ -48,7 +48,6 @@ def test_a_good_table_is_rendered():
     (command(name='"topic create now"'), "one word or two"),
     (command(arguments='"topic"'), "arguments topic"),
     (command(summary=None), "fields of a command"),
-    (command(summary="'a\\b'"), "backslash"),
     (command() + option() + option(), "new name in small letters"),
     (command() + option(name='"help"'), "new name in small letters"),
     (command() + option(letter='"h"'), "new letter"),

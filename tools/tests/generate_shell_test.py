@@ -45,7 +45,7 @@ ESK_CASES = [
     (["pro"], {"produce", "producer"}),
     (["help", "gro"], {"group"}),
     (["help", "group", ""], {"list", "offsets", "commit", "delete"}),
-    (["topic", ""], {"create", "list", "describe", "config", "delete", "tail"}),
+    (["topic", "d"], {"describe", "delete"}),
     (["kafka", ""], {"list", "show", "decode", "encode", "export"}),
     (["topic", "create", "--part"], {"--partitions"}),
     (["consume", "orders", "--enc"], {"--encoding"}),

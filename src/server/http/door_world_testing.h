@@ -160,6 +160,10 @@ static inline void expect(const char *method, const char *path, const char *body
                           const char *answer) {
     char *got = ask(method, path, body);
     char *found = strstr(got, "\r\n\r\n");
+    size_t size = strlen(got);
+    if (size >= 2 && strcmp(got + size - 2, "}\n") == 0) {
+        got[size - 1] = '\0';
+    }
     if (!found || atoi(got + 9) != status || (answer && strcmp(found + 4, answer) != 0)) {
         print_error("%s %s %s\nwanted %d %s\ngot %s\n", method, path, body, status,
                     answer ? answer : "", got);

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which partitions esk consume and esk topic tail read, and from where. */
+#include "esk/consume_private.h"
+#include "esk/moment.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* What --offset says. */
+struct start {
+    enum { AT_OFFSET, BEFORE_END, AT_TIME } kind;
+    uint64_t number;
+};
+
+/* All partitions of the topic, with their ends. */
+static int find_partitions(struct eski_consuming *consuming) {
+    struct esk_json_value root;
+    struct esk_json_value partitions;
+    struct esk_json_value partition;
+    char *path = esk_path("/topics/", consuming->topic, "");
+    int code = esk_session_get(consuming->session, path, &root);
+    free(path);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    if (!esk_json_find(&root, "partitions", &partitions) || partitions.type != ESK_JSON_ARRAY) {
+        return esk_complain(ESK_EXIT_FAILED, "the broker's answer has no partitions");
+    }
+    consuming->readings =
+        esk_alloc_zeroed(esk_json_count(&partitions) + 1, sizeof(*consuming->readings));
+    struct esk_json_iterator each = esk_json_each(&partitions);
+    while (esk_json_next_element(&each, &partition)) {
+        consuming->readings[consuming->reading_count++] = (struct eski_reading){
+            .partition = (uint32_t)esk_json_field_number(&partition, "partition"),
+            .end = esk_json_field_number(&partition, "high_watermark"),
+        };
+    }
+    return ESK_EXIT_DONE;
+}
+
+/* Keeps the partitions that were asked for, in that order. */
+static int choose_partitions(struct eski_consuming *consuming, const struct esk_tool_value *asked) {
+    if (asked->count == 0) {
+        return ESK_EXIT_DONE;
+    }
+    struct eski_reading *chosen = esk_alloc_zeroed(asked->count, sizeof(*chosen));
+    size_t count = 0;
+    int code = ESK_EXIT_DONE;
+    for (uint32_t i = 0; i < asked->count; i++) {
+        uint64_t number = 0;
+        size_t at = 0;
+        (void)esk_number_read(asked->texts[i], ESK_TOOL_INTEGER, &number);
+        while (at < consuming->reading_count && consuming->readings[at].partition != number) {
+            at++;
+        }
+        if (at == consuming->reading_count) {
+            code = esk_complain(ESK_EXIT_FAILED, "%s has no partition %" PRIu64, consuming->topic,
+                                number);
+            break;
+        }
+        size_t known = 0;
+        while (known < count && chosen[known].partition != number) {
+            known++;
+        }
+        chosen[known] = consuming->readings[at];
+        count += known == count;
+    }
+    free(consuming->readings);
+    consuming->readings = chosen;
+    consuming->reading_count = count;
+    return code;
+}
+
+int eski_consume_from_commits(struct eski_consuming *consuming, struct esk_retry *retry) {
+    struct esk_json_value root;
+    struct esk_json_value topics;
+    struct esk_json_value commits;
+    char *path = esk_path("/groups/", consuming->group, "/offsets");
+    int code = esk_retry_call(retry, "GET", path, esk_slice(NULL, 0), &root);
+    free(path);
+    if (code != ESK_EXIT_DONE || !esk_json_find(&root, "offsets", &topics) ||
+        !esk_json_find(&topics, consuming->topic, &commits)) {
+        return code;
+    }
+    for (size_t i = 0; i < consuming->reading_count; i++) {
+        struct eski_reading *reading = &consuming->readings[i];
+        char partition[16];
+        snprintf(partition, sizeof(partition), "%" PRIu32, reading->partition);
+        reading->committed = esk_json_field_number(&commits, partition);
+        if (reading->offset < reading->committed) {
+            reading->offset = reading->committed;
+        }
+    }
+    return code;
+}
+
+static bool read_start(const char *text, struct start *start) {
+    if (*text == '@') {
+        int64_t ms = 0;
+        bool is_time = esk_moment_read(text, esk_now_ms(), &ms);
+        *start = (struct start){AT_TIME, (uint64_t)ms};
+        return is_time;
+    }
+    text = strcmp(text, "start") == 0 ? "0" : strcmp(text, "end") == 0 ? "-0" : text;
+    start->kind = *text == '-' ? BEFORE_END : AT_OFFSET;
+    return esk_number_read(text + (*text == '-'), ESK_TOOL_INTEGER, &start->number) &&
+           start->number <= INT64_MAX;
+}
+
+/* The offset of the first record that is no older, or the end. */
+static int find_by_time(const struct eski_consuming *consuming, uint64_t ms,
+                        struct eski_reading *reading) {
+    struct esk_json_value root;
+    struct esk_json_value record;
+    char query[128];
+    snprintf(query, sizeof(query),
+             "/consume?partition=%" PRIu32 "&timestamp_ms=%" PRIu64
+             "&max_records=1&encoding=base64",
+             reading->partition, ms);
+    char *path = esk_path("/topics/", consuming->topic, query);
+    int code = esk_session_get(consuming->session, path, &root);
+    free(path);
+    if (code == ESK_EXIT_DONE) {
+        struct esk_json_iterator each = esk_json_field_elements(&root, "records");
+        reading->offset = esk_json_next_element(&each, &record)
+                              ? esk_json_field_number(&record, "offset")
+                              : esk_json_field_number(&root, "next_offset");
+        reading->end = esk_json_field_number(&root, "high_watermark");
+    }
+    return code;
+}
+
+static int find_starts(struct eski_consuming *consuming) {
+    const struct esk_arguments *arguments = consuming->session->arguments;
+    const char *offset = esk_arguments_text(arguments, "offset");
+    struct start start;
+    if (consuming->group && esk_arguments_given(arguments, "offset")) {
+        return esk_complain(ESK_EXIT_USAGE, "--offset and --group exclude each other");
+    }
+    if (!read_start(offset, &start)) {
+        return esk_complain(ESK_EXIT_USAGE,
+                            "--offset '%s': allowed is a number, start or end; -5 for the last "
+                            "five; or a time, as @2026-12-24T08:00 or @-1h",
+                            offset);
+    }
+    int code = find_partitions(consuming);
+    if (code == ESK_EXIT_DONE) {
+        code = choose_partitions(consuming, esk_arguments_value(arguments, "partition"));
+    }
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < consuming->reading_count; i++) {
+        struct eski_reading *reading = &consuming->readings[i];
+        if (start.kind == AT_TIME) {
+            code = find_by_time(consuming, start.number, reading);
+        } else if (start.kind == AT_OFFSET) {
+            reading->offset = start.number;
+        } else if (start.number < reading->end) {
+            reading->offset = reading->end - start.number;
+        }
+    }
+    return code;
+}
+
+int eski_consume_init(struct eski_consuming *consuming, struct esk_session *session,
+                      const char *group) {
+    const struct esk_tool_value *most = esk_arguments_value(session->arguments, "max");
+    *consuming = (struct eski_consuming){
+        .session = session,
+        .topic = session->arguments->arguments[0],
+        .group = group,
+        .left = most->count ? most->number : UINT64_MAX,
+    };
+    int code = esk_printer_init(&consuming->printer, session);
+    return code == ESK_EXIT_DONE ? find_starts(consuming) : code;
+}
+
+int eski_consume_fini(struct eski_consuming *consuming, int code) {
+    esk_printer_fini(&consuming->printer);
+    free(consuming->readings);
+    return consuming->has_stopped ? ESK_EXIT_FAILED : code;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Times as people write and read them, and the two clocks. */
+#ifndef ESK_ESK_MOMENT_H
+#define ESK_ESK_MOMENT_H
+
+#include "base/memory.h"
+
+#define ESK_MOMENT_TEXT_BYTES 48
+
+int64_t esk_now_ms(void);     /* since 1970 */
+uint64_t esk_steady_ns(void); /* since some time; never steps */
+static inline uint64_t esk_steady_ms(void) {
+    return esk_steady_ns() / 1000000;
+}
+
+/* Reads, with or without @ before it: 2026-12-24[T08:00[:00[.000]][Z|+01:00]], without a zone in
+ * the local one; -1h, so long before now_ms; or milliseconds since 1970. What lies before 1970 is
+ * 0. false: none of these. */
+bool esk_moment_read(const char *text, int64_t now_ms, int64_t *ms);
+/* 2026-12-24T08:00:00.000 in the local zone, as esk_moment_read takes it; returns text. */
+const char *esk_moment_text(int64_t ms, char text[ESK_MOMENT_TEXT_BYTES]);
+
+#endif
