@@ -25,6 +25,8 @@
     X(COMMIT_BEFORE_DURABLE, "a group's commit is answered before it is durable")                  \
     X(ASSIGNMENT_BEFORE_DURABLE, "a group's assignment is told before it is durable")              \
     X(GROWTH_NOT_IN_SNAPSHOT, "a snapshot leaves out the partitions that were added")              \
+    X(ROSTER_BEFORE_DURABLE, "a classic member is told its assignment before it is durable")       \
+    X(ROSTER_NOT_IN_SNAPSHOT, "a snapshot leaves classic groups out")                              \
     X(SEGMENTS_NOT_CUT, "recovery takes segments as they are, not as the checkpoint has them")     \
     X(CLEANING_ABOVE_CHECKPOINT, "compaction and retention go beyond the last checkpoint")         \
     X(COMPACTION_UNSYNCED, "a segment that was written anew counts before it is synced")           \
@@ -81,6 +83,9 @@
     X(RELAXED_FLUSH, "an answer waits for the write only")                                         \
     X(TOPIC_DELETED, "the files of a deleted topic are gone")                                      \
     X(MEMBER_EXPIRED, "a silent member of a group is removed")                                     \
+    X(CLASSIC_EXPIRED, "a silent member of a classic group is removed")                            \
+    X(ROSTER_USED, "a start brings the members of a classic group back")                           \
+    X(ROSTER_OVERTAKEN, "a classic group changes while its roster is being stored")                \
     X(SHARDS_CHANGED, "a start lays partitions out over another number of shards")                 \
     X(PRODUCERS_SNAPSHOT, "a checkpoint stores windows of producers")                              \
     X(PRODUCERS_SNAPSHOT_USED, "recovery loads windows of producers")                              \

@@ -388,12 +388,12 @@ static void lists_show_own_groups_and_resets_move_commits(void **state) {
     topic(scene, "b", 1);
     assert_int_equal(join(scene, &member, LIST("b")), ESK_OK);
     assert_int_equal(commit(scene, "a", 1, 11, false), ESK_OK);
-    struct esk_group_listing listing = {.owner = 11, .done = listed};
+    struct esk_group_listing listing = {.owner = 11, .scope.topics = true, .done = listed};
     esk_broker_group_list(shard(scene, 0), &listing);
     run_all(scene->world);
     assert_int_equal(listing.count, 1);
     assert_string_equal(listing.groups[0].name, "readers");
-    assert_int_equal(listing.groups[0].members, 1);
+    assert_int_equal(listing.groups[0].member_count, 1);
     assert_int_equal(listing.groups[0].generation, 1);
     assert_int_equal(listing.groups[0].topic_count, 2);
     assert_string_equal(listing.groups[0].topics[0], "a");

@@ -145,6 +145,10 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.retention_interval_ms = number(startup, ESK_OPTION_RETENTION_INTERVAL);
     options.compaction_interval_ms = number(startup, ESK_OPTION_COMPACTION_INTERVAL);
     options.member_timeout_ms = number(startup, ESK_OPTION_COORD_MEMBER_TIMEOUT);
+    options.group_initial_delay_ms = number(startup, ESK_OPTION_GROUP_INITIAL_DELAY);
+    options.session_timeout_ms_min = number(startup, ESK_OPTION_GROUP_MIN_SESSION_TIMEOUT);
+    options.session_timeout_ms_max = number(startup, ESK_OPTION_GROUP_MAX_SESSION_TIMEOUT);
+    options.offsets_retention_ms = number(startup, ESK_OPTION_OFFSETS_RETENTION);
     options.auth_required = asks_for_keys(startup);
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);

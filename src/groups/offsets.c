@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A group's commits are a sorted array: most groups read one topic, and look-ups are by binary
- * search. Snapshots list groups in order of name, so that equal states give equal bytes. What
+/* Snapshots list groups in order of name, so that equal states give equal bytes. What
  * follows from an entry depends on the state and the entry alone, never on what is in flight. */
 #include "groups/offsets.h"
 
 #include "base/list.h"
+#include "base/mutation.h"
+#include "groups/roster.h"
 #include "model/names.h"
 #include "model/partitioner.h"
 
@@ -12,46 +13,36 @@
 #include <string.h>
 
 #define GENERATION_MAX (UINT64_C(1) << 62) /* more than a group can reach */
+#define SNAPSHOT_COMMITS_MAX 1000          /* in one payload: 4 MiB with the longest metadata */
+#define GROUP_BYTES 1024 /* of one without commits: name, protocol type, its rows in maps */
+
+static size_t bytes_of(const struct esk_consumer_group *group) {
+    return GROUP_BYTES + group->commits.count * sizeof(struct esk_committed) +
+           group->commits.metadata_bytes;
+}
+
+static void forget_members(struct esk_consumer_group *group) {
+    esk_membership_fini(&group->membership);
+    esk_block_release(group->roster);
+    group->roster = NULL;
+}
 
 static void group_destroy(struct esk_consumer_group *group) {
-    esk_membership_fini(&group->membership);
-    free(group->commits);
+    forget_members(group);
+    esk_commits_fini(&group->commits);
     free(group);
 }
 
-/* Position of (topic, partition), or where it belongs. */
-static size_t find_commit(const struct esk_consumer_group *group, uint64_t topic,
-                          uint32_t partition) {
-    size_t low = 0;
-    size_t high = group->commit_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        const struct esk_committed *commit = &group->commits[middle];
-        if (commit->topic < topic || (commit->topic == topic && commit->partition < partition)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
+    struct esk_consumer_group *group = esk_map_remove(&offsets->groups, name);
+    if (group != NULL) {
+        offsets->bytes -= bytes_of(group);
+        group_destroy(group);
     }
-    return low;
 }
 
-static void commit_offset(struct esk_consumer_group *group, const struct esk_committed *committed) {
-    size_t at = find_commit(group, committed->topic, committed->partition);
-    if (at < group->commit_count && group->commits[at].topic == committed->topic &&
-        group->commits[at].partition == committed->partition) {
-        group->commits[at].offset = committed->offset;
-        return;
-    }
-    if (group->commit_count == group->commit_capacity) {
-        group->commit_capacity = group->commit_capacity == 0 ? 4 : 2 * group->commit_capacity;
-        group->commits =
-            esk_realloc(group->commits, group->commit_capacity * sizeof(*group->commits));
-    }
-    memmove(&group->commits[at + 1], &group->commits[at],
-            (group->commit_count - at) * sizeof(*group->commits));
-    group->commits[at] = *committed;
-    group->commit_count++;
+static bool has_nothing(const struct esk_consumer_group *group) {
+    return group->commits.count == 0 && group->generation == 0;
 }
 
 static struct esk_consumer_group *find_or_add(struct esk_offsets *offsets, struct esk_slice name) {
@@ -61,29 +52,50 @@ static struct esk_consumer_group *find_or_add(struct esk_offsets *offsets, struc
         group->name_size = name.size;
         memcpy(group->name, name.data, name.size);
         esk_map_put(&offsets->groups, name, group);
+        offsets->bytes += bytes_of(group);
     }
     return group;
+}
+
+static enum esk_err change_commits(struct esk_offsets *offsets, struct esk_slice name,
+                                   const struct esk_committed *changes, size_t count,
+                                   struct esk_error *error) {
+    if (esk_id_check(name, "group", NULL) != ESK_OK) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a commit's group has no valid name");
+    }
+    struct esk_consumer_group *group = find_or_add(offsets, name);
+    offsets->bytes -= bytes_of(group);
+    esk_commits_change(&group->commits, changes, count);
+    offsets->bytes += bytes_of(group);
+    if (has_nothing(group)) {
+        apply_deleted(offsets, name);
+    }
+    return ESK_OK;
 }
 
 static enum esk_err apply_commit(struct esk_offsets *offsets,
                                  const struct esk_offsets_offset_committed *change,
                                  struct esk_error *error) {
-    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "a commit's group has no valid name");
-    }
-    const struct esk_committed committed = {change->topic, change->partition, change->offset};
-    commit_offset(find_or_add(offsets, change->group), &committed);
-    return ESK_OK;
+    const struct esk_committed committed = {
+        .topic = change->topic,
+        .partition = change->partition,
+        .leader_epoch = -1,
+        .offset = change->offset,
+    };
+    return change_commits(offsets, change->group, &committed, 1, error);
 }
 
-static void drop_commits(struct esk_consumer_group *group, uint64_t topic) {
-    size_t kept = 0;
-    for (size_t i = 0; i < group->commit_count; i++) {
-        if (group->commits[i].topic != topic) {
-            group->commits[kept++] = group->commits[i];
-        }
+static enum esk_err apply_commits(struct esk_offsets *offsets,
+                                  const struct esk_offsets_offsets_committed *change,
+                                  struct esk_error *error) {
+    struct esk_committed *changes;
+    size_t count;
+    enum esk_err err = esk_commits_decode(change->commits, &changes, &count, error);
+    if (err == ESK_OK) {
+        err = change_commits(offsets, change->group, changes, count, error);
+        free(changes);
     }
-    group->commit_count = kept;
+    return err;
 }
 
 /* Groups that are left with nothing go. */
@@ -94,16 +106,17 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
     void *value;
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
         struct esk_consumer_group *group = value;
-        drop_commits(group, topic);
+        offsets->bytes -= bytes_of(group);
+        esk_commits_drop_topic(&group->commits, topic);
+        offsets->bytes += bytes_of(group);
         group->generation += esk_membership_drop_topic(&group->membership, topic);
-        if (group->commit_count == 0 && group->generation == 0) {
+        if (has_nothing(group)) {
             empty = esk_realloc(empty, (empty_count + 1) * sizeof(*empty));
             empty[empty_count++] = group;
         }
     }
     for (size_t i = 0; i < empty_count; i++) {
-        esk_map_remove(&offsets->groups, esk_consumer_group_name(empty[i]));
-        group_destroy(empty[i]);
+        apply_deleted(offsets, esk_consumer_group_name(empty[i]));
     }
     free(empty);
 }
@@ -122,18 +135,30 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
         return err;
     }
     struct esk_consumer_group *group = find_or_add(offsets, change->group);
-    esk_membership_fini(&group->membership);
+    forget_members(group);
     group->membership = membership;
     group->generation =
         change->generation > group->generation ? change->generation : group->generation + 1;
     return ESK_OK;
 }
 
-static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
-    struct esk_consumer_group *group = esk_map_remove(&offsets->groups, name);
-    if (group != NULL) {
-        group_destroy(group);
+static enum esk_err apply_roster(struct esk_offsets *offsets,
+                                 const struct esk_offsets_classic_stored *change,
+                                 struct esk_error *error) {
+    if (esk_id_check(change->group, "group", NULL) != ESK_OK || change->generation == 0 ||
+        change->generation > INT32_MAX || change->time_ms < 0) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a roster has no valid name, generation or time");
     }
+    enum esk_err err = esk_roster_check(change->roster, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    struct esk_consumer_group *group = find_or_add(offsets, change->group);
+    forget_members(group);
+    group->roster = esk_block_copy(change->roster);
+    group->roster_ms = change->time_ms;
+    group->generation = change->generation;
+    return ESK_OK;
 }
 
 static enum esk_err apply_reset(struct esk_offsets *offsets,
@@ -146,12 +171,13 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
     void *value;
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
         struct esk_consumer_group *group = value;
-        for (size_t i = find_commit(group, change->topic, 0);
-             i < group->commit_count && group->commits[i].topic == change->topic &&
-             group->commits[i].partition < change->starts.size / 8;
+        for (size_t i = esk_commits_position(&group->commits, change->topic, 0);
+             i < group->commits.count && group->commits.items[i].topic == change->topic &&
+             group->commits.items[i].partition < change->starts.size / 8;
              i++) {
-            struct esk_committed *commit = &group->commits[i];
+            struct esk_committed *commit = &group->commits.items[i];
             commit->offset = esk_load_u64(change->starts.data + (size_t)commit->partition * 8);
+            commit->leader_epoch = -1;
         }
     }
     return ESK_OK;
@@ -168,6 +194,10 @@ static enum esk_err machine_apply(struct esk_machine *machine, const struct esk_
     switch (change.kind) {
     case ESK_OFFSETS_OFFSET_COMMITTED:
         return apply_commit(offsets, &change.offset_committed, error);
+    case ESK_OFFSETS_OFFSETS_COMMITTED:
+        return apply_commits(offsets, &change.offsets_committed, error);
+    case ESK_OFFSETS_CLASSIC_STORED:
+        return apply_roster(offsets, &change.classic_stored, error);
     case ESK_OFFSETS_TOPIC_DROPPED:
         apply_drop(offsets, change.topic_dropped.topic);
         return ESK_OK;
@@ -197,23 +227,29 @@ static struct esk_block *payload_of(const struct esk_offsets_change *change) {
     return block;
 }
 
-static void emit_group(const struct esk_consumer_group *group, struct esk_buffer *payload,
+/* Takes the block. */
+static void emit_block(struct esk_block *block,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
-    if (group->generation > 0) {
-        struct esk_block *block = esk_offsets_assign_payload(esk_consumer_group_name(group),
-                                                             group->generation, &group->membership);
-        emit(context, esk_slice(block->data, block->size));
-        esk_block_release(block);
+    emit(context, esk_slice(block->data, block->size));
+    esk_block_release(block);
+}
+
+static void emit_group(const struct esk_consumer_group *group,
+                       void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_slice name = esk_consumer_group_name(group);
+    if (group->roster != NULL && !ESK_MUTATED(ROSTER_NOT_IN_SNAPSHOT)) {
+        emit_block(esk_offsets_roster_payload(name, (uint32_t)group->generation, group->roster_ms,
+                                              esk_consumer_group_roster(group)),
+                   emit, context);
+    } else if (group->generation > 0) {
+        emit_block(esk_offsets_assign_payload(name, group->generation, &group->membership), emit,
+                   context);
     }
-    for (size_t i = 0; i < group->commit_count; i++) {
-        const struct esk_offsets_change change = {
-            .kind = ESK_OFFSETS_OFFSET_COMMITTED,
-            .offset_committed = {group->commits[i].topic, group->commits[i].partition,
-                                 group->commits[i].offset, esk_consumer_group_name(group)},
-        };
-        payload->size = 0;
-        esk_offsets_encode(payload, &change);
-        emit(context, esk_buffer_slice(payload));
+    for (size_t i = 0; i < group->commits.count; i += SNAPSHOT_COMMITS_MAX) {
+        size_t left = group->commits.count - i;
+        size_t count = left < SNAPSHOT_COMMITS_MAX ? left : SNAPSHOT_COMMITS_MAX;
+        emit_block(esk_offsets_commit_payload(name, &group->commits.items[i], count), emit,
+                   context);
     }
 }
 
@@ -229,12 +265,9 @@ static void machine_snapshot(struct esk_machine *machine,
         groups[count++] = value;
     }
     qsort(groups, count, sizeof(groups[0]), compare_groups);
-    struct esk_buffer payload;
-    esk_buffer_init(&payload);
     for (size_t i = 0; i < count; i++) {
-        emit_group(groups[i], &payload, emit, context);
+        emit_group(groups[i], emit, context);
     }
-    esk_buffer_fini(&payload);
     free(groups);
 }
 
@@ -266,8 +299,8 @@ size_t esk_offsets_find(const struct esk_offsets *offsets, struct esk_slice grou
     if (found == NULL) {
         return 0;
     }
-    *commits = found->commits;
-    return found->commit_count;
+    *commits = found->commits.items;
+    return found->commits.count;
 }
 
 void esk_offsets_each(const struct esk_offsets *offsets,
@@ -281,8 +314,8 @@ void esk_offsets_each(const struct esk_offsets *offsets,
 }
 
 bool esk_consumer_group_reads(const struct esk_consumer_group *group, uint64_t topic) {
-    size_t at = find_commit(group, topic, 0);
-    return at < group->commit_count && group->commits[at].topic == topic;
+    size_t at = esk_commits_position(&group->commits, topic, 0);
+    return at < group->commits.count && group->commits.items[at].topic == topic;
 }
 
 uint32_t esk_offsets_partition(struct esk_slice group, uint32_t count) {
@@ -290,10 +323,23 @@ uint32_t esk_offsets_partition(struct esk_slice group, uint32_t count) {
 }
 
 struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
-                                             const struct esk_committed *committed) {
+                                             const struct esk_committed *changes, size_t count) {
+    struct esk_buffer bytes;
+    esk_buffer_init(&bytes);
+    esk_commits_encode(changes, count, &bytes);
+    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+        .kind = ESK_OFFSETS_OFFSETS_COMMITTED,
+        .offsets_committed = {group, esk_buffer_slice(&bytes)},
+    });
+    esk_buffer_fini(&bytes);
+    return block;
+}
+
+struct esk_block *esk_offsets_roster_payload(struct esk_slice group, uint32_t generation,
+                                             int64_t time_ms, struct esk_slice roster) {
     return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_OFFSET_COMMITTED,
-        .offset_committed = {committed->topic, committed->partition, committed->offset, group},
+        .kind = ESK_OFFSETS_CLASSIC_STORED,
+        .classic_stored = {generation, time_ms, group, roster},
     });
 }
 

@@ -7,24 +7,19 @@
 #define ESK_GROUPS_OFFSETS_H
 
 #include "base/map.h"
+#include "groups/commits.h"
 #include "groups/membership.h"
 #include "model/entries.h"
 #include "partition/partition.h"
 
-struct esk_committed {
-    uint64_t topic;
-    uint32_t partition;
-    uint64_t offset;
-};
-
 /* Changed by entries only. It exists while it has commits, or once it had members, until it is
  * deleted. */
 struct esk_consumer_group {
-    uint64_t generation; /* of the membership; 0: it never had members */
-    struct esk_membership membership;
-    struct esk_committed *commits; /* by topic id and partition */
-    size_t commit_count;
-    size_t commit_capacity;
+    uint64_t generation;              /* of its members, of either kind; 0: it never had members */
+    struct esk_membership membership; /* of a served group */
+    struct esk_block *roster;         /* of a classic one (roster.h); else NULL */
+    int64_t roster_ms;                /* when that was made */
+    struct esk_commits commits;
     size_t name_size;
     uint8_t name[];
 };
@@ -32,6 +27,7 @@ struct esk_consumer_group {
 struct esk_offsets {
     struct esk_machine machine;
     struct esk_map groups;
+    size_t bytes; /* of the groups and their commits, without members */
 };
 
 void esk_offsets_init(struct esk_offsets *offsets);
@@ -52,6 +48,12 @@ void esk_offsets_each(const struct esk_offsets *offsets,
 static inline struct esk_slice esk_consumer_group_name(const struct esk_consumer_group *group) {
     return esk_slice(group->name, group->name_size);
 }
+/* Empty where the group, which may be NULL, has none. */
+static inline struct esk_slice esk_consumer_group_roster(const struct esk_consumer_group *group) {
+    return group == NULL || group->roster == NULL
+               ? esk_slice(NULL, 0)
+               : esk_slice(group->roster->data, group->roster->size);
+}
 /* Whether the group committed an offset of the topic. */
 bool esk_consumer_group_reads(const struct esk_consumer_group *group, uint64_t topic);
 
@@ -60,7 +62,9 @@ uint32_t esk_offsets_partition(struct esk_slice group, uint32_t count);
 
 /* Payloads of entries; owned by the caller. */
 struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
-                                             const struct esk_committed *committed);
+                                             const struct esk_committed *changes, size_t count);
+struct esk_block *esk_offsets_roster_payload(struct esk_slice group, uint32_t generation,
+                                             int64_t time_ms, struct esk_slice roster);
 struct esk_block *esk_offsets_drop_payload(uint64_t topic);
 /* generation: the one that this is to be; it becomes a later one when a deleted topic has raised
  * it meanwhile. Any thread. */

@@ -23,13 +23,20 @@ static enum esk_err apply(struct esk_offsets *offsets, struct esk_block *payload
 
 static void commit(struct esk_offsets *offsets, const char *group, uint64_t topic,
                    uint32_t partition, uint64_t offset) {
-    const struct esk_committed committed = {topic, partition, offset};
-    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice_text(group), &committed)),
-                     ESK_OK);
+    const struct esk_committed committed = {
+        .topic = topic, .partition = partition, .offset = offset};
+    assert_int_equal(
+        apply(offsets, esk_offsets_commit_payload(esk_slice_text(group), &committed, 1)), ESK_OK);
 }
 
-static void expect(const struct esk_offsets *offsets, const char *group,
-                   const struct esk_committed *wanted, size_t count) {
+struct place {
+    uint64_t topic;
+    uint32_t partition;
+    uint64_t offset;
+};
+
+static void expect(const struct esk_offsets *offsets, const char *group, const struct place *wanted,
+                   size_t count) {
     const struct esk_committed *commits = NULL;
     assert_int_equal(esk_offsets_find(offsets, esk_slice_text(group), &commits), count);
     for (size_t i = 0; i < count; i++) {
@@ -59,8 +66,8 @@ static void the_last_commit_counts_also_a_lower_one(void **state) {
     commit(offsets, "g", 20, 0, 9);
     commit(offsets, "g", 20, 1, 4);
     commit(offsets, "other", 20, 1, 100);
-    expect(offsets, "g", (struct esk_committed[]){{17, 3, 1}, {20, 0, 9}, {20, 1, 4}}, 3);
-    expect(offsets, "other", (struct esk_committed[]){{20, 1, 100}}, 1);
+    expect(offsets, "g", (struct place[]){{17, 3, 1}, {20, 0, 9}, {20, 1, 4}}, 3);
+    expect(offsets, "other", (struct place[]){{20, 1, 100}}, 1);
     expect(offsets, "none", NULL, 0);
 }
 
@@ -76,7 +83,7 @@ static void a_dropped_topic_takes_its_commits_and_empty_groups_along(void **stat
     }
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(20)), ESK_OK);
     assert_int_equal(offsets->groups.count, 50);
-    expect(offsets, "g0", (struct esk_committed[]){{21, 0, 5}}, 1);
+    expect(offsets, "g0", (struct place[]){{21, 0, 5}}, 1);
     expect(offsets, "g1", NULL, 0);
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(20)), ESK_OK); /* twice is fine */
     assert_int_equal(apply(offsets, esk_offsets_drop_payload(21)), ESK_OK);
@@ -184,8 +191,8 @@ static void a_reset_moves_the_commits_of_one_topic(void **state) {
     commit(offsets, "a", 21, 0, 100);
     commit(offsets, "b", 20, 2, 1);
     assert_int_equal(apply(offsets, esk_offsets_reset_payload(20, starts, 3)), ESK_OK);
-    expect(offsets, "a", (struct esk_committed[]){{20, 0, 3}, {20, 2, 9}, {21, 0, 100}}, 3);
-    expect(offsets, "b", (struct esk_committed[]){{20, 2, 9}}, 1);
+    expect(offsets, "a", (struct place[]){{20, 0, 3}, {20, 2, 9}, {21, 0, 100}}, 3);
+    expect(offsets, "b", (struct place[]){{20, 2, 9}}, 1);
     assert_true(esk_consumer_group_reads(esk_offsets_group(offsets, esk_slice_text("a")), 21));
     assert_false(esk_consumer_group_reads(esk_offsets_group(offsets, esk_slice_text("b")), 21));
 }
@@ -236,18 +243,19 @@ static void a_membership_that_cannot_be_is_refused(void **state) {
 
 static void a_group_without_a_valid_name_is_refused(void **state) {
     struct esk_offsets *offsets = *state;
-    const struct esk_committed committed = {17, 0, 1};
+    const struct esk_committed committed = {.topic = 17, .offset = 1};
     char name[202];
     memset(name, 'x', sizeof(name));
-    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice(name, 0), &committed)),
+    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice(name, 0), &committed, 1)),
                      ESK_ERR_CORRUPT);
-    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice(name, 201), &committed)),
-                     ESK_ERR_CORRUPT);
-    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice("a\0", 2), &committed)),
+    assert_int_equal(
+        apply(offsets, esk_offsets_commit_payload(esk_slice(name, 201), &committed, 1)),
+        ESK_ERR_CORRUPT);
+    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice("a\0", 2), &committed, 1)),
                      ESK_ERR_CORRUPT);
     assert_int_equal(offsets->groups.count, 0);
-    assert_int_equal(apply(offsets, esk_offsets_commit_payload(esk_slice(name, 200), &committed)),
-                     ESK_OK);
+    assert_int_equal(
+        apply(offsets, esk_offsets_commit_payload(esk_slice(name, 200), &committed, 1)), ESK_OK);
 }
 
 /* Which partition a group is in is on disk: it must never change. FNV-1a of the name, as Sarama. */

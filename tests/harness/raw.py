@@ -28,11 +28,15 @@ class RawConnection:
         return found
 
     def read_exactly(self, size):
-        while len(self.pending) < size:
-            more = self.socket.recv(65536)
-            if not more:
-                raise ConnectionError(f"closed after {len(self.pending)} of {size} bytes")
-            self.pending += more
+        data = bytearray(self.pending)  # grows in place: answers may have many megabytes
+        try:
+            while len(data) < size:
+                more = self.socket.recv(65536)
+                if not more:
+                    raise ConnectionError(f"closed after {len(data)} of {size} bytes")
+                data += more
+        finally:
+            self.pending = bytes(data)
         found, self.pending = self.pending[:size], self.pending[size:]
         return found
 

@@ -39,6 +39,7 @@ list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;${partition}" sim_journal)
 sim_library(sim_broker "security;catalogue;groups;broker" "sim_partition;sim_schema;gnutls")
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
+    broker_classic.c
     broker_clients.c broker_members.c broker_model.c broker_scan.c broker_scenario.c
     broker_writers.c)
 target_link_libraries(esk_sim PRIVATE sim_platform sim_broker)

@@ -504,7 +504,7 @@ static void tick(struct esk_timer *timer) {
             do_commit(client);
             break;
         case BC_MEMBER:
-            be_act(client);
+            (sim_one_in(&bs->run->random, 2) ? be_act : bk_act)(client);
             break;
         case BC_WRITER:
             bw_act(client, client->writer);

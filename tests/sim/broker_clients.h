@@ -4,6 +4,7 @@
 #ifndef ESK_SIM_BROKER_CLIENTS_H
 #define ESK_SIM_BROKER_CLIENTS_H
 
+#include "broker_classic.h"
 #include "broker_members.h"
 #include "broker_model.h"
 #include "broker_writers.h"
@@ -33,6 +34,7 @@ struct bs {
     struct sim_run *run;
     struct bm_model model;
     struct be_model members;
+    struct bk_model classic;
     struct bw_writer writers[BW_WRITERS];
     bool forgetful; /* producers go soon: then nobody relies on them */
     uint32_t client_ids;

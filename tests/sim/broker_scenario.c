@@ -210,6 +210,8 @@ static void draw_options(struct life *life) {
         bs->options.producer_idle_ms = sim_scaled(random, 1000);
     }
     bs->options.member_timeout_ms = 20 + sim_scaled(random, 2000);
+    bs->options.session_timeout_ms_min = 1;
+    bs->options.group_initial_delay_ms = sim_below(random, 3);
     bs->options.journal_file_bytes = 32768 << sim_below(random, 2);
     bs->options.journal_held_bytes_max = shards * sim_between(random, 200000, 400000);
     bs->options.journal_frame_bytes_max = (uint32_t)sim_between(random, 4096, 16384);
@@ -306,6 +308,7 @@ static void live(struct life *life, bool calm) {
         file_repair(&life->file);
     }
     be_over(bs);
+    bk_over(bs);
     bw_over(bs->writers);
     sim_world_end(&run->world, power_loss);
     bc_note_segments(bs, sim_image_find(&run->world.image, GROUPS, NULL, NULL));

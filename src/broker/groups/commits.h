@@ -3,11 +3,7 @@
 #ifndef ESK_BROKER_GROUPS_COMMITS_H
 #define ESK_BROKER_GROUPS_COMMITS_H
 
-#include "base/bytes.h"
-#include "base/error.h"
-
-struct esk_broker_shard;
-struct esk_caller;
+#include "broker/groups/views.h"
 
 struct esk_offset_commit {
     struct esk_slice group;
@@ -21,14 +17,10 @@ struct esk_offset_commit {
     void *internal;
 };
 /* Durable when done. ESK_ERR_NOT_FOUND: unknown topic or partition. ESK_ERR_FORBIDDEN: the group
- * belongs to another key; it becomes the caller's when it is nobody's. */
+ * belongs to another key; it becomes the caller's when it is nobody's. ESK_ERR_CONFLICT: it has
+ * classic members. */
 void esk_broker_offset_commit(struct esk_broker_shard *shard, struct esk_offset_commit *commit);
 
-struct esk_offset_view {
-    const char *topic;
-    uint32_t partition;
-    uint64_t offset;
-};
 struct esk_offset_fetch {
     struct esk_slice group;
     struct esk_slice topic; /* size 0: all */
@@ -39,8 +31,8 @@ struct esk_offset_fetch {
     /* out: sorted by topic, then partition; freed by esk_offset_fetch_fini. Empty: no commits. */
     struct esk_offset_view *offsets;
     size_t count;
+    struct esk_arena arena;
     struct esk_error error;
-    void *internal;
 };
 void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_fetch *fetch);
 void esk_offset_fetch_fini(struct esk_offset_fetch *fetch);

@@ -4,24 +4,26 @@
  * after a start every member has the whole time-out again. One heap and one timer a shard, and a
  * heartbeat only moves its deadline later, so the timer fires once for the earliest, not for each.
  */
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 
 #include "base/assert.h"
 
 #include <stdlib.h>
 
-#define MS_NS UINT64_C(1000000)
 #define EXPIRE_PER_TURN 1000 /* members; about 0.2 us each */
+#define MEMORY_PART 8        /* of --memory, for classic members; as much for groups and commits */
+#define MEMORY_BYTES_MIN (1u << 20) /* of that, a shard */
 
 /* --- groups --- */
 
-static struct eski_group *group_find(const struct esk_broker_shard *shard, struct esk_slice name) {
+struct eski_group *eski_coordinated_group(const struct esk_broker_shard *shard,
+                                          struct esk_slice name) {
     return esk_map_get(&shard->coordinator->groups, name);
 }
 
-static struct eski_group *group_make(struct esk_broker_shard *shard, struct esk_slice name,
-                                     uint32_t partition) {
-    struct eski_group *group = group_find(shard, name);
+struct eski_group *eski_group_make(struct esk_broker_shard *shard, struct esk_slice name,
+                                   uint32_t partition) {
+    struct eski_group *group = eski_coordinated_group(shard, name);
     if (group == NULL) {
         group = esk_alloc_zeroed(1, sizeof(*group) + name.size);
         group->coordinator = shard->coordinator;
@@ -44,7 +46,22 @@ static void group_destroy(struct eski_group *group) {
         free(watch);
     }
     esk_u64_map_fini(&group->watches);
+    if (group->classic != NULL) {
+        eski_classic_destroy(group);
+    }
     free(group);
+}
+
+static size_t memory_part(const struct esk_broker *broker) {
+    size_t bytes = broker->options.memory_bytes / MEMORY_PART / broker->shard_count;
+    return bytes > MEMORY_BYTES_MIN ? bytes : MEMORY_BYTES_MIN;
+}
+
+bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes) {
+    for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
+        bytes += shard->offsets[i] == NULL ? 0 : shard->offsets[i]->bytes;
+    }
+    return bytes <= memory_part(shard->broker);
 }
 
 /* --- deadlines --- */
@@ -62,7 +79,7 @@ static void arm(struct eski_coordinator *coordinator) {
 
 static void refresh(struct eski_watch *watch, uint64_t in_ms) {
     struct eski_coordinator *coordinator = watch->group->coordinator;
-    uint64_t due_ns = esk_loop_now_ns(coordinator->shard->loop) + in_ms * MS_NS;
+    uint64_t due_ns = esk_loop_now_ns(coordinator->shard->loop) + in_ms * ESKI_MS_NS;
     watch->expired = false;
     esk_deadlines_push(&coordinator->deadlines, &watch->deadline, due_ns);
     arm(coordinator);
@@ -88,6 +105,12 @@ static void queue_own(struct eski_group *group, enum eski_member_act act, uint64
     job->partition = group->partition;
     job->member_id = member_id;
     eski_group_queue(group, job);
+}
+
+void eski_group_delete_idle(struct eski_group *group) {
+    ESK_ASSERT(eski_group_is_idle(group));
+    group->deleting = true; /* nothing gets in before the line's turn */
+    queue_own(group, ESKI_GROUP_DELETE, 0);
 }
 
 static void timer_run(struct esk_timer *timer) {
@@ -255,9 +278,9 @@ void eski_group_queue(struct eski_group *group, struct eski_member_job *job) {
 }
 
 /* Nobody needs it any more: no members, and no count of rebalances to show. */
-static void release_if_idle(struct eski_group *group) {
+void eski_group_release_if_idle(struct eski_group *group) {
     const struct esk_consumer_group *state = eski_group_state(group);
-    if (state == NULL || state->generation == 0) {
+    if (eski_group_is_idle(group) && (state == NULL || state->generation == 0)) {
         ESK_ASSERT(group->watches.count == 0);
         esk_map_remove(&group->coordinator->groups, eski_group_name(group));
         group_destroy(group);
@@ -269,7 +292,7 @@ void eski_group_next(struct eski_group *group) {
     if (first == NULL) {
         group->busy = false;
         eski_operation_end(group->coordinator->shard);
-        release_if_idle(group);
+        eski_group_release_if_idle(group);
     } else if (ESK_CONTAINER(first, struct eski_member_job, link)->act == ESKI_GROUP_DELETE) {
         eski_group_delete_start(group);
     } else {
@@ -280,7 +303,7 @@ void eski_group_next(struct eski_group *group) {
 void eski_member_arrive(struct esk_mail *mail) {
     struct eski_member_job *job = ESK_CONTAINER(mail, struct eski_member_job, mail);
     struct esk_broker_shard *shard = job->coordinator;
-    struct eski_group *group = group_find(shard, job->group);
+    struct eski_group *group = eski_coordinated_group(shard, job->group);
     if (job->act == ESKI_HEARTBEAT) {
         eski_member_answer(job, heartbeat(group, job));
         return;
@@ -289,12 +312,12 @@ void eski_member_arrive(struct esk_mail *mail) {
         eski_member_answer(job, assignment(group, job));
         return;
     }
-    eski_group_queue(group_make(shard, job->group, job->partition), job);
+    eski_group_queue(eski_group_make(shard, job->group, job->partition), job);
 }
 
 bool eski_membership_hold(struct esk_broker_shard *shard, struct esk_slice name,
                           struct esk_mail *mail) {
-    struct eski_group *group = group_find(shard, name);
+    struct eski_group *group = eski_coordinated_group(shard, name);
     if (group == NULL || !group->deleting) {
         return false;
     }
@@ -307,10 +330,13 @@ bool eski_membership_hold(struct esk_broker_shard *shard, struct esk_slice name,
 
 static void look_at(void *context, const struct esk_consumer_group *state) {
     struct esk_broker_shard *shard = context;
-    if (state->membership.member_count > 0) {
-        struct esk_slice name = esk_consumer_group_name(state);
-        struct eski_group *group = group_make(
-            shard, name, esk_offsets_partition(name, shard->broker->options.offset_partitions));
+    struct esk_slice name = esk_consumer_group_name(state);
+    uint32_t partition = esk_offsets_partition(name, shard->broker->options.offset_partitions);
+    struct esk_reader roster = esk_reader(esk_consumer_group_roster(state));
+    if (esk_roster_read_head(&roster).member_count > 0) {
+        eski_classic_revive(eski_group_make(shard, name, partition));
+    } else if (state->membership.member_count > 0) {
+        struct eski_group *group = eski_group_make(shard, name, partition);
         eski_group_sync(group);
         queue_own(group, ESKI_TIDY, 0); /* a topic may have gone right before the last stop */
     }
@@ -322,6 +348,7 @@ void eski_membership_serve(struct esk_broker_shard *shard) {
             esk_offsets_each(shard->offsets[i], look_at, shard);
         }
     }
+    eski_expiry_arm(shard->coordinator);
 }
 
 void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t partition) {
@@ -331,7 +358,7 @@ void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t part
         struct eski_group *group = value;
         const struct esk_consumer_group *state = eski_group_state(group);
         if (group->partition == partition && state != NULL && !group->deleting &&
-            state->generation != group->generation) {
+            state->membership.member_count > 0 && state->generation != group->generation) {
             group->generation = state->generation;
             group->rebalances++;
             queue_own(group, ESKI_TIDY, 0);
@@ -365,6 +392,11 @@ void eski_membership_init(struct esk_broker_shard *shard) {
     struct eski_coordinator *coordinator = esk_alloc_zeroed(1, sizeof(*coordinator));
     coordinator->shard = shard;
     coordinator->timer.run = timer_run;
+    coordinator->classic_host = (struct esk_classic_host){
+        .answer = eski_classic_answer,
+        .initial_delay_ms = shard->broker->options.group_initial_delay_ms,
+        .bytes_max = memory_part(shard->broker) / 2, /* their rosters are the other half */
+    };
     esk_map_init(&coordinator->groups);
     esk_deadlines_init(&coordinator->deadlines);
     shard->coordinator = coordinator;
@@ -373,6 +405,15 @@ void eski_membership_init(struct esk_broker_shard *shard) {
 void eski_membership_stop(struct esk_broker_shard *shard) {
     esk_timer_stop(shard->loop, &shard->coordinator->timer);
     shard->coordinator->timer_due_ns = 0;
+    esk_timer_stop(shard->loop, &shard->coordinator->expiry_timer);
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &value)) {
+        struct eski_group *group = value;
+        if (group->classic != NULL) {
+            eski_classic_stop(group);
+        }
+    }
 }
 
 void eski_membership_fini(struct esk_broker_shard *shard) {

@@ -2,7 +2,7 @@
 /* Members' calls in the client's shard: what is asked is checked against its copy of the catalogue,
  * the group becomes the caller's if it is nobody's, and what the coordinator answered is given
  * names. */
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 
 #include "model/limits.h"
 #include "model/names.h"
@@ -218,11 +218,6 @@ static void start(struct esk_broker_shard *shard, struct esk_member_operation *o
     }
     job->partition = esk_offsets_partition(job->group, shard->broker->options.offset_partitions);
     job->coordinator = eski_owner(shard->broker, ESK_FIRST_OFFSET_GROUP + job->partition);
-    if (act == ESKI_JOIN &&
-        eski_group_ownership(shard, job->group, job->owner, job->admin) == ESKI_UNOWNED) {
-        claim_first(job);
-        return;
-    }
     send(job);
 }
 

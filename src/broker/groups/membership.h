@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Consumer groups beyond commits: members, assignments, lists. The rules of broker.h hold: an
- * operation belongs to its caller until `done`, inputs are borrowed as long, `done` comes once in
- * the calling loop. */
+/* Members of served groups, their assignments, and the deletion of groups. The rules of broker.h
+ * hold: an operation belongs to its caller until `done`, inputs are borrowed as long, `done` comes
+ * once in the calling loop. */
 #ifndef ESK_BROKER_GROUPS_MEMBERSHIP_H
 #define ESK_BROKER_GROUPS_MEMBERSHIP_H
 
@@ -55,27 +55,6 @@ void esk_broker_group_assignment(struct esk_broker_shard *shard,
 void esk_broker_group_heartbeat(struct esk_broker_shard *shard,
                                 struct esk_member_operation *operation);
 void esk_member_operation_fini(struct esk_member_operation *operation);
-
-/* --- groups as a whole --- */
-
-struct esk_group_view {
-    char *name; /* UTF-8, size bytes and a NUL */
-    size_t name_size;
-    uint32_t members;
-    uint64_t generation;
-    char **topics; /* those that members read or that it has commits of; by name */
-    uint32_t topic_count;
-};
-struct esk_group_listing {
-    uint64_t owner; /* its groups, */
-    bool admin;     /* or all */
-    void (*done)(struct esk_group_listing *listing, enum esk_err err);
-    struct esk_group_view *groups; /* out: by name */
-    size_t count;
-    struct esk_error error;
-};
-void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing);
-void esk_group_listing_fini(struct esk_group_listing *listing);
 
 /* ESK_ERR_CONFLICT: it has members. ESK_ERR_NOT_FOUND. */
 void esk_broker_group_delete(struct esk_broker_shard *shard,

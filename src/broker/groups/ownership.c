@@ -25,6 +25,25 @@ enum esk_err eski_foreign_group(struct esk_slice group, struct esk_error *error)
                     (const char *)group.data);
 }
 
+enum esk_err eski_unknown_group(struct esk_slice group, struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_NOT_FOUND, "group '%.*s' does not exist", (int)group.size,
+                    (const char *)group.data);
+}
+
+enum esk_err eski_classic_conflict(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_CONFLICT,
+                    "the group has members that joined by Kafka's protocol");
+}
+
+enum esk_err eski_check_new_name(struct esk_slice group, struct esk_error *error) {
+    if (esk_slice_equal(group, esk_slice_text(".")) ||
+        esk_slice_equal(group, esk_slice_text(".."))) {
+        return esk_fail(error, ESK_ERR_GROUP_NAME,
+                        "group must not be '.' or '..': clients drop these from a path");
+    }
+    return ESK_OK;
+}
+
 static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                            struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct eski_claim *claim = ESK_CONTAINER(change, struct eski_claim, change);

@@ -4,7 +4,7 @@
  * topic went meanwhile: then once more. A topic's deletion reaches this shard's catalogue before
  * its entry reaches this partition, so an entry that is submitted with all its topics alive comes
  * before the one that drops them. */
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 
 #include "base/mutation.h"
 #include "model/limits.h"
@@ -42,10 +42,17 @@ static bool is_alive(const struct esk_broker_shard *shard, uint64_t topic_id) {
 
 /* --- before --- */
 
-static enum esk_err check_join(const struct esk_broker_shard *shard, struct eski_member_job *job) {
+static enum esk_err check_join(const struct eski_group *group, struct eski_member_job *job) {
+    const struct esk_broker_shard *shard = group->coordinator->shard;
     enum eski_ownership ownership = eski_group_ownership(shard, job->group, job->owner, job->admin);
     if (ownership == ESKI_FOREIGN) {
         return eski_foreign_group(job->group, &job->error);
+    }
+    if (eski_has_classic_members(group)) {
+        return eski_classic_conflict(&job->error);
+    }
+    if (eski_group_state(group) == NULL && eski_check_new_name(job->group, &job->error) != ESK_OK) {
+        return ESK_ERR_GROUP_NAME;
     }
     job->claim_again = ownership == ESKI_UNOWNED;
     for (uint32_t i = 0; i < job->topic_count; i++) {
@@ -66,7 +73,7 @@ static void check_jobs(struct rebalance *rebalance) {
         enum esk_err err = ESK_OK;
         bool pass = false;
         if (job->act == ESKI_JOIN) {
-            err = check_join(group->coordinator->shard, job);
+            err = check_join(group, job);
             pass = job->claim_again;
             eski_group_hear(group, job);
         } else if (job->act == ESKI_EXPIRE) {
@@ -251,6 +258,7 @@ static void computed(struct esk_mail *mail) {
         finish(rebalance, ESK_OK);
         return;
     }
+    eski_classic_retire(rebalance->group); /* whom it expected finds served members */
     rebalance->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(ASSIGNMENT_BEFORE_DURABLE),

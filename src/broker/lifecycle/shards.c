@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The shards' views: made, given their copies of the catalogue, and freed. */
 #include "broker/access/keys_private.h"
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 
 #include "base/assert.h"

@@ -5,7 +5,7 @@
  * serves. */
 #include "broker/lifecycle/start.h"
 #include "broker/access/keys_private.h"
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"

@@ -3,7 +3,7 @@
  * family by family, a bounded number of each a turn, so that ten thousand partitions stall nobody.
  */
 #include "broker/access/keys.h"
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/visits_private.h"
 #include "broker/topics/topics.h"
@@ -334,18 +334,18 @@ static void add_group(void *context, const struct esk_consumer_group *state) {
         const struct esk_group_topic *topic = &state->membership.topics[t];
         for (uint32_t p = 0; p < topic->partition_count; p++) {
             struct esk_committed read = {.topic = topic->id, .partition = p};
-            while (next < state->commit_count && is_before(&state->commits[next], &read)) {
-                add_commit(job, group, state->commits[next++], false);
+            while (next < state->commits.count && is_before(&state->commits.items[next], &read)) {
+                add_commit(job, group, state->commits.items[next++], false);
             }
             bool has_commit =
-                next < state->commit_count && !is_before(&read, &state->commits[next]);
+                next < state->commits.count && !is_before(&read, &state->commits.items[next]);
             if (!has_commit && topic->owners[p] != ESK_NOBODY) {
                 add_commit(job, group, read, true);
             }
         }
     }
-    while (next < state->commit_count) {
-        add_commit(job, group, state->commits[next++], false);
+    while (next < state->commits.count) {
+        add_commit(job, group, state->commits.items[next++], false);
     }
 }
 

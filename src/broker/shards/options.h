@@ -31,6 +31,11 @@ struct esk_broker_options {
     uint64_t member_timeout_ms;    /* of a consumer group's member without a heartbeat */
     bool auth_required;            /* every request needs a key; else nobody is asked for one */
 
+    uint64_t group_initial_delay_ms; /* an empty classic group waits so long for more members */
+    uint64_t session_timeout_ms_min; /* of a classic member */
+    uint64_t session_timeout_ms_max;
+    uint64_t offsets_retention_ms; /* of commits that expire, once their group is empty */
+
     uint64_t journal_file_bytes;     /* 64 MiB */
     uint64_t journal_held_bytes_max; /* 512 MiB over all shards */
     uint32_t journal_frame_bytes_max;

@@ -3,7 +3,7 @@
  * data is out of reach for good), their files go, the commits on it go, and an entry says that
  * nothing is left. A start after a crash begins again behind the tombstone; each step may be done
  * twice. */
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 #include "broker/shards/visits_private.h"
 #include "broker/topics/topics_private.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
-#include "broker/groups/membership_private.h"
+#include "broker/groups/coordinator_private.h"
 #include "model/limits.h"
 #include "model/names.h"
 

@@ -128,8 +128,8 @@ void esk_broker_offset_fetch(struct esk_broker_shard *shard, struct esk_offset_f
     if (esk_slice_equal(fetch->group, esk_slice_text("analytics"))) {
         fetch->count = fetch->topic.size ? 1 : 2;
         fetch->offsets = esk_alloc_zeroed(2, sizeof *fetch->offsets);
-        fetch->offsets[0] = (struct esk_offset_view){"orders", 0, 1};
-        fetch->offsets[1] = (struct esk_offset_view){"orders", 1, 0};
+        fetch->offsets[0] = (struct esk_offset_view){"orders", 0, .offset = 1};
+        fetch->offsets[1] = (struct esk_offset_view){"orders", 1, .offset = 0};
     }
     answer_later(shard, fetch, ESK_OK, fetch_done);
 }

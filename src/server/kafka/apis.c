@@ -24,6 +24,17 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"AlterUserScramCredentials", 0, 0, ESK_KAFKA_KEY, esk_kafka_alter_user_scram_credentials},
 
     /* groups */
+    {"FindCoordinator", 0, 6, ESK_KAFKA_KEY, esk_kafka_find_coordinator},
+    {"JoinGroup", 0, 9, ESK_KAFKA_KEY, esk_kafka_join_group},
+    {"SyncGroup", 0, 5, ESK_KAFKA_KEY, esk_kafka_sync_group},
+    {"Heartbeat", 0, 4, ESK_KAFKA_KEY, esk_kafka_heartbeat},
+    {"LeaveGroup", 0, 5, ESK_KAFKA_KEY, esk_kafka_leave_group},
+    {"OffsetCommit", 0, 10, ESK_KAFKA_KEY, esk_kafka_offset_commit},
+    {"OffsetFetch", 0, 10, ESK_KAFKA_KEY, esk_kafka_offset_fetch},
+    {"OffsetDelete", 0, 0, ESK_KAFKA_KEY, esk_kafka_offset_delete},
+    {"DescribeGroups", 0, 6, ESK_KAFKA_KEY, esk_kafka_describe_groups},
+    {"ListGroups", 0, 5, ESK_KAFKA_KEY, esk_kafka_list_groups},
+    {"DeleteGroups", 0, 3, ESK_KAFKA_KEY, esk_kafka_delete_groups},
 
     /* offsets */
     {"ListOffsets", 0, 11, ESK_KAFKA_KEY, esk_kafka_list_offsets},

@@ -247,9 +247,9 @@ static void write_group(struct esk_buffer *out, const struct esk_group_view *vie
     struct esk_json_writer writer = esk_json_writer(out);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "group");
-    esk_json_write_string(&writer, esk_slice(view->name, view->name_size));
+    esk_json_write_string(&writer, esk_slice_text(view->name));
     esk_json_write_key(&writer, "members");
-    esk_json_write_uint64(&writer, view->members);
+    esk_json_write_uint64(&writer, view->member_count);
     esk_json_write_key(&writer, "generation");
     esk_json_write_uint64(&writer, view->generation);
     esk_json_write_key(&writer, "topics");
@@ -296,6 +296,7 @@ void eski_group_list_run(struct esk_request *request) {
     struct list_call *call = esk_request_call(request, sizeof *call);
     call->listing.owner = request->caller.owner;
     call->listing.admin = request->caller.admin;
+    call->listing.scope.topics = true;
     call->listing.done = listed;
     esk_broker_group_list(request->broker, &call->listing);
 }

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs classic groups in their coordinator: gives each its timer and stores its rosters. A group
+ * has its machine from the first join, or the start, until it is empty and that is durable. It
+ * never has one while served members or a deletion are at work, so neither needs to know of the
+ * other. */
+#include "broker/groups/classic.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+#include "broker/groups/errand_private.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct driver {
+    struct esk_classic machine;
+    struct eski_group *group;
+    struct esk_broker_shard *shard;
+    struct esk_timer timer;
+    struct esk_submit submit;
+};
+
+struct classic_job {
+    struct eski_errand errand;
+    struct esk_mail cancel_mail;
+    bool is_cancelled; /* the coordinator's */
+};
+
+static struct driver *driver_of(const struct eski_group *group) {
+    return ESK_CONTAINER(group->classic, struct driver, machine);
+}
+
+static struct esk_classic_call *call_of(const struct eski_errand *errand) {
+    return &ESK_CONTAINER(errand->request, struct esk_classic_operation, request)->call;
+}
+
+void eski_classic_answer(struct esk_classic_call *call, enum esk_err err) {
+    eski_errand_return(ESK_CONTAINER(call, struct esk_classic_operation, call)->internal, err);
+}
+
+/* --- the machine's needs --- */
+
+static void attend(struct driver *driver);
+
+static void stored(struct esk_submit *submit, enum esk_err err) {
+    struct driver *driver = ESK_CONTAINER(submit, struct driver, submit);
+    struct eski_group *group = driver->group;
+    if (err == ESK_OK) {
+        uint64_t generation = eski_group_state(group)->generation;
+        group->rebalances += generation != group->generation;
+        group->generation = generation;
+    }
+    esk_classic_store_end(&driver->machine, err, eski_now_ms(driver->shard));
+    eski_operation_end(driver->shard);
+    attend(driver);
+}
+
+static void store(struct driver *driver) {
+    struct esk_partition *log = eski_offsets_log(driver->shard, driver->group->partition);
+    struct esk_buffer roster;
+    esk_buffer_init(&roster);
+    esk_classic_store_begin(&driver->machine, &roster);
+    driver->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = !ESK_MUTATED(ROSTER_BEFORE_DURABLE),
+        .block = esk_offsets_roster_payload(eski_group_name(driver->group),
+                                            (uint32_t)driver->machine.generation,
+                                            esk_partition_time_ms(log), esk_buffer_slice(&roster)),
+        .done = stored,
+    };
+    esk_buffer_fini(&roster);
+    eski_operation_begin(driver->shard);
+    esk_partition_submit(log, &driver->submit);
+}
+
+/* Behind every step; the group may be gone afterwards. */
+static void attend(struct driver *driver) {
+    const struct esk_classic *machine = &driver->machine;
+    struct eski_group *group = driver->group;
+    if (esk_classic_wants_store(machine)) {
+        store(driver);
+    }
+    if (!esk_classic_is_occupied(machine) && esk_list_empty(&machine->expected)) {
+        eski_classic_retire(group);
+        eski_group_release_if_idle(group);
+    } else if (machine->due_ms != ESK_CLASSIC_NEVER && !driver->shard->stopping) {
+        esk_timer_start(driver->shard->loop, &driver->timer, machine->due_ms * ESKI_MS_NS);
+    }
+}
+
+static void timer_run(struct esk_timer *timer) {
+    struct driver *driver = ESK_CONTAINER(timer, struct driver, timer);
+    esk_classic_tick(&driver->machine, eski_now_ms(driver->shard));
+    attend(driver);
+}
+
+/* --- life --- */
+
+static void create_machine(struct eski_group *group) {
+    const struct esk_consumer_group *state = eski_group_state(group);
+    struct driver *driver = esk_alloc_zeroed(1, sizeof(*driver));
+    driver->group = group;
+    driver->shard = group->coordinator->shard;
+    driver->timer.run = timer_run;
+    group->classic = &driver->machine;
+    group->generation = state == NULL ? 0 : state->generation;
+    esk_classic_init(&driver->machine, &group->coordinator->classic_host,
+                     (int32_t)(group->generation & INT32_MAX), esk_consumer_group_roster(state),
+                     eski_now_ms(driver->shard));
+}
+
+void eski_classic_revive(struct eski_group *group) {
+    ESK_REACHED(ROSTER_USED);
+    create_machine(group);
+    attend(driver_of(group));
+}
+
+void eski_classic_stop(struct eski_group *group) {
+    struct driver *driver = driver_of(group);
+    esk_timer_stop(driver->shard->loop, &driver->timer);
+    esk_classic_end_waits(&driver->machine, NULL, eski_now_ms(driver->shard));
+}
+
+void eski_classic_destroy(struct eski_group *group) {
+    esk_classic_fini(group->classic);
+    free(driver_of(group));
+    group->classic = NULL;
+}
+
+void eski_classic_retire(struct eski_group *group) {
+    if (group->classic != NULL) {
+        ESK_ASSERT(!esk_classic_is_occupied(group->classic));
+        ESK_ASSERT(!group->classic->is_storing);
+        eski_classic_stop(group);
+        eski_classic_destroy(group);
+    }
+}
+
+/* --- calls --- */
+
+static enum esk_err check_join(const struct eski_errand *errand, const struct eski_group *group) {
+    const struct esk_broker_options *options = &errand->coordinator->broker->options;
+    const struct esk_consumer_group *state = eski_errand_state(errand);
+    struct esk_error *error = &errand->request->error;
+    uint32_t timeout_ms = call_of(errand)->join.session_timeout_ms;
+    if (timeout_ms < options->session_timeout_ms_min ||
+        timeout_ms > options->session_timeout_ms_max) {
+        return esk_fail(error, ESK_ERR_SESSION_TIMEOUT,
+                        "the session time-out must be %" PRIu64 " to %" PRIu64 " ms",
+                        options->session_timeout_ms_min, options->session_timeout_ms_max);
+    }
+    if (state != NULL && state->membership.member_count > 0) {
+        return esk_fail(error, ESK_ERR_GROUP_PROTOCOL,
+                        "the group has members that joined over HTTP");
+    }
+    if (group != NULL && group->busy && !eski_has_classic_members(group)) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed");
+    }
+    if (state == NULL && group == NULL && !eski_groups_have_room(errand->coordinator, 0)) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "groups and commits fill their part of --memory");
+    }
+    return state == NULL ? eski_check_new_name(errand->request->group, error) : ESK_OK;
+}
+
+/* Only who can become a member makes the group its key's: no row is left of a mere question. */
+static bool may_enrol(const struct esk_classic_call *call, bool has_machine) {
+    if (call->member.id.size > 0) {
+        return has_machine;
+    }
+    return !call->join.asks_for_id || call->member.instance_id.data != NULL;
+}
+
+static enum esk_err answer_without_members(struct esk_classic_call *call) {
+    if (call->act != ESK_CLASSIC_LEAVE) {
+        return ESK_ERR_UNKNOWN_MEMBER;
+    }
+    for (uint32_t i = 0; i < call->peer_count; i++) {
+        call->peers[i].err = ESK_ERR_UNKNOWN_MEMBER;
+    }
+    return ESK_OK;
+}
+
+static void run_call(struct eski_errand *errand) {
+    struct esk_broker_shard *shard = errand->coordinator;
+    struct esk_classic_call *call = call_of(errand);
+    struct eski_group *group = eski_coordinated_group(shard, errand->request->group);
+    bool has_machine = group != NULL && group->classic != NULL;
+    bool is_join = call->act == ESK_CLASSIC_JOIN;
+    enum esk_err err = is_join ? check_join(errand, group) : ESK_OK;
+    if (shard->stopping || ESK_CONTAINER(errand, struct classic_job, errand)->is_cancelled) {
+        err = ESK_ERR_UNAVAILABLE;
+    }
+    if (err != ESK_OK || (!is_join && !has_machine)) {
+        eski_errand_return(errand, err != ESK_OK ? err : answer_without_members(call));
+        return;
+    }
+    if (is_join && may_enrol(call, has_machine) && !eski_errand_secure(errand)) {
+        return;
+    }
+    if (!has_machine) {
+        group = eski_group_make(shard, errand->request->group, errand->partition);
+        create_machine(group);
+    }
+    esk_classic_step(group->classic, call, eski_now_ms(shard));
+    attend(driver_of(group));
+}
+
+void esk_broker_classic_call(struct esk_broker_shard *shard,
+                             struct esk_classic_operation *operation) {
+    struct classic_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    struct esk_classic_call *call = &operation->call;
+    if (call->act == ESK_CLASSIC_JOIN) {
+        esk_random_bytes(shard->broker->options.platform, call->join.random,
+                         sizeof(call->join.random));
+    }
+    operation->internal = &job->errand;
+    job->errand.request = &operation->request;
+    job->errand.run = run_call;
+    eski_errand_send(shard, &job->errand);
+}
+
+static void cancel_back(struct esk_mail *mail) {
+    eski_errand_settle(&ESK_CONTAINER(mail, struct classic_job, cancel_mail)->errand);
+}
+
+static void cancel_run(struct esk_mail *mail) {
+    struct classic_job *job = ESK_CONTAINER(mail, struct classic_job, cancel_mail);
+    struct eski_errand *errand = &job->errand;
+    struct eski_group *group = eski_coordinated_group(errand->coordinator, errand->request->group);
+    job->is_cancelled = true;
+    if (group != NULL && group->classic != NULL) {
+        esk_classic_end_waits(group->classic, call_of(errand), eski_now_ms(errand->coordinator));
+        attend(driver_of(group));
+    }
+    eski_post(errand->home, mail, cancel_back);
+}
+
+void esk_broker_classic_cancel(struct esk_classic_operation *operation) {
+    struct classic_job *job = operation->internal;
+    job->errand.mails_out++;
+    eski_post(job->errand.coordinator, &job->cancel_mail, cancel_run);
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A batch of commits in its coordinator: checked and submitted in one turn, so its entry comes
+ * before that of any rebalance or deletion of a topic that the check did not see. */
+#include "broker/groups/commit_batch.h"
+
+#include "base/mutation.h"
+#include "broker/groups/errand_private.h"
+#include "groups/consumer_protocol.h"
+
+#include <stdlib.h>
+
+#define BATCH_BYTES_MAX (12u << 20) /* in memory, which is more than in an entry */
+
+struct commit_job {
+    struct eski_errand errand;
+    struct esk_commit_batch *batch;
+    struct eski_group *group; /* while the entry is on its way */
+    struct esk_submit submit;
+};
+
+/* An item that passed. */
+struct change {
+    uint64_t topic;
+    const struct esk_commit_item *item;
+};
+
+/* What a batch meets, and what it would do. */
+struct plan {
+    struct esk_broker_shard *shard;
+    struct esk_commit_batch *batch;
+    const struct esk_consumer_group *state; /* NULL: no entries */
+    struct eski_group *group;               /* NULL: nothing goes on in it */
+    struct esk_u64_map read_topics;         /* of a removal */
+    struct esk_buffer changes;              /* of struct change */
+    size_t bytes;
+    size_t added_bytes;
+};
+
+/* --- who may --- */
+
+static enum esk_err check_member(const struct plan *plan) {
+    const struct esk_member_identity *member = &plan->batch->member;
+    if (plan->group != NULL && plan->group->classic != NULL &&
+        plan->group->classic->member_count > 0) {
+        return esk_classic_admit_commit(plan->group->classic, member, eski_now_ms(plan->shard));
+    }
+    if (plan->state == NULL) {
+        return member->generation < 0
+                   ? ESK_OK
+                   : eski_unknown_group(plan->batch->request.group, &plan->batch->request.error);
+    }
+    return member->generation < 0 && plan->state->membership.member_count == 0
+               ? ESK_OK
+               : ESK_ERR_UNKNOWN_MEMBER;
+}
+
+static enum esk_err check_rule(const struct plan *plan) {
+    struct esk_group_request *request = &plan->batch->request;
+    enum esk_commit_rule rule = plan->batch->rule;
+    bool has_classic = eski_has_classic_members(plan->group);
+    if (rule == ESK_COMMIT_FENCED) {
+        return check_member(plan);
+    }
+    if (rule == ESK_COMMIT_PLAIN) {
+        return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;
+    }
+    if (plan->state == NULL && !has_classic) {
+        return eski_unknown_group(request->group, &request->error);
+    }
+    if (rule == ESK_COMMIT_REMOVAL) {
+        bool is_opaque =
+            has_classic && !esk_slice_equal(esk_buffer_slice(&plan->group->classic->protocol_type),
+                                            esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE));
+        return is_opaque ? eski_classic_conflict(&request->error) : ESK_OK;
+    }
+    if (has_classic || plan->state->membership.member_count > 0) {
+        return esk_fail(&request->error, ESK_ERR_CONFLICT,
+                        "the group has members: stop them before it is moved");
+    }
+    if (plan->group != NULL && (plan->group->commits_out > 0 || plan->group->busy)) {
+        return esk_fail(&request->error, ESK_ERR_CONFLICT,
+                        "somebody is committing to the group or joining it");
+    }
+    return ESK_OK;
+}
+
+/* --- items --- */
+
+static enum esk_err plan_item(struct plan *plan, const struct esk_commit_item *item,
+                              struct esk_error *error) {
+    const struct esk_topic *topic = eski_serving_topic(plan->shard, item->topic);
+    if (topic == NULL) {
+        return eski_unknown_topic(item->topic, error);
+    }
+    if (item->partition >= topic->partition_count) {
+        return eski_unknown_partition(item->topic, item->partition, error);
+    }
+    if (item->metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
+        return ESK_ERR_TOO_LARGE;
+    }
+    if (esk_u64_map_get(&plan->read_topics, topic->first_group) != NULL) {
+        return ESK_ERR_GROUP_READS_TOPIC;
+    }
+    const struct esk_committed *old =
+        plan->state == NULL
+            ? NULL
+            : esk_commits_find(&plan->state->commits, topic->first_group, item->partition);
+    if (plan->batch->rule == ESK_COMMIT_SEEK &&
+        item->previous != (old == NULL ? ESK_NO_COMMIT : old->offset)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "the commit of %s/%u has changed since the preview", topic->name,
+                        item->partition);
+    }
+    size_t bytes = sizeof(*old) + item->metadata.size;
+    size_t old_bytes = old == NULL ? 0 : sizeof(*old) + old->metadata.size;
+    plan->bytes += bytes;
+    plan->added_bytes += bytes > old_bytes && item->offset != ESK_NO_COMMIT ? bytes - old_bytes : 0;
+    esk_buffer_append(&plan->changes, &(struct change){topic->first_group, item},
+                      sizeof(struct change));
+    return ESK_OK;
+}
+
+static enum esk_err plan_items(struct plan *plan) {
+    struct esk_commit_batch *batch = plan->batch;
+    struct esk_error *error = &batch->request.error;
+    bool is_all_or_none = batch->rule == ESK_COMMIT_PLAIN || batch->rule == ESK_COMMIT_SEEK;
+    if (batch->rule == ESK_COMMIT_REMOVAL) {
+        eski_group_read_topics(plan->shard, plan->state, plan->group, &plan->read_topics);
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        struct esk_commit_item *item = &batch->items[i];
+        if (item->err == ESK_OK) {
+            item->err = plan_item(plan, item, is_all_or_none ? error : NULL);
+        }
+        if (item->err != ESK_OK && is_all_or_none) {
+            return item->err;
+        }
+        if (plan->bytes > BATCH_BYTES_MAX) {
+            return esk_fail(error, ESK_ERR_TOO_LARGE, "too many commits at once");
+        }
+    }
+    if (batch->retention_ms != ESK_COMMIT_KEPT && plan->added_bytes > 0 &&
+        !eski_groups_have_room(plan->shard, plan->added_bytes)) {
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "groups and commits fill their part of --memory");
+    }
+    return ESK_OK;
+}
+
+/* --- the entry --- */
+
+static int compare_changes(const void *a, const void *b) {
+    const struct change *left = a;
+    const struct change *right = b;
+    if (left->topic != right->topic) {
+        return left->topic < right->topic ? -1 : 1;
+    }
+    if (left->item->partition != right->item->partition) {
+        return left->item->partition < right->item->partition ? -1 : 1;
+    }
+    return left->item < right->item ? -1 : left->item > right->item;
+}
+
+static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
+    struct change *changes = (void *)plan->changes.data;
+    size_t count = plan->changes.size / sizeof(*changes);
+    qsort(changes, count, sizeof(*changes), compare_changes);
+    struct esk_committed *commits = esk_alloc(count * sizeof(*commits));
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct esk_commit_item *item = changes[i].item;
+        const struct esk_committed commit = {
+            .topic = changes[i].topic,
+            .partition = item->partition,
+            .leader_epoch = item->leader_epoch,
+            .offset = item->offset,
+            .time_ms = time_ms,
+            .retention_ms = plan->batch->retention_ms,
+            .metadata = item->metadata,
+        };
+        kept -= kept > 0 && esk_committed_compare(&commits[kept - 1], &commit) == 0;
+        commits[kept++] = commit;
+    }
+    struct esk_block *payload =
+        esk_offsets_commit_payload(plan->batch->request.group, commits, kept);
+    free(commits);
+    return payload;
+}
+
+static void committed(struct esk_submit *submit, enum esk_err err) {
+    struct commit_job *job = ESK_CONTAINER(submit, struct commit_job, submit);
+    job->group->commits_out--;
+    eski_group_release_if_idle(job->group);
+    eski_errand_return(&job->errand, err);
+}
+
+static void submit_plan(struct commit_job *job, struct plan *plan) {
+    struct esk_partition *log = eski_offsets_log(plan->shard, job->errand.partition);
+    job->group = eski_group_make(plan->shard, job->batch->request.group, job->errand.partition);
+    job->group->commits_out++;
+    job->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = !ESK_MUTATED(COMMIT_BEFORE_DURABLE),
+        .block = make_payload(plan, esk_partition_time_ms(log)),
+        .done = committed,
+    };
+    esk_partition_submit(log, &job->submit);
+}
+
+static void run_batch(struct eski_errand *errand) {
+    struct commit_job *job = ESK_CONTAINER(errand, struct commit_job, errand);
+    struct plan plan = {
+        .shard = errand->coordinator,
+        .batch = job->batch,
+        .state = eski_errand_state(errand),
+        .group = eski_coordinated_group(errand->coordinator, errand->request->group),
+    };
+    enum esk_err items_err = plan_items(&plan); /* their own errors show in a refusal too */
+    enum esk_err err = check_rule(&plan);
+    err = err != ESK_OK ? err : items_err;
+    if (err != ESK_OK || plan.changes.size == 0 || job->batch->is_dry_run) {
+        eski_errand_return(errand, err);
+    } else if (eski_errand_secure(errand)) {
+        submit_plan(job, &plan);
+    }
+    esk_u64_map_fini(&plan.read_topics);
+    esk_buffer_fini(&plan.changes);
+}
+
+void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch) {
+    struct commit_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    job->batch = batch;
+    job->errand.request = &batch->request;
+    job->errand.run = run_batch;
+    eski_errand_send(shard, &job->errand);
+}

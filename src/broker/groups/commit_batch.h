@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes of many commits of one group, in one entry. */
+#ifndef ESK_BROKER_GROUPS_COMMIT_BATCH_H
+#define ESK_BROKER_GROUPS_COMMIT_BATCH_H
+
+#include "broker/groups/request.h"
+#include "groups/classic.h"
+#include "groups/commits.h"
+
+/* Who may make the change, and what a refusal is. */
+enum esk_commit_rule {
+    /* All items or none, by anybody, unless the group has classic members: ESK_ERR_CONFLICT. */
+    ESK_COMMIT_PLAIN,
+    /* Kafka's: a member of the present generation, or with a generation below 0 anybody while there
+     * are no members. ESK_ERR_NOT_FOUND: a member of an unknown group. */
+    ESK_COMMIT_FENCED,
+    /* All items or none, in a known group without members whose commits are as `previous` says:
+     * else ESK_ERR_NOT_FOUND or ESK_ERR_CONFLICT. */
+    ESK_COMMIT_SEEK,
+    /* Removals, in a known group (ESK_ERR_NOT_FOUND), of topics that no member reads (the item's
+     * ESK_ERR_GROUP_READS_TOPIC). ESK_ERR_CONFLICT: what its members read is not known. */
+    ESK_COMMIT_REMOVAL,
+};
+
+struct esk_commit_item {
+    struct esk_slice topic;
+    uint32_t partition;
+    int32_t leader_epoch; /* -1: unknown */
+    uint64_t offset;      /* ESK_NO_COMMIT: the commit goes */
+    uint64_t previous;    /* of a seek; may be ESK_NO_COMMIT */
+    struct esk_slice metadata;
+    /* In and out: an item with an error is passed over. ESK_ERR_NOT_FOUND: topic or partition.
+     * ESK_ERR_TOO_LARGE: the metadata. */
+    enum esk_err err;
+};
+
+struct esk_commit_batch {
+    struct esk_group_request request;
+    enum esk_commit_rule rule;
+    struct esk_member_identity member; /* ESK_COMMIT_FENCED */
+    int64_t retention_ms;              /* as in struct esk_committed */
+    bool is_dry_run;                   /* checks only */
+    struct esk_commit_item *items;     /* of a partition that is named twice the last counts */
+    size_t count;
+};
+
+/* Durable when done. ESK_ERR_TOO_LARGE: more than an entry holds, or for commits that expire, more
+ * than there is memory for. */
+void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch);
+
+#endif

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A group's coordinator is the shard that owns its offset partition. What is durable is in
+ * groups/offsets.h; the coordinator adds, in memory only, deadlines of served members, the line of
+ * a group's changes, and the machines of classic groups. All in the coordinator's loop. */
+#ifndef ESK_BROKER_GROUPS_COORDINATOR_PRIVATE_H
+#define ESK_BROKER_GROUPS_COORDINATOR_PRIVATE_H
+
+#include "broker/groups/membership_private.h"
+
+#define ESKI_MS_NS UINT64_C(1000000)
+
+/* A member's deadline. */
+struct eski_watch {
+    struct esk_deadline deadline;
+    struct eski_group *group;
+    uint64_t member_id;
+    bool expired; /* its job is in line; a heartbeat revives it */
+};
+
+/* A group that has members, or changes in line. */
+struct eski_group {
+    struct eski_coordinator *coordinator;
+    uint32_t partition;
+    struct esk_u64_map watches;  /* by member id */
+    struct esk_link line;        /* changes that wait */
+    struct esk_mail mail;        /* begins with them, once what has arrived besides is in line */
+    bool busy;                   /* one is on its way */
+    struct esk_classic *classic; /* NULL: no classic members, and none expected */
+    unsigned commits_out;        /* entries on their way */
+    bool deleting;
+    struct esk_mail *waiting; /* errands that wait for the deletion, newest first */
+    uint64_t generation;      /* as of the last look */
+    uint64_t rebalances;      /* since the start */
+    size_t name_size;
+    uint8_t name[];
+};
+
+struct eski_coordinator {
+    struct esk_broker_shard *shard;
+    struct esk_map groups;
+    struct esk_deadlines deadlines;
+    struct esk_timer timer;
+    uint64_t timer_due_ns; /* 0: not started */
+    struct esk_classic_host classic_host;
+    struct esk_timer expiry_timer;
+    uint32_t expiry_turns;
+};
+
+/* coordinator.c: before the loops run; in the loop once the shard serves; in the loop,
+ * several times, while the broker stops; afterwards. */
+void eski_membership_init(struct esk_broker_shard *shard);
+void eski_membership_serve(struct esk_broker_shard *shard);
+void eski_membership_stop(struct esk_broker_shard *shard);
+void eski_membership_fini(struct esk_broker_shard *shard);
+/* A topic's entry was applied to this offset partition: groups that read it are evened out. */
+void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t partition);
+/* More partitions serve in this shard: groups that read their topic share them out. */
+void eski_membership_topic_grew(struct esk_broker_shard *shard);
+/* Visits the groups that had a rebalance since the start. */
+void eski_membership_each(const struct esk_broker_shard *shard,
+                          void (*visit)(void *context, struct esk_slice group, uint64_t rebalances),
+                          void *context);
+/* Whether an errand has to wait for the group's deletion; then the mail is posted again. */
+bool eski_membership_hold(struct esk_broker_shard *shard, struct esk_slice group,
+                          struct esk_mail *mail);
+
+static inline struct esk_slice eski_group_name(const struct eski_group *group) {
+    return esk_slice(group->name, group->name_size);
+}
+/* NULL: neither members nor entries. */
+static inline const struct esk_consumer_group *eski_group_state(const struct eski_group *group) {
+    return esk_offsets_group(group->coordinator->shard->offsets[group->partition],
+                             eski_group_name(group));
+}
+
+/* group may be NULL. */
+static inline bool eski_has_classic_members(const struct eski_group *group) {
+    return group != NULL && group->classic != NULL && esk_classic_is_occupied(group->classic);
+}
+static inline bool eski_group_is_idle(const struct eski_group *group) {
+    return !group->busy && group->commits_out == 0 && group->classic == NULL;
+}
+static inline struct esk_partition *eski_offsets_log(const struct esk_broker_shard *shard,
+                                                     uint32_t partition) {
+    return esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
+}
+static inline uint64_t eski_now_ms(const struct esk_broker_shard *shard) {
+    return esk_loop_now_ns(shard->loop) / ESKI_MS_NS;
+}
+
+/* NULL: nothing goes on in it. */
+struct eski_group *eski_coordinated_group(const struct esk_broker_shard *shard,
+                                          struct esk_slice name);
+struct eski_group *eski_group_make(struct esk_broker_shard *shard, struct esk_slice name,
+                                   uint32_t partition);
+void eski_group_release_if_idle(struct eski_group *group);
+/* Deletes a group that has entries and no members. */
+void eski_group_delete_idle(struct eski_group *group);
+/* Whether this shard's groups and commits may grow by so much. */
+bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes);
+
+/* A mail from the client's shard. */
+void eski_member_arrive(struct esk_mail *mail);
+/* Watches exactly the members that there are. */
+void eski_group_sync(struct eski_group *group);
+/* Queues a rebalance if one of its topics has more partitions than are assigned. */
+void eski_group_follow_growth(struct eski_group *group);
+void eski_group_refresh(struct eski_group *group, uint64_t member_id, uint64_t in_ms);
+/* The job is a sign of life of its member, if that is the caller's. */
+void eski_group_hear(struct eski_group *group, const struct eski_member_job *job);
+/* Fills in what a member has; false: there is no such member. */
+bool eski_group_collect(const struct eski_group *group, struct eski_member_job *job);
+void eski_group_queue(struct eski_group *group, struct eski_member_job *job);
+/* The change on its way is done: the next one, or nothing is left of the group. */
+void eski_group_next(struct eski_group *group);
+
+/* rebalance.c: takes what is in the line, up to a deletion; calls eski_group_next. */
+void eski_rebalance_start(struct eski_group *group);
+/* deletion.c: likewise for the deletion at the line's head. */
+void eski_group_delete_start(struct eski_group *group);
+
+/* classic.c: the host's answer; a machine for the stored members; the end of its timer and waits;
+ * its memory, any thread; both, where the group has a machine, which must be without members. */
+void eski_classic_answer(struct esk_classic_call *call, enum esk_err err);
+void eski_classic_revive(struct eski_group *group);
+void eski_classic_stop(struct eski_group *group);
+void eski_classic_destroy(struct eski_group *group);
+void eski_classic_retire(struct eski_group *group);
+
+/* expiry.c */
+void eski_expiry_arm(struct eski_coordinator *coordinator);
+
+/* views.c: adds the topics that members read, by id. state and group may be NULL. */
+void eski_group_read_topics(const struct esk_broker_shard *shard,
+                            const struct esk_consumer_group *state, const struct eski_group *group,
+                            struct esk_u64_map *topics);
+
+#endif

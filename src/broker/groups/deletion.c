@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The deletion of a group is two entries, the group's and its owner's row; errands wait in between,
+ * so that nothing is written that belongs to nobody. */
+#include "broker/groups/coordinator_private.h"
+
+#include <stdlib.h>
+
+struct deletion {
+    struct eski_group *group;
+    struct eski_member_job *job;
+    struct esk_submit submit;
+    struct esk_change change;
+};
+
+static void deletion_end(struct deletion *deletion, enum esk_err err) {
+    struct eski_group *group = deletion->group;
+    struct eski_member_job *job = deletion->job;
+    struct esk_mail *waiting = group->waiting;
+    struct esk_mail *in_order = NULL;
+    free(deletion);
+    group->deleting = false;
+    group->waiting = NULL;
+    while (waiting != NULL) {
+        struct esk_mail *next = waiting->next;
+        waiting->next = in_order;
+        in_order = waiting;
+        waiting = next;
+    }
+    while (in_order != NULL) {
+        struct esk_mail *next = in_order->next;
+        esk_post(&group->coordinator->shard->loop->executor, in_order);
+        in_order = next;
+    }
+    eski_group_sync(group);
+    eski_member_answer(job, err);
+    eski_group_next(group);
+}
+
+static void released(struct esk_change *change, enum esk_err err) {
+    struct deletion *deletion = ESK_CONTAINER(change, struct deletion, change);
+    deletion->job->error = change->error;
+    deletion_end(deletion, err);
+}
+
+static enum esk_err decide_release(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+    (void)error;
+    struct esk_slice name = eski_group_name(ESK_CONTAINER(change, struct deletion, change)->group);
+    if (esk_owners_find(&catalogue->owners, name) != 0) {
+        entry->kind = ESK_CATALOGUE_GROUP_RELEASED;
+        entry->group_released = (struct esk_catalogue_group_released){name};
+    }
+    return ESK_OK;
+}
+
+static void release(struct deletion *deletion) {
+    struct esk_broker_shard *shard = deletion->group->coordinator->shard;
+    if (esk_owners_find(&shard->catalogue.owners, eski_group_name(deletion->group)) == 0) {
+        deletion_end(deletion, ESK_OK);
+        return;
+    }
+    deletion->change =
+        (struct esk_change){.decide = decide_release, .done = released, .frees_room = true};
+    esk_change_submit(shard, &deletion->change);
+}
+
+static void deleted(struct esk_submit *submit, enum esk_err err) {
+    struct deletion *deletion = ESK_CONTAINER(submit, struct deletion, submit);
+    if (err != ESK_OK) {
+        deletion_end(deletion, err);
+        return;
+    }
+    release(deletion);
+}
+
+static enum esk_err check_deletion(const struct eski_group *group, struct eski_member_job *job) {
+    const struct esk_broker_shard *shard = group->coordinator->shard;
+    const struct esk_consumer_group *state = eski_group_state(group);
+    if (eski_group_ownership(shard, job->group, job->owner, job->admin) == ESKI_FOREIGN) {
+        return eski_foreign_group(job->group, &job->error);
+    }
+    if (state != NULL && state->membership.member_count > 0) {
+        return esk_fail(&job->error, ESK_ERR_CONFLICT, "the group has %u members",
+                        state->membership.member_count);
+    }
+    if (eski_has_classic_members(group)) {
+        return eski_classic_conflict(&job->error);
+    }
+    if (state == NULL && group->classic == NULL &&
+        esk_owners_find(&shard->catalogue.owners, job->group) == 0) {
+        return eski_unknown_group(job->group, &job->error);
+    }
+    return ESK_OK;
+}
+
+void eski_group_delete_start(struct eski_group *group) {
+    struct esk_link *link = esk_list_first(&group->line);
+    struct eski_member_job *job = ESK_CONTAINER(link, struct eski_member_job, link);
+    esk_list_remove(link);
+    enum esk_err err = job->operation == NULL ? ESK_OK : check_deletion(group, job);
+    if (err != ESK_OK) {
+        eski_member_answer(job, err);
+        eski_group_next(group);
+        return;
+    }
+    struct deletion *deletion = esk_alloc_zeroed(1, sizeof(*deletion));
+    deletion->group = group;
+    deletion->job = job;
+    group->deleting = true;
+    eski_classic_retire(group);
+    if (eski_group_state(group) == NULL) {
+        release(deletion);
+        return;
+    }
+    deletion->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = true,
+        .frees_room = true,
+        .block = esk_offsets_delete_payload(eski_group_name(group)),
+        .done = deleted,
+    };
+    esk_partition_submit(eski_offsets_log(group->coordinator->shard, group->partition),
+                         &deletion->submit);
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Commits of Kafka's clients expire, and a group with nothing else goes with them. A shard looks at
+ * one offset partition each time its timer fires, and only at groups in which nothing goes on, so
+ * what it decides comes before any commit that it did not see. Times are those of the offset
+ * partition's clock: setting the machine's expires nothing. What fails is found again next time. */
+#include "broker/groups/coordinator_private.h"
+
+#include <stdlib.h>
+
+#define ROUND_MS_MAX 600000  /* over all offset partitions; as Kafka's */
+#define GROUPS_PER_TURN 1000 /* that get an entry */
+#define COMMITS_PER_ENTRY 100000
+
+struct sweep {
+    struct esk_broker_shard *shard;
+    uint32_t partition;
+    int64_t now_ms;
+    unsigned acted;
+};
+
+struct removal {
+    struct esk_submit submit;
+    struct eski_group *group;
+};
+
+static uint64_t round_ms(const struct esk_broker_shard *shard) {
+    uint64_t retention_ms = shard->broker->options.offsets_retention_ms;
+    return retention_ms < ROUND_MS_MAX ? retention_ms : ROUND_MS_MAX;
+}
+
+static bool is_expired(const struct sweep *sweep, const struct esk_consumer_group *state,
+                       const struct esk_committed *commit) {
+    if (commit->retention_ms != ESK_COMMIT_EXPIRES) {
+        return commit->retention_ms != ESK_COMMIT_KEPT &&
+               sweep->now_ms - commit->time_ms >= commit->retention_ms;
+    }
+    int64_t since_ms = state->roster_ms > commit->time_ms ? state->roster_ms : commit->time_ms;
+    return sweep->now_ms - since_ms >= (int64_t)sweep->shard->broker->options.offsets_retention_ms;
+}
+
+static void removed(struct esk_submit *submit, enum esk_err err) {
+    struct removal *removal = ESK_CONTAINER(submit, struct removal, submit);
+    (void)err;
+    eski_operation_end(removal->group->coordinator->shard);
+    removal->group->commits_out--;
+    eski_group_release_if_idle(removal->group);
+    free(removal);
+}
+
+static void remove_commits(const struct sweep *sweep, struct eski_group *group,
+                           const struct esk_committed *changes, size_t count) {
+    struct removal *removal = esk_alloc(sizeof(*removal));
+    removal->group = group;
+    removal->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = true,
+        .block = esk_offsets_commit_payload(eski_group_name(group), changes, count),
+        .done = removed,
+    };
+    group->commits_out++;
+    eski_operation_begin(sweep->shard);
+    esk_partition_submit(eski_offsets_log(sweep->shard, sweep->partition), &removal->submit);
+}
+
+static void sweep_group(void *context, const struct esk_consumer_group *state) {
+    struct sweep *sweep = context;
+    struct esk_slice name = esk_consumer_group_name(state);
+    const struct eski_group *group = eski_coordinated_group(sweep->shard, name);
+    bool was_served_last = state->generation > 0 && state->roster == NULL;
+    if (was_served_last || (group != NULL && !eski_group_is_idle(group)) ||
+        sweep->acted == GROUPS_PER_TURN) {
+        return;
+    }
+    struct esk_buffer changes;
+    esk_buffer_init(&changes);
+    size_t count = 0;
+    for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
+        const struct esk_committed *commit = &state->commits.items[i];
+        if (is_expired(sweep, state, commit)) {
+            const struct esk_committed change = {
+                .topic = commit->topic, .partition = commit->partition, .offset = ESK_NO_COMMIT};
+            esk_buffer_append(&changes, &change, sizeof(change));
+            count++;
+        }
+    }
+    bool has_rested = sweep->now_ms - state->roster_ms >= (int64_t)round_ms(sweep->shard);
+    if (count == state->commits.count && has_rested) {
+        sweep->acted++;
+        eski_group_delete_idle(eski_group_make(sweep->shard, name, sweep->partition));
+    } else if (count > 0) {
+        sweep->acted++;
+        remove_commits(sweep, eski_group_make(sweep->shard, name, sweep->partition),
+                       (const void *)changes.data, count);
+    }
+    esk_buffer_fini(&changes);
+}
+
+static void sweep_next(struct esk_timer *timer) {
+    struct eski_coordinator *coordinator =
+        ESK_CONTAINER(timer, struct eski_coordinator, expiry_timer);
+    struct esk_broker_shard *shard = coordinator->shard;
+    uint32_t partition = coordinator->expiry_turns++ % shard->broker->options.offset_partitions;
+    if (shard->offsets[partition] != NULL) {
+        struct sweep sweep = {shard, partition,
+                              esk_partition_time_ms(eski_offsets_log(shard, partition)), 0};
+        esk_offsets_each(shard->offsets[partition], sweep_group, &sweep);
+    }
+    eski_expiry_arm(coordinator);
+}
+
+void eski_expiry_arm(struct eski_coordinator *coordinator) {
+    struct esk_broker_shard *shard = coordinator->shard;
+    uint64_t pause_ns = round_ms(shard) * ESKI_MS_NS / shard->broker->options.offset_partitions;
+    coordinator->expiry_timer.run = sweep_next;
+    esk_timer_start(shard->loop, &coordinator->expiry_timer,
+                    esk_loop_now_ns(shard->loop) + pause_ns);
+}

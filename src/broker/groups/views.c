@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Views are made in the coordinator's loop, of what is durable and, for a classic group, of its
+ * machine. A list visits one offset partition a turn. */
+#include "broker/groups/views.h"
+
+#include "broker/access/caller.h"
+#include "broker/groups/errand_private.h"
+#include "broker/shards/visits_private.h"
+#include "groups/consumer_protocol.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SERVED_PROTOCOL                                                                            \
+    "uniform" /* Kafka's name for an even and sticky assignment by the broker                      \
+               */
+
+struct viewing {
+    const struct esk_broker_shard *shard;
+    const struct esk_view_scope *scope;
+    struct esk_arena *arena;
+    const struct esk_consumer_group *state; /* NULL: no entries */
+    const struct eski_group *group;         /* NULL: nothing goes on in it */
+    struct esk_group_view *view;
+};
+
+static struct esk_topic *living_topic(const struct esk_broker_shard *shard, uint64_t id) {
+    struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, id);
+    return topic != NULL && !topic->deleted && topic->serving ? topic : NULL;
+}
+
+static struct esk_slice name_of(const struct esk_topic *topic) {
+    return topic == NULL ? esk_slice(NULL, 0) : esk_slice(topic->name, topic->name_size);
+}
+
+static struct esk_slice keep(const struct viewing *viewing, struct esk_slice bytes) {
+    return bytes.data == NULL ? bytes : esk_arena_copy(viewing->arena, bytes);
+}
+
+/* --- members --- */
+
+static void view_classic(const struct viewing *viewing) {
+    const struct esk_classic *machine = viewing->group->classic;
+    struct esk_group_view *view = viewing->view;
+    bool is_stable = machine->phase == ESK_GROUP_STABLE;
+    view->kind = ESK_GROUP_CLASSIC;
+    view->phase = machine->phase == ESK_GROUP_EMPTY ? ESK_GROUP_JOINING
+                                                    : machine->phase; /* not durable yet */
+    view->generation = (uint64_t)machine->generation;
+    view->protocol_type = keep(viewing, esk_buffer_slice(&machine->protocol_type));
+    view->protocol =
+        keep(viewing, esk_slice(machine->protocol.data, is_stable ? machine->protocol.size : 0));
+    view->member_count = machine->member_count;
+    if (!viewing->scope->members) {
+        return;
+    }
+    view->members =
+        esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
+    struct esk_member_view *shown = view->members;
+    ESK_CLASSIC_EACH(member, machine) {
+        const struct esk_roster_member *about = &member->about;
+        *shown = (struct esk_member_view){
+            .id = keep(viewing, about->id),
+            .instance_id = keep(viewing, about->instance_id),
+            .client_id = keep(viewing, about->client_id),
+            .host = keep(viewing, about->host),
+        };
+        if (is_stable) {
+            shown->metadata = keep(viewing, esk_roster_protocol(about, view->protocol)->metadata);
+            shown->assignment = keep(viewing, about->assignment);
+        }
+        shown++;
+    }
+}
+
+static void view_served_members(const struct viewing *viewing) {
+    const struct esk_membership *membership = &viewing->state->membership;
+    struct esk_group_view *view = viewing->view;
+    struct esk_slice *names = esk_alloc(membership->topic_count * sizeof(*names));
+    struct esk_consumer_bytes *bytes = esk_alloc_zeroed(view->member_count, sizeof(*bytes));
+    for (uint32_t t = 0; t < membership->topic_count; t++) {
+        names[t] = name_of(living_topic(viewing->shard, membership->topics[t].id));
+    }
+    esk_consumer_bytes_write(membership, names, bytes);
+    view->members =
+        esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
+    for (uint32_t m = 0; m < view->member_count; m++) {
+        char id[ESK_MEMBER_ID_BYTES + 1];
+        snprintf(id, sizeof(id), "m_%016" PRIx64, membership->members[m].id);
+        view->members[m] = (struct esk_member_view){
+            .id = keep(viewing, esk_slice_text(id)),
+            .metadata = keep(viewing, esk_buffer_slice(&bytes[m].subscription)),
+            .assignment = keep(viewing, esk_buffer_slice(&bytes[m].assignment)),
+        };
+        esk_buffer_fini(&bytes[m].subscription);
+        esk_buffer_fini(&bytes[m].assignment);
+    }
+    free(bytes);
+    free(names);
+}
+
+static void view_stored(const struct viewing *viewing) {
+    const struct esk_consumer_group *state = viewing->state;
+    struct esk_group_view *view = viewing->view;
+    view->generation = state->generation;
+    view->member_count = state->membership.member_count;
+    if (state->roster != NULL) {
+        struct esk_reader reader = esk_reader(esk_consumer_group_roster(state));
+        view->protocol_type = keep(viewing, esk_roster_read_head(&reader).protocol_type);
+    } else if (state->generation > 0) {
+        view->protocol_type = esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE);
+    }
+    if (view->member_count > 0) {
+        view->kind = ESK_GROUP_SERVED;
+        view->phase = ESK_GROUP_STABLE;
+        view->protocol = esk_slice_text(SERVED_PROTOCOL);
+    }
+    if (view->member_count > 0 && viewing->scope->members) {
+        view_served_members(viewing);
+    }
+}
+
+/* --- topics and offsets --- */
+
+static void add_topic(struct esk_u64_map *topics, struct esk_topic *topic) {
+    if (topic != NULL) {
+        esk_u64_map_put(topics, topic->first_group, topic);
+    }
+}
+
+void eski_group_read_topics(const struct esk_broker_shard *shard,
+                            const struct esk_consumer_group *state, const struct eski_group *group,
+                            struct esk_u64_map *topics) {
+    for (uint32_t t = 0; state != NULL && t < state->membership.topic_count; t++) {
+        add_topic(topics, living_topic(shard, state->membership.topics[t].id));
+    }
+    if (!eski_has_classic_members(group)) {
+        return;
+    }
+    ESK_CLASSIC_EACH(member, group->classic) {
+        struct esk_consumer_topics read = esk_consumer_subscription(
+            esk_buffer_slice(&group->classic->protocol_type), member->about.protocols[0].metadata);
+        while (esk_consumer_topics_next(&read)) {
+            add_topic(topics, eski_serving_topic(shard, read.name));
+        }
+    }
+}
+
+static bool is_in_scope(const struct esk_view_scope *scope, struct esk_slice topic) {
+    return (scope->topic.size == 0 || esk_slice_equal(scope->topic, topic)) &&
+           (scope->caller == NULL || esk_caller_may(scope->caller, ESK_ACTION_READ, topic));
+}
+
+static int compare_texts(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void view_topics(const struct viewing *viewing, const struct esk_commits *commits) {
+    struct esk_group_view *view = viewing->view;
+    struct esk_u64_map topics;
+    esk_u64_map_init(&topics);
+    if (viewing->scope->topics) {
+        eski_group_read_topics(viewing->shard, viewing->state, viewing->group, &topics);
+    }
+    for (size_t i = 0; i < commits->count;
+         i = esk_commits_position(commits, commits->items[i].topic + 1, 0)) {
+        add_topic(&topics, living_topic(viewing->shard, commits->items[i].topic));
+    }
+    view->topics = esk_arena_alloc_array(viewing->arena, topics.count, sizeof(*view->topics));
+    size_t position = 0;
+    void *topic;
+    while (esk_u64_map_next(&topics, &position, NULL, &topic)) {
+        if (is_in_scope(viewing->scope, name_of(topic))) {
+            view->topics[view->topic_count++] = esk_arena_text(viewing->arena, name_of(topic));
+        }
+    }
+    esk_u64_map_fini(&topics);
+    qsort(view->topics, view->topic_count, sizeof(*view->topics), compare_texts);
+}
+
+static void view_offsets(const struct viewing *viewing, const struct esk_commits *commits) {
+    struct esk_group_view *view = viewing->view;
+    view->offsets = esk_arena_alloc_array(viewing->arena, commits->count, sizeof(*view->offsets));
+    for (uint32_t t = 0; t < view->topic_count; t++) {
+        uint64_t id =
+            eski_serving_topic(viewing->shard, esk_slice_text(view->topics[t]))->first_group;
+        for (size_t i = esk_commits_position(commits, id, 0);
+             i < commits->count && commits->items[i].topic == id; i++) {
+            const struct esk_committed *commit = &commits->items[i];
+            view->offsets[view->offset_count++] = (struct esk_offset_view){
+                .topic = view->topics[t],
+                .partition = commit->partition,
+                .leader_epoch = commit->leader_epoch,
+                .offset = commit->offset,
+                .time_ms = commit->time_ms,
+                .metadata = keep(viewing, commit->metadata),
+            };
+        }
+    }
+}
+
+/* viewing->state is set. */
+static void view_group(struct viewing *viewing, struct esk_slice name) {
+    static const struct esk_commits none;
+    const struct esk_commits *commits = viewing->state == NULL ? &none : &viewing->state->commits;
+    *viewing->view = (struct esk_group_view){.name = esk_arena_text(viewing->arena, name)};
+    viewing->group = eski_coordinated_group(viewing->shard, name);
+    if (eski_has_classic_members(viewing->group)) {
+        view_classic(viewing);
+    } else if (viewing->state != NULL) {
+        view_stored(viewing);
+    }
+    if (viewing->scope->topics || viewing->scope->offsets) {
+        view_topics(viewing, commits);
+    }
+    if (viewing->scope->offsets) {
+        view_offsets(viewing, commits);
+    }
+}
+
+/* --- one group --- */
+
+static void run_description(struct eski_errand *errand) {
+    struct esk_group_request *request = errand->request;
+    struct esk_group_description *description =
+        ESK_CONTAINER(request, struct esk_group_description, request);
+    struct viewing viewing = {
+        .shard = errand->coordinator,
+        .scope = &description->scope,
+        .arena = &description->arena,
+        .state = eski_errand_state(errand),
+        .view = &description->view,
+    };
+    const struct eski_group *group = eski_coordinated_group(errand->coordinator, request->group);
+    if (viewing.state == NULL && (group == NULL || group->classic == NULL)) {
+        eski_errand_return(errand, eski_unknown_group(request->group, &request->error));
+        return;
+    }
+    view_group(&viewing, request->group);
+    eski_errand_return(errand, ESK_OK);
+}
+
+void esk_broker_group_describe(struct esk_broker_shard *shard,
+                               struct esk_group_description *description) {
+    struct eski_errand *errand = esk_alloc_zeroed(1, sizeof(*errand));
+    description->view = (struct esk_group_view){0};
+    errand->request = &description->request;
+    errand->run = run_description;
+    eski_errand_send(shard, errand);
+}
+
+/* --- the list --- */
+
+struct listing_job {
+    struct eski_visits visits;
+    struct esk_group_listing *listing;
+    struct esk_broker_shard *shard; /* being visited */
+    uint32_t partition;             /* of its offset partitions, the next */
+    struct esk_buffer views;
+};
+
+static void list_group(struct listing_job *job, struct esk_slice name,
+                       const struct esk_consumer_group *state) {
+    struct esk_group_listing *listing = job->listing;
+    if (listing->admin || esk_owners_find(&job->shard->catalogue.owners, name) == listing->owner) {
+        struct esk_group_view view;
+        struct viewing viewing = {job->shard, &listing->scope, &listing->arena, state, NULL, &view};
+        view_group(&viewing, name);
+        esk_buffer_append(&job->views, &view, sizeof(view));
+    }
+}
+
+static void list_stored(void *context, const struct esk_consumer_group *state) {
+    list_group(context, esk_consumer_group_name(state), state);
+}
+
+static enum eski_visited list_next(struct eski_visits *visits, struct esk_broker_shard *shard) {
+    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
+    uint32_t partition = eski_next_offsets(shard, job->partition);
+    if (partition == shard->broker->options.offset_partitions) {
+        job->partition = 0;
+        return ESKI_VISIT_DONE;
+    }
+    job->shard = shard;
+    job->partition = partition + 1;
+    esk_offsets_each(shard->offsets[partition], list_stored, job);
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&shard->coordinator->groups, &position, NULL, &value)) {
+        const struct eski_group *group = value; /* those in their first rebalance */
+        if (group->partition == partition && group->classic != NULL &&
+            eski_group_state(group) == NULL) {
+            list_group(job, eski_group_name(group), NULL);
+        }
+    }
+    return ESKI_VISIT_AGAIN;
+}
+
+static int compare_views(const void *a, const void *b) {
+    const struct esk_group_view *left = a;
+    const struct esk_group_view *right = b;
+    return strcmp(left->name, right->name);
+}
+
+static void end_list(struct eski_visits *visits) {
+    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
+    struct esk_group_listing *listing = job->listing;
+    listing->groups = (void *)job->views.data;
+    listing->count = job->views.size / sizeof(*listing->groups);
+    if (listing->count > 1) {
+        qsort(listing->groups, listing->count, sizeof(*listing->groups), compare_views);
+    }
+    free(job);
+    listing->done(listing, ESK_OK);
+}
+
+void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing) {
+    struct listing_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    esk_arena_init(&listing->arena, 0);
+    job->listing = listing;
+    job->visits.home = shard;
+    job->visits.visit = list_next;
+    job->visits.done = end_list;
+    job->visits.one_by_one = true;
+    eski_visits_start(&job->visits);
+}
+
+void esk_group_listing_fini(struct esk_group_listing *listing) {
+    esk_arena_fini(&listing->arena);
+    free(listing->groups);
+    listing->groups = NULL;
+    listing->count = 0;
+}
+
+const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view *view,
+                                                    struct esk_slice topic, uint32_t partition) {
+    size_t low = 0;
+    size_t high = view->offset_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        const struct esk_offset_view *offset = &view->offsets[middle];
+        int order = esk_slice_compare(esk_slice_text(offset->topic), topic);
+        if (order == 0 && offset->partition == partition) {
+            return offset;
+        }
+        if (order < 0 || (order == 0 && offset->partition < partition)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return NULL;
+}

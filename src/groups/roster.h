@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is stored of a classic group: its protocol, and its members with their assignments, the
+ * leader first. The bytes are the field `roster` of the entry classic_stored (docs/groups.md): a
+ * head, then the members. What is read borrows from them. Pure; any thread. */
+#ifndef ESK_GROUPS_ROSTER_H
+#define ESK_GROUPS_ROSTER_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+#define ESK_MEMBER_PROTOCOLS_MAX 16 /* clients offer one to four */
+
+/* A way to assign that a member knows, and what it has to tell the leader for it. */
+struct esk_member_protocol {
+    struct esk_slice name;
+    struct esk_slice metadata;
+};
+
+struct esk_roster_head {
+    struct esk_slice protocol_type;
+    struct esk_slice protocol; /* empty without members */
+    uint32_t member_count;
+};
+
+struct esk_roster_member {
+    struct esk_slice id;
+    struct esk_slice instance_id; /* of a static member; else data is NULL */
+    struct esk_slice client_id;
+    struct esk_slice host;
+    uint32_t session_timeout_ms;
+    uint32_t rebalance_timeout_ms;
+    uint32_t protocol_count;
+    struct esk_member_protocol protocols[ESK_MEMBER_PROTOCOLS_MAX]; /* the preferred one first */
+    struct esk_slice assignment;
+};
+
+void esk_roster_write_head(struct esk_buffer *out, const struct esk_roster_head *head);
+void esk_roster_write_member(struct esk_buffer *out, const struct esk_roster_member *member);
+/* Bad bytes fail the reader. */
+struct esk_roster_head esk_roster_read_head(struct esk_reader *reader);
+void esk_roster_read_member(struct esk_reader *reader, struct esk_roster_member *member);
+
+/* NULL: the member does not offer it. */
+const struct esk_member_protocol *esk_roster_protocol(const struct esk_roster_member *member,
+                                                      struct esk_slice name);
+
+/* ESK_ERR_CORRUPT: too few or too many bytes, beyond a limit, an id twice, or a member without the
+ * group's protocol. */
+enum esk_err esk_roster_check(struct esk_slice bytes, struct esk_error *error);
+
+#endif

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* DescribeGroups, ListGroups and DeleteGroups. Groups of HTTP members look like classic ones, since
+ * tools would ask about the other type with an API that is not served. */
+#include "broker/groups/membership.h"
+#include "broker/groups/views.h"
+#include "server/kafka/groups/terms_private.h"
+
+#include <strings.h>
+
+#define UNKNOWN_GROUP_VERSION 6 /* of DescribeGroups; before, it is Dead without an error */
+#define GROUP_TYPE "classic"
+#define OPERATIONS_NOT_ASKED INT32_MIN
+/* By Kafka's numbers: read, delete, describe, describe configs, alter configs. Its owner may all.
+ */
+#define OPERATIONS_OF_GROUPS (1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11)
+
+static const char *const state_names[] = {
+    [ESK_GROUP_EMPTY] = "Empty",
+    [ESK_GROUP_JOINING] = "PreparingRebalance",
+    [ESK_GROUP_SYNCING] = "CompletingRebalance",
+    [ESK_GROUP_STABLE] = "Stable",
+};
+
+/* --- DescribeGroups --- */
+
+struct describe_call {
+    struct esk_kafka_call *call;
+    struct esk_kafka_describe_groups_response_described_group *groups;
+    int32_t next;
+    size_t charged_bytes;
+    struct esk_group_description description; /* its arena has the views of all groups */
+};
+
+static void show_group(struct esk_kafka_call *call, const struct esk_group_view *view,
+                       struct esk_kafka_describe_groups_response_described_group *group) {
+    struct esk_kafka_describe_groups_response_described_group_member *members;
+    group->group_state = esk_slice_text(state_names[view->phase]);
+    group->protocol_type = eski_never_null(view->protocol_type);
+    group->protocol_data = eski_never_null(view->protocol);
+    group->members.items = ESK_KAFKA_NEW(call, members, view->member_count);
+    group->members.count = (int32_t)view->member_count;
+    for (uint32_t i = 0; i < view->member_count; i++) {
+        const struct esk_member_view *member = &view->members[i];
+        members[i].member_id = member->id;
+        members[i].group_instance_id = member->instance_id;
+        members[i].client_id = eski_never_null(member->client_id);
+        members[i].client_host = eski_never_null(member->host);
+        members[i].member_metadata = eski_never_null(member->metadata);
+        members[i].member_assignment = eski_never_null(member->assignment);
+    }
+}
+
+static void describe_next(struct describe_call *own);
+
+static void described(struct esk_group_request *request, enum esk_err err) {
+    struct describe_call *own = ESK_CONTAINER(request, struct describe_call, description.request);
+    struct esk_kafka_call *call = own->call;
+    const struct esk_kafka_describe_groups_request *asked = call->request;
+    struct esk_kafka_describe_groups_response_described_group *group = &own->groups[own->next++];
+    struct esk_arena *arena = &own->description.arena;
+    if (err == ESK_OK) {
+        show_group(call, &own->description.view, group);
+    } else if (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_GROUP_NAME) {
+        group->group_state = esk_slice_text("Dead");
+        err = call->version < UNKNOWN_GROUP_VERSION ? ESK_OK : ESK_ERR_NOT_FOUND;
+    }
+    group->error_code = eski_kafka_group_code(call, err, &request->error);
+    if (err != ESK_OK) {
+        group->error_message = esk_arena_copy(arena, esk_slice_text(request->error.text));
+    } else if (asked->include_authorized_operations) {
+        group->authorized_operations = OPERATIONS_OF_GROUPS;
+    }
+    esk_kafka_charge(call, arena->bytes - own->charged_bytes);
+    own->charged_bytes = arena->bytes;
+    describe_next(own);
+}
+
+static void describe_next(struct describe_call *own) {
+    const struct esk_kafka_describe_groups_request *request = own->call->request;
+    struct esk_arena arena = own->description.arena; /* outlives the call */
+    if (own->next < request->groups.count && arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX) {
+        own->description.request =
+            eski_kafka_group_request(own->call, request->groups.items[own->next], described);
+        esk_broker_group_describe(own->call->broker, &own->description);
+        return;
+    }
+    const struct esk_kafka_describe_groups_response response = {
+        .groups = {own->groups, request->groups.count}};
+    esk_kafka_answer(own->call, &response);
+    esk_arena_fini(&arena);
+}
+
+void esk_kafka_describe_groups(struct esk_kafka_call *call) {
+    const struct esk_kafka_describe_groups_request *request = call->request;
+    const struct esk_slice empty = esk_slice_text("");
+    struct describe_call *own;
+    ESK_KAFKA_NEW(call, own, 1);
+    ESK_KAFKA_NEW(call, own->groups, request->groups.count);
+    for (int32_t i = 0; i < request->groups.count; i++) {
+        own->groups[i] = (struct esk_kafka_describe_groups_response_described_group){
+            .error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE, /* until its turn has come */
+            .group_id = request->groups.items[i],
+            .group_state = empty,
+            .protocol_type = empty,
+            .protocol_data = empty,
+            .authorized_operations = OPERATIONS_NOT_ASKED,
+        };
+    }
+    own->call = call;
+    own->description.scope.members = true;
+    describe_next(own);
+}
+
+/* --- ListGroups --- */
+
+struct list_call {
+    struct esk_kafka_call *call;
+    struct esk_group_listing listing;
+};
+
+/* An empty filter passes everything; case does not count. */
+static bool passes(const char *word, const struct esk_slice *filter, int32_t count) {
+    for (int32_t i = 0; i < count; i++) {
+        if (filter[i].size == strlen(word) &&
+            strncasecmp((const char *)filter[i].data, word, filter[i].size) == 0) {
+            return true;
+        }
+    }
+    return count <= 0;
+}
+
+static void listed(struct esk_group_listing *done, enum esk_err err) {
+    struct esk_kafka_call *call = ESK_CONTAINER(done, struct list_call, listing)->call;
+    const struct esk_kafka_list_groups_request *request = call->request;
+    struct esk_group_listing listing = *done; /* outlives the call */
+    bool is_wanted[ESK_GROUP_STABLE + 1];
+    for (size_t phase = 0; phase <= ESK_GROUP_STABLE; phase++) {
+        is_wanted[phase] =
+            passes(state_names[phase], request->states_filter.items,
+                   request->states_filter.count) &&
+            passes(GROUP_TYPE, request->types_filter.items, request->types_filter.count);
+    }
+    struct esk_kafka_list_groups_response response = {
+        .error_code = eski_kafka_group_code(call, err, &listing.error)};
+    struct esk_kafka_list_groups_response_listed_group *groups;
+    response.groups.items = ESK_KAFKA_NEW(call, groups, listing.count);
+    for (size_t i = 0; i < listing.count; i++) {
+        const struct esk_group_view *view = &listing.groups[i];
+        if (is_wanted[view->phase]) {
+            groups[response.groups.count++] = (struct esk_kafka_list_groups_response_listed_group){
+                .group_id = esk_slice_text(view->name),
+                .protocol_type = eski_never_null(view->protocol_type),
+                .group_state = esk_slice_text(state_names[view->phase]),
+                .group_type = esk_slice_text(GROUP_TYPE),
+            };
+        }
+    }
+    esk_kafka_answer(call, &response);
+    esk_group_listing_fini(&listing);
+}
+
+void esk_kafka_list_groups(struct esk_kafka_call *call) {
+    struct list_call *own;
+    ESK_KAFKA_NEW(call, own, 1);
+    own->call = call;
+    own->listing.owner = call->caller->owner;
+    own->listing.admin = call->caller->admin;
+    own->listing.done = listed;
+    esk_broker_group_list(call->broker, &own->listing);
+}
+
+/* --- DeleteGroups --- */
+
+struct delete_call {
+    struct esk_kafka_call *call;
+    struct esk_kafka_delete_groups_response_deletable_group_result *results;
+    int32_t next;
+    struct esk_member_operation operation;
+};
+
+static void delete_next(struct delete_call *own) {
+    const struct esk_kafka_delete_groups_request *request = own->call->request;
+    if (own->next < request->groups_names.count) {
+        own->operation.group = request->groups_names.items[own->next];
+        esk_broker_group_delete(own->call->broker, &own->operation);
+        return;
+    }
+    const struct esk_kafka_delete_groups_response response = {.results = {own->results, own->next}};
+    esk_kafka_answer(own->call, &response);
+}
+
+static void deleted(struct esk_member_operation *operation, enum esk_err err) {
+    struct delete_call *own = ESK_CONTAINER(operation, struct delete_call, operation);
+    err = err == ESK_ERR_INVALID ? ESK_ERR_NOT_FOUND : err; /* no group has such a name */
+    own->results[own->next].group_id = operation->group;
+    own->results[own->next++].error_code = eski_kafka_group_code(own->call, err, &operation->error);
+    delete_next(own);
+}
+
+void esk_kafka_delete_groups(struct esk_kafka_call *call) {
+    const struct esk_kafka_delete_groups_request *request = call->request;
+    struct delete_call *own;
+    ESK_KAFKA_NEW(call, own, 1);
+    ESK_KAFKA_NEW(call, own->results, request->groups_names.count);
+    own->call = call;
+    own->operation.owner = call->caller->owner;
+    own->operation.admin = call->caller->admin;
+    own->operation.done = deleted;
+    delete_next(own);
+}

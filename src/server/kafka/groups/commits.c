@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* OffsetCommit and OffsetDelete: the response is laid out first, with the refusals that need no
+ * coordinator; the other partitions become one batch, whose outcome fills their codes in. */
+#include "broker/groups/commit_batch.h"
+#include "server/kafka/groups/terms_private.h"
+
+#define UNKNOWN_GROUP_VERSION 9 /* of OffsetCommit; before, that is a wrong generation */
+
+struct commit_call {
+    struct esk_kafka_call *call;
+    struct esk_commit_batch batch;
+    int16_t **codes; /* by item: its place in the response */
+    union {
+        struct esk_kafka_offset_commit_response commit;
+        struct esk_kafka_offset_delete_response removal;
+    } response;
+};
+
+static struct commit_call *create(struct esk_kafka_call *call, size_t partition_count) {
+    struct commit_call *own;
+    ESK_KAFKA_NEW(call, own, 1);
+    ESK_KAFKA_NEW(call, own->batch.items, partition_count);
+    ESK_KAFKA_NEW(call, own->codes, partition_count);
+    own->call = call;
+    return own;
+}
+
+/* Unless its topic was refused. */
+static void add_item(struct commit_call *own, struct esk_commit_item item, int16_t *code) {
+    if (*code == 0) {
+        own->codes[own->batch.count] = code;
+        own->batch.items[own->batch.count++] = item;
+    }
+}
+
+static void fill_codes(const struct commit_call *own, int16_t group_code) {
+    for (size_t i = 0; i < own->batch.count; i++) {
+        enum esk_err err = own->batch.items[i].err;
+        int16_t *code = own->codes[i];
+        *code = esk_kafka_fail(own->call, err, NULL);
+        if (group_code != 0 && err != ESK_ERR_NOT_FOUND) {
+            *code = group_code;
+        } else if (err == ESK_ERR_TOO_LARGE) {
+            *code = ESK_KAFKA_ERR_OFFSET_METADATA_TOO_LARGE;
+        }
+    }
+}
+
+/* --- OffsetCommit --- */
+
+static void committed(struct esk_group_request *request, enum esk_err err) {
+    struct commit_call *own = ESK_CONTAINER(request, struct commit_call, batch.request);
+    if (err == ESK_ERR_NOT_FOUND && own->call->version < UNKNOWN_GROUP_VERSION) {
+        err = ESK_ERR_GENERATION;
+    }
+    fill_codes(own, eski_kafka_group_code(own->call, err, &request->error));
+    esk_kafka_answer(own->call, &own->response.commit);
+}
+
+static void
+add_commits(struct commit_call *own,
+            const struct esk_kafka_offset_commit_request_offset_commit_request_topic *asked,
+            struct esk_kafka_offset_commit_response_offset_commit_response_topic *topic) {
+    struct esk_kafka_offset_commit_response_offset_commit_response_partition *partitions;
+    topic->name = asked->name;
+    topic->topic_id = asked->topic_id;
+    topic->partitions.count = asked->partitions.count;
+    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
+    int16_t code = eski_kafka_commit_topic(own->call, &asked->topic_id, &topic->name);
+    for (int32_t p = 0; p < asked->partitions.count; p++) {
+        const struct esk_kafka_offset_commit_request_offset_commit_request_partition *commit =
+            &asked->partitions.items[p];
+        const struct esk_commit_item item = {
+            .topic = topic->name,
+            .partition = (uint32_t)commit->partition_index,
+            .leader_epoch = commit->committed_leader_epoch,
+            .offset =
+                commit->committed_offset < 0 ? ESK_NO_COMMIT : (uint64_t)commit->committed_offset,
+            .metadata = commit->committed_metadata,
+        };
+        partitions[p].partition_index = commit->partition_index;
+        partitions[p].error_code = code;
+        add_item(own, item, &partitions[p].error_code);
+    }
+}
+
+void esk_kafka_offset_commit(struct esk_kafka_call *call) {
+    const struct esk_kafka_offset_commit_request *request = call->request;
+    size_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        count += (size_t)request->topics.items[t].partitions.count;
+    }
+    struct commit_call *own = create(call, count);
+    struct esk_kafka_offset_commit_response_offset_commit_response_topic *topics;
+    own->response.commit.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
+    own->response.commit.topics.count = request->topics.count;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        add_commits(own, &request->topics.items[t], &topics[t]);
+    }
+    own->batch.request = eski_kafka_group_request(call, request->group_id, committed);
+    own->batch.rule = ESK_COMMIT_FENCED;
+    own->batch.member = (struct esk_member_identity){request->member_id, request->group_instance_id,
+                                                     request->generation_id_or_member_epoch};
+    own->batch.retention_ms =
+        request->retention_time_ms > 0 ? request->retention_time_ms : ESK_COMMIT_EXPIRES;
+    esk_broker_commit_batch(call->broker, &own->batch);
+}
+
+/* --- OffsetDelete --- */
+
+static void removed(struct esk_group_request *request, enum esk_err err) {
+    struct commit_call *own = ESK_CONTAINER(request, struct commit_call, batch.request);
+    own->response.removal.error_code = eski_kafka_group_code(own->call, err, &request->error);
+    if (err == ESK_OK) {
+        fill_codes(own, 0);
+    } else {
+        own->response.removal.topics.count = 0;
+    }
+    esk_kafka_answer(own->call, &own->response.removal);
+}
+
+static void
+add_removals(struct commit_call *own,
+             const struct esk_kafka_offset_delete_request_offset_delete_request_topic *asked,
+             struct esk_kafka_offset_delete_response_offset_delete_response_topic *topic) {
+    struct esk_kafka_offset_delete_response_offset_delete_response_partition *partitions;
+    topic->name = asked->name;
+    topic->partitions.count = asked->partitions.count;
+    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
+    int16_t code = eski_kafka_commit_topic(own->call, NULL, &topic->name);
+    for (int32_t p = 0; p < asked->partitions.count; p++) {
+        partitions[p].partition_index = asked->partitions.items[p].partition_index;
+        partitions[p].error_code = code;
+        const struct esk_commit_item item = {
+            .topic = topic->name,
+            .partition = (uint32_t)partitions[p].partition_index,
+            .offset = ESK_NO_COMMIT,
+        };
+        add_item(own, item, &partitions[p].error_code);
+    }
+}
+
+void esk_kafka_offset_delete(struct esk_kafka_call *call) {
+    const struct esk_kafka_offset_delete_request *request = call->request;
+    size_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        count += (size_t)request->topics.items[t].partitions.count;
+    }
+    struct commit_call *own = create(call, count);
+    struct esk_kafka_offset_delete_response_offset_delete_response_topic *topics;
+    own->response.removal.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
+    own->response.removal.topics.count = request->topics.count;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        add_removals(own, &request->topics.items[t], &topics[t]);
+    }
+    own->batch.request = eski_kafka_group_request(call, request->group_id, removed);
+    own->batch.rule = ESK_COMMIT_REMOVAL;
+    esk_broker_commit_batch(call->broker, &own->batch);
+}

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* OffsetFetch, one group after the other. Versions before 8 have one group, in structs of their
+ * own: their request is put into the later form, and the answer back. */
+#include "broker/groups/views.h"
+#include "broker/topics/topics.h"
+#include "server/kafka/groups/terms_private.h"
+
+#define GROUP_CODE_VERSION 2 /* before, each partition has the group's code */
+#define MANY_GROUPS_VERSION 8
+
+typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_group asked_group;
+typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_topics asked_topic;
+typedef struct esk_kafka_offset_fetch_response_offset_fetch_response_group found_group;
+typedef struct esk_kafka_offset_fetch_response_offset_fetch_response_topics found_topic;
+typedef struct esk_kafka_offset_fetch_response_offset_fetch_response_partitions found_partition;
+
+struct fetch_call {
+    struct esk_kafka_call *call;
+    const asked_group *asked;
+    found_group *found;
+    int32_t count;
+    int32_t next;
+    size_t bytes; /* of the answer so far */
+    struct esk_group_description description;
+};
+
+/* offset NULL: no commit. */
+static found_partition show_offset(struct fetch_call *own, int32_t partition,
+                                   const struct esk_offset_view *offset) {
+    found_partition found = {
+        .partition_index = partition,
+        .committed_offset = -1,
+        .committed_leader_epoch = -1,
+        .metadata = esk_slice_text(""),
+    };
+    own->bytes += sizeof(found);
+    if (offset != NULL) {
+        found.committed_offset = (int64_t)offset->offset;
+        found.committed_leader_epoch = offset->leader_epoch;
+        found.metadata = esk_arena_copy(&own->call->arena, offset->metadata);
+        own->bytes += offset->metadata.size;
+    }
+    return found;
+}
+
+static void show_asked(struct fetch_call *own, const asked_group *asked, found_group *found) {
+    found_topic *topics;
+    found->topics.items = ESK_KAFKA_NEW(own->call, topics, asked->topics.count);
+    found->topics.count = asked->topics.count;
+    for (int32_t t = 0; t < asked->topics.count; t++) {
+        const asked_topic *topic = &asked->topics.items[t];
+        found_partition *partitions;
+        ESK_KAFKA_NEW(own->call, partitions, topic->partition_indexes.count);
+        topics[t] = (found_topic){topic->name, topic->topic_id,
+                                  .partitions = {partitions, topic->partition_indexes.count}};
+        int16_t code = eski_kafka_commit_topic(own->call, &topic->topic_id, &topics[t].name);
+        for (int32_t p = 0; p < topic->partition_indexes.count; p++) {
+            int32_t index = topic->partition_indexes.items[p];
+            if (own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {
+                found->error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+            }
+            if (found->error_code != 0) {
+                code = found->error_code;
+            }
+            partitions[p] =
+                show_offset(own, index,
+                            code != 0 ? NULL
+                                      : esk_group_view_offset(&own->description.view,
+                                                              topics[t].name, (uint32_t)index));
+            partitions[p].error_code = code;
+        }
+    }
+}
+
+static void show_all(struct fetch_call *own, found_group *found) {
+    const struct esk_group_view *view = &own->description.view;
+    found_topic *topics;
+    found_partition *partitions;
+    found->topics.items = ESK_KAFKA_NEW(own->call, topics, view->topic_count);
+    ESK_KAFKA_NEW(own->call, partitions, view->offset_count);
+    for (size_t i = 0; i < view->offset_count;) {
+        const char *name = view->offsets[i].topic;
+        found_topic topic = {.name = esk_arena_copy(&own->call->arena, esk_slice_text(name)),
+                             .partitions.items = &partitions[i]};
+        for (; i < view->offset_count && view->offsets[i].topic == name; i++) {
+            partitions[i] =
+                show_offset(own, (int32_t)view->offsets[i].partition, &view->offsets[i]);
+            topic.partitions.count++;
+        }
+        struct esk_topic_view known;
+        if (esk_broker_topic_find(own->call->broker, topic.name, &known)) {
+            memcpy(topic.topic_id.bytes, known.uuid.bytes, sizeof(topic.topic_id.bytes));
+            topics[found->topics.count++] = topic;
+        }
+    }
+}
+
+/* --- the form with one group --- */
+
+static const asked_group *ask_one(struct esk_kafka_call *call) {
+    const struct esk_kafka_offset_fetch_request *request = call->request;
+    asked_group *group;
+    asked_topic *topics;
+    ESK_KAFKA_NEW(call, group, 1);
+    group->group_id = request->group_id;
+    group->topics.count = request->topics.count;
+    group->topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count + 1);
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        topics[t].name = request->topics.items[t].name;
+        topics[t].partition_indexes.items = request->topics.items[t].partition_indexes.items;
+        topics[t].partition_indexes.count = request->topics.items[t].partition_indexes.count;
+    }
+    return group;
+}
+
+static void answer_one(struct esk_kafka_call *call, const found_group *found) {
+    struct esk_kafka_offset_fetch_response_offset_fetch_response_topic *topics;
+    ESK_KAFKA_NEW(call, topics, found->topics.count);
+    for (int32_t t = 0; t < found->topics.count; t++) {
+        const found_topic *topic = &found->topics.items[t];
+        struct esk_kafka_offset_fetch_response_offset_fetch_response_partition *partitions;
+        topics[t].name = topic->name;
+        topics[t].partitions.count = topic->partitions.count;
+        topics[t].partitions.items = ESK_KAFKA_NEW(call, partitions, topic->partitions.count);
+        for (int32_t p = 0; p < topic->partitions.count; p++) {
+            const found_partition *partition = &topic->partitions.items[p];
+            partitions[p].partition_index = partition->partition_index;
+            partitions[p].committed_offset = partition->committed_offset;
+            partitions[p].committed_leader_epoch = partition->committed_leader_epoch;
+            partitions[p].metadata = partition->metadata;
+            partitions[p].error_code = partition->error_code;
+        }
+    }
+    const struct esk_kafka_offset_fetch_response response = {
+        .topics = {topics, found->topics.count}, .error_code = found->error_code};
+    esk_kafka_answer(call, &response);
+}
+
+/* --- group by group --- */
+
+static void fetch_next(struct fetch_call *own);
+
+static void fetched(struct esk_group_request *request, enum esk_err err) {
+    struct fetch_call *own = ESK_CONTAINER(request, struct fetch_call, description.request);
+    const asked_group *asked = &own->asked[own->next];
+    found_group *found = &own->found[own->next++];
+    bool has_no_commits = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_GROUP_NAME;
+    size_t bytes_before = own->bytes;
+    found->group_id = asked->group_id;
+    found->error_code =
+        eski_kafka_group_code(own->call, has_no_commits ? ESK_OK : err, &request->error);
+    if (asked->topics.count < 0) {
+        show_all(own, found);
+    } else {
+        show_asked(own, asked, found);
+    }
+    if (found->error_code != 0 && own->call->version >= GROUP_CODE_VERSION) {
+        found->topics.count = 0;
+    }
+    esk_kafka_charge(own->call, own->bytes - bytes_before);
+    esk_arena_fini(&own->description.arena);
+    fetch_next(own);
+}
+
+static void fetch_next(struct fetch_call *own) {
+    struct esk_kafka_call *call = own->call;
+    for (; own->next < own->count && own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX; own->next++) {
+        own->found[own->next].group_id = own->asked[own->next].group_id;
+        own->found[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+    }
+    if (own->next < own->count) {
+        own->description.request =
+            eski_kafka_group_request(call, own->asked[own->next].group_id, fetched);
+        esk_broker_group_describe(call->broker, &own->description);
+    } else if (call->version < MANY_GROUPS_VERSION) {
+        answer_one(call, own->found);
+    } else {
+        const struct esk_kafka_offset_fetch_response response = {
+            .groups = {own->found, own->count}};
+        esk_kafka_answer(call, &response);
+    }
+}
+
+void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
+    const struct esk_kafka_offset_fetch_request *request = call->request;
+    bool is_one = call->version < MANY_GROUPS_VERSION;
+    struct fetch_call *own;
+    ESK_KAFKA_NEW(call, own, 1);
+    own->call = call;
+    own->asked = is_one ? ask_one(call) : request->groups.items;
+    own->count = is_one ? 1 : request->groups.count;
+    own->description.scope = (struct esk_view_scope){.offsets = true, .caller = call->caller};
+    ESK_KAFKA_NEW(call, own->found, own->count);
+    fetch_next(own);
+}

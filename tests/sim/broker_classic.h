@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A classic group in the simulation. What must hold over all lives: the members of a generation are
+ * told parts of one and the same assignment, each its own; the group never falls back behind a
+ * generation whose assignment was told; and as long as it is stable in that generation, through
+ * kills and losses of power, it has every member that was told, with what it was told. */
+#ifndef ESK_SIM_BROKER_CLASSIC_H
+#define ESK_SIM_BROKER_CLASSIC_H
+
+#include "broker/groups/classic.h"
+
+#define BK_MEMBERS 3 /* the last one is static */
+#define BK_ID_BYTES 48
+
+struct bs;
+struct bc_client;
+
+struct bk_member {
+    char id[BK_ID_BYTES]; /* empty: none */
+    int32_t generation;
+    enum esk_classic_act next;             /* a heartbeat: it knows its assignment */
+    struct esk_classic_answer joined;      /* the last join's */
+    struct esk_classic_operation *waiting; /* of this life */
+    struct bc_client *canceller;           /* who may still cancel that */
+};
+
+struct bk_model {
+    struct bk_member members[BK_MEMBERS];
+    uint64_t plans;          /* that leaders have made; an assignment is its plan's number */
+    int32_t told_generation; /* the newest */
+    struct esk_u64_map told; /* generation -> plan */
+};
+
+/* One action of a client. */
+void bk_act(struct bc_client *client);
+/* A life of the broker is over. */
+void bk_over(struct bs *bs);
+
+#endif
