@@ -10,7 +10,7 @@ import pytest
 
 from data.stored import Stored
 from harness.broker import ROOT, TIMEOUT_S
-from harness.kafka import versions
+from harness.kafka import batch, records_of, versions
 
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
 ANY = 1
@@ -364,3 +364,52 @@ def test_only_an_admin_sees_and_changes_users(guarded):
     assert delete(kafka)["MatchingAcls"] == listed(kafka) == []
     assert [*codes([delete(kafka), *create(kafka, ADMIN_ACL)]), set_quotas(kafka), quotas(kafka),
             *alter(kafka, credential("bootstrap")), credentials(kafka)] == [31] * 6
+
+
+# Records
+
+
+def send_fetch(kafka, **fields):
+    kafka.send("Fetch", 12, ReplicaId=-1, **fields, Topics=[
+        {"Topic": "orders", "Partitions": [{"PartitionMaxBytes": 1 << 20}]}])
+    return kafka
+
+
+def test_grants_hold_and_a_waiting_fetch_ends_with_its_key_or_grant(guarded, admin):
+    for topic in ("orders", "other"):
+        guarded.admin().create_topic(topic)
+    for end in (lambda key_id: guarded.admin().delete(f"/admin/keys/{key_id}"),
+                lambda key_id: delete(admin, PrincipalFilter=f"User:{key_id}")):
+        key_id, secret = make_key(guarded)
+        kafka = log_in(guarded.kafka(), secret)
+        assert codes([kafka.fetch("orders"), kafka.fetch("other"),
+                      kafka.produce("orders", batch("a"))]) == [0, 29, 29]
+        send_fetch(kafka, MinBytes=1, MaxWaitMs=600000)
+        end(key_id)
+        with pytest.raises(ConnectionError):
+            kafka.receive()
+
+
+def test_a_producer_over_its_quota_is_answered_and_then_waits(guarded):
+    guarded.admin().create_topic("orders")
+    records = batch("x" * 1330)
+    kafka = log_in(guarded.kafka(), make_key(guarded, "a", "write", produce_bytes_per_sec=1000)[1])
+    began = time.monotonic()
+    answer = kafka.call("Produce", 9, Acks=-1, TopicData=[
+        {"Name": "orders", "PartitionData": [{"Records": records}]}])
+    assert answer["ThrottleTimeMs"] == pytest.approx(len(records) - 1000, abs=1)
+    assert len(records_of(kafka.fetch("orders")["Records"])) == 1
+    assert time.monotonic() - began > 0.3
+
+
+def test_a_fetch_makes_a_debt_for_all_connections_and_doors(guarded):
+    guarded.admin().create_topic("orders")
+    for _ in range(2):
+        guarded.admin().produce("orders", "x" * 2000)
+    _, secret = make_key(guarded, consume_bytes_per_sec=10)
+    first, second = (send_fetch(log_in(guarded.kafka(), secret)).receive() for _ in range(2))
+    assert len(records_of(first["Responses"][0]["Partitions"][0]["Records"])) == 1
+    assert second["Responses"] == []
+    assert 100000 < second["ThrottleTimeMs"] <= first["ThrottleTimeMs"] < 210000
+    http = guarded.client(key=secret)
+    assert http.get("/topics/orders/consume?partition=0&offset=0").status == 429

@@ -103,3 +103,9 @@ uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota q
     count(&usage->throttled, 1);
     return (uint32_t)(wait_ns / 1000000 + 1);
 }
+
+uint32_t esk_quota_bound_consume(const struct esk_caller *caller, uint32_t bytes) {
+    const struct esk_usage *usage = usage_of(caller);
+    uint64_t rate = usage != NULL ? usage->consume_rate : 0;
+    return rate != 0 && rate < bytes ? (uint32_t)rate : bytes;
+}

@@ -27,5 +27,7 @@ enum esk_quota { ESK_QUOTA_PRODUCE, ESK_QUOTA_CONSUME };
  * need be. Returns the milliseconds until the debt is paid; 0: there is none. */
 uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
                                uint64_t bytes, uint64_t now_ns);
+/* At most a second of the consume quota, so that one read makes no long debt. */
+uint32_t esk_quota_bound_consume(const struct esk_caller *caller, uint32_t bytes);
 
 #endif

@@ -8,7 +8,7 @@
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_CALL_H
 #define ESK_SERVER_KAFKA_PROTOCOL_CALL_H
 
-#include "broker/access/caller.h"
+#include "broker/access/quotas.h"
 #include "broker/shards/shards.h"
 #include "wire/kafka/codes.h"
 #include "wire/kafka/messages.h"
@@ -80,8 +80,9 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
 
 /* Before the answer: it is the connection's last. The reason goes to the log. */
 void esk_kafka_close_behind(struct esk_kafka_call *call, const char *reason);
-/* Before the answer: the connection's next request begins no sooner than in so long. */
-void esk_kafka_throttle(struct esk_kafka_call *call, uint32_t delay_ms);
+/* Before the answer: draws on the caller's quota. Returns the response's ThrottleTimeMs, for which
+ * the connection's next request waits. */
+int32_t esk_kafka_throttle(struct esk_kafka_call *call, enum esk_quota quota, uint64_t bytes);
 /* Later requests of the same API may begin before this one has ended; answers stay in order. What
  * `request` and `client_id` refer to is gone after it. */
 void esk_kafka_overlap(struct esk_kafka_call *call);

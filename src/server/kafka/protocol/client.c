@@ -107,12 +107,14 @@ void esk_kafka_close_behind(struct esk_kafka_call *call, const char *reason) {
     eski_kafka_client_dismiss(eski_kafka_request_of(call)->client, reason);
 }
 
-void esk_kafka_throttle(struct esk_kafka_call *call, uint32_t delay_ms) {
+int32_t esk_kafka_throttle(struct esk_kafka_call *call, enum esk_quota quota, uint64_t bytes) {
     struct eski_kafka_client *client = eski_kafka_request_of(call)->client;
     struct esk_loop *loop = client->shard->loop;
+    uint32_t delay_ms = esk_quota_charge_wire(call->caller, quota, bytes, esk_loop_now_ns(loop));
     if (delay_ms > 0) {
         client->is_throttled = true;
         esk_timer_start(loop, &client->throttle,
                         esk_loop_now_ns(loop) + (uint64_t)delay_ms * 1000000);
     }
+    return (int32_t)delay_ms;
 }

@@ -3,6 +3,7 @@
  * cache by sendfile. Only for versions below 4 are they read, on the helper, into message sets. */
 #include "server/kafka/records/handlers.h"
 
+#include "broker/access/quotas.h"
 #include "broker/consume/gather.h"
 #include "server/connection/connection.h"
 #include "server/kafka/records/fetch_session_private.h"
@@ -113,6 +114,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
     ESK_KAFKA_NEW(call, data, fetch->list.count);
     const struct eski_fetch_entry *last = NULL;
     uint64_t held_bytes = 0;
+    uint64_t sent_bytes = 0;
     for (size_t i = 0; i < fetch->list.count; i++) {
         struct eski_fetch_entry *entry = fetch->rows[i].entry;
         *data = describe_item(fetch, i);
@@ -124,6 +126,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         if (data->records.size > 0) { /* others come first next time */
             esk_list_remove(&entry->link);
             esk_list_append(fetch->list.entries, &entry->link);
+            sent_bytes += data->records.size;
             held_bytes += bytes_in_memory(&fetch->gather.items[i]);
         }
         if (last == NULL || !is_same_topic(last, entry)) {
@@ -135,6 +138,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         last = entry;
         data++;
     }
+    response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);
     esk_kafka_charge(call, held_bytes);
     esk_kafka_send_records(call, &response, send_item);
     for (size_t i = 0; i < fetch->list.count; i++) {
@@ -237,10 +241,18 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &(struct esk_kafka_fetch_response){.error_code = code});
         return;
     }
+    int32_t debt_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0);
+    if (debt_ms > 0) { /* as in Kafka: no partitions, and no new session */
+        esk_kafka_answer(
+            call, &(struct esk_kafka_fetch_response){
+                      .throttle_time_ms = debt_ms,
+                      .session_id = fetch->list.is_incremental ? fetch->list.session_id : 0});
+        return;
+    }
     struct esk_gather *gather = &fetch->gather;
     gather->count = fetch->list.count;
-    gather->bytes_min = not_negative(request->min_bytes);
-    gather->bytes_max = not_negative(request->max_bytes);
+    gather->bytes_min = esk_quota_bound_consume(call->caller, not_negative(request->min_bytes));
+    gather->bytes_max = esk_quota_bound_consume(call->caller, not_negative(request->max_bytes));
     gather->wait_ms = not_negative(request->max_wait_ms);
     gather->takes_spans =
         call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection);

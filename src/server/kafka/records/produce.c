@@ -5,6 +5,7 @@
  * partition in the order of their arrival, also when the helper had to check some. */
 #include "server/kafka/records/handlers.h"
 
+#include "broker/access/quotas.h"
 #include "broker/produce/append.h"
 #include "broker/shards/place.h"
 #include "server/kafka/protocol/door.h"
@@ -171,6 +172,8 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     for (int32_t i = 0; i < request->topic_data.count; i++) {
         add_topic(call, &request->topic_data.items[i], &topics[i]);
     }
+    produce->response.throttle_time_ms =
+        esk_kafka_throttle(call, ESK_QUOTA_PRODUCE, produce->received_bytes);
     size_t effort = LOOP_EFFORT;
     produce->unchecked = produce->parts;
     if (check_parts(produce, &effort)) {
