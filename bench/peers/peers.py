@@ -80,7 +80,7 @@ class Kafka(Peer):
     def java(self, *arguments):
         return ["java", *JVM, "-cp", str(self.tools / "kafka" / "*"), *arguments]
 
-    def start(self):
+    def start(self, settings=None):
         controller = free_port()
         properties = {
             "process.roles": "broker,controller",
@@ -97,7 +97,7 @@ class Kafka(Peer):
             "log.retention.bytes": 64 << 20,
             "log.segment.delete.delay.ms": 100,
             "log.segment.bytes": 64 << 20,
-        }
+        } | (settings or {})
         if self.flushing:
             properties["log.flush.interval.messages"] = 1
         path = self.folder / "server.properties"
