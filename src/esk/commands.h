@@ -16,6 +16,8 @@ esk_command_function esk_consume;
 esk_command_function esk_group_offsets;
 esk_command_function esk_group_commit;
 esk_command_function esk_topic_tail;
+esk_command_function esk_group_describe;
+esk_command_function esk_group_seek;
 esk_command_function esk_group_list;
 esk_command_function esk_group_delete;
 esk_command_function esk_key_create;

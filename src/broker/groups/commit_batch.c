@@ -9,7 +9,8 @@
 
 #include <stdlib.h>
 
-#define BATCH_BYTES_MAX (12u << 20) /* in memory, which is more than in an entry */
+/* In memory, which is more than in an entry. */
+#define BATCH_BYTES_MAX (ESK_COMMIT_BATCH_MAX * sizeof(struct esk_committed))
 
 struct commit_job {
     struct eski_errand errand;

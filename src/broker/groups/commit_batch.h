@@ -7,6 +7,8 @@
 #include "groups/classic.h"
 #include "groups/commits.h"
 
+#define ESK_COMMIT_BATCH_MAX 200000 /* items without metadata; fewer with some */
+
 /* Who may make the change, and what a refusal is. */
 enum esk_commit_rule {
     /* All items or none, by anybody, unless the group has classic members: ESK_ERR_CONFLICT. */

@@ -5,6 +5,7 @@
 #define ESK_SERVER_HTTP_FAKE_GROUPS_TESTING_H
 
 #include "broker/groups/membership.h"
+#include "broker/progress/progress.h"
 #include "broker/topics/topics.h"
 #include "server/http/fake_broker_testing.h"
 
@@ -52,14 +53,28 @@ void esk_member_operation_fini(struct esk_member_operation *operation) {
     operation->partition_count = 0;
 }
 
-static inline void listing_done(void *context, enum esk_err err) {
-    struct esk_group_listing *listing = context;
-    listing->done(listing, err);
+static inline void group_progress_done(void *context, enum esk_err err) {
+    struct esk_group_progress *progress = context;
+    progress->done(progress, err);
 }
-void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing) {
-    listing->groups = NULL;
-    listing->count = 0;
-    answer_later(shard, listing, ESK_OK, listing_done);
+void esk_broker_group_progress(struct esk_broker_shard *shard,
+                               struct esk_group_progress *progress) {
+    progress->description.view.name = "readers";
+    answer_later(shard, progress, ESK_OK, group_progress_done);
+}
+static inline void group_seek_done(void *context, enum esk_err err) {
+    struct esk_group_seek *seek = context;
+    seek->done(seek, err);
+}
+void esk_broker_group_seek(struct esk_broker_shard *shard, struct esk_group_seek *seek) {
+    answer_later(shard, seek, ESK_OK, group_seek_done);
+}
+static inline void group_totals_done(void *context, enum esk_err err) {
+    struct esk_group_totals *totals = context;
+    totals->done(totals, err);
+}
+void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_totals *totals) {
+    answer_later(shard, totals, ESK_OK, group_totals_done);
 }
 void esk_group_listing_fini(struct esk_group_listing *listing) {
     (void)listing;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Members of consumer groups, groups as a whole, and the reset of commits. */
+/* Members of consumer groups, the deletion of groups, and the reset of commits. */
 #include "broker/groups/membership.h"
 #include "server/http/calls/calls_private.h"
 
@@ -227,78 +227,6 @@ void eski_group_assignment_run(struct esk_request *request) {
 
 void eski_group_delete_run(struct esk_request *request) {
     start(request, esk_broker_group_delete, emptied);
-}
-
-/* --- list --- */
-
-struct list_call {
-    struct esk_request *request;
-    struct esk_group_listing listing;
-};
-
-static void clean_listing(struct esk_request *request) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    esk_group_listing_fini(&call->listing);
-}
-
-/* With those of its topics that the caller may read. */
-static void write_group(struct esk_buffer *out, const struct esk_group_view *view,
-                        const struct esk_caller *caller) {
-    struct esk_json_writer writer = esk_json_writer(out);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "group");
-    esk_json_write_string(&writer, esk_slice_text(view->name));
-    esk_json_write_key(&writer, "members");
-    esk_json_write_uint64(&writer, view->member_count);
-    esk_json_write_key(&writer, "generation");
-    esk_json_write_uint64(&writer, view->generation);
-    esk_json_write_key(&writer, "topics");
-    esk_json_open_array(&writer);
-    for (uint32_t i = 0; i < view->topic_count; i++) {
-        if (esk_caller_may(caller, ESK_ACTION_READ, esk_slice_text(view->topics[i]))) {
-            esk_json_write_text(&writer, view->topics[i]);
-        }
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-}
-
-static bool fill_groups(struct esk_request *request, struct esk_buffer *out) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_group_listing *listing = &call->listing;
-    if (request->position == 0) {
-        esk_buffer_append_text(out, "{\"groups\":[");
-    }
-    while (request->position < listing->count) {
-        if (out->size > ESK_FILL_BYTES / 2) {
-            return false;
-        }
-        if (request->position > 0) {
-            esk_buffer_append_text(out, ",");
-        }
-        write_group(out, &listing->groups[request->position++], &request->caller);
-    }
-    esk_buffer_append_text(out, "]}");
-    return true;
-}
-
-static void listed(struct esk_group_listing *listing, enum esk_err err) {
-    struct esk_request *request = ESK_CONTAINER(listing, struct list_call, listing)->request;
-    if (err) {
-        esk_respond_error(request, err, &listing->error);
-        return;
-    }
-    request->clean = clean_listing;
-    esk_respond_fill(request, fill_groups);
-}
-
-void eski_group_list_run(struct esk_request *request) {
-    struct list_call *call = esk_request_call(request, sizeof *call);
-    call->listing.owner = request->caller.owner;
-    call->listing.admin = request->caller.admin;
-    call->listing.scope.topics = true;
-    call->listing.done = listed;
-    esk_broker_group_list(request->broker, &call->listing);
 }
 
 /* --- reset of commits --- */

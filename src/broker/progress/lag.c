@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How far groups are behind: their views, then a survey of their topics. Partitions that are
+ * deleted in between are left out. */
+#include "broker/access/caller.h"
+#include "broker/progress/survey_private.h"
+#include "groups/consumer_protocol.h"
+
+#include <stdlib.h>
+
+struct lag_job {
+    struct eski_survey survey;
+    union {
+        struct esk_group_description description;
+        struct esk_group_listing listing;
+    };
+    union {
+        struct esk_group_progress *progress;
+        struct esk_group_totals *totals;
+    };
+};
+
+static void destroy(struct lag_job *job) {
+    eski_survey_fini(&job->survey);
+    free(job);
+}
+
+static void survey_topics(struct eski_survey *survey, const struct esk_group_view *view) {
+    for (uint32_t t = 0; t < view->topic_count; t++) {
+        eski_survey_add(survey, esk_slice_text(view->topics[t]));
+    }
+}
+
+/* What was deleted before the group read it does not count. */
+static int64_t partition_lag(const struct esk_offset_query *ends, uint64_t committed) {
+    return (int64_t)(ends->high_watermark -
+                     (committed > ends->start_offset ? committed : ends->start_offset));
+}
+
+static int64_t group_lag(const struct eski_survey *survey, const struct esk_group_view *view) {
+    int64_t sum = 0;
+    for (size_t i = 0; i < view->offset_count; i++) {
+        const struct esk_offset_view *commit = &view->offsets[i];
+        const struct esk_offset_query *ends =
+            eski_survey_find(survey, esk_slice_text(commit->topic), commit->partition);
+        int64_t lag = ends == NULL || ends->err != ESK_OK ? 0 : partition_lag(ends, commit->offset);
+        sum += lag > 0 ? lag : 0;
+    }
+    return view->offset_count == 0 ? ESK_NO_LAG : sum;
+}
+
+/* --- one group --- */
+
+/* By position in the survey; owned. */
+static const struct esk_member_view **find_holders(const struct eski_survey *survey,
+                                                   const struct esk_group_view *view) {
+    const struct esk_member_view **holders =
+        esk_alloc_zeroed(survey->queries.count, sizeof(*holders));
+    for (uint32_t m = 0; m < view->member_count; m++) {
+        struct esk_consumer_topics held =
+            esk_consumer_assignment(view->protocol_type, view->members[m].assignment);
+        while (esk_consumer_topics_next(&held)) {
+            for (uint32_t i = 0; i < held.partition_count; i++) {
+                const struct esk_offset_query *ends =
+                    eski_survey_find(survey, held.name, esk_consumer_partition(&held, i));
+                if (ends != NULL) {
+                    holders[ends - survey->queries.items] = &view->members[m];
+                }
+            }
+        }
+    }
+    return holders;
+}
+
+static void make_rows(struct esk_offset_queries *queries) {
+    struct lag_job *job = ESK_CONTAINER(queries, struct lag_job, survey.queries);
+    struct esk_group_progress *progress = job->progress;
+    const struct esk_group_view *view = &progress->description.view;
+    const struct esk_member_view **holders = find_holders(&job->survey, view);
+    progress->rows = esk_arena_alloc_array(&progress->description.arena, queries->count,
+                                           sizeof(*progress->rows));
+    for (size_t i = 0; i < queries->count; i++) {
+        const struct esk_offset_query *ends = &queries->items[i];
+        const struct esk_offset_view *commit =
+            esk_group_view_offset(view, ends->topic, ends->partition);
+        if (ends->err == ESK_OK) {
+            progress->rows[progress->row_count++] = (struct esk_progress_row){
+                .topic = ends->topic,
+                .partition = ends->partition,
+                .member = holders[i],
+                .commit = commit,
+                .start_offset = ends->start_offset,
+                .high_watermark = ends->high_watermark,
+                .lag = commit == NULL ? 0 : partition_lag(ends, commit->offset),
+            };
+        }
+    }
+    progress->lag = group_lag(&job->survey, view);
+    free(holders);
+    destroy(job);
+    progress->done(progress, ESK_OK);
+}
+
+static void described(struct esk_group_request *request, enum esk_err err) {
+    struct lag_job *job = ESK_CONTAINER(request, struct lag_job, description.request);
+    struct esk_group_progress *progress = job->progress;
+    progress->description = job->description;
+    if (err != ESK_OK) {
+        destroy(job);
+        progress->done(progress, err);
+        return;
+    }
+    survey_topics(&job->survey, &progress->description.view);
+    eski_survey_start(&job->survey, make_rows);
+}
+
+void esk_broker_group_progress(struct esk_broker_shard *shard,
+                               struct esk_group_progress *progress) {
+    const struct esk_caller *caller = progress->caller;
+    struct lag_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    job->survey.shard = shard;
+    job->progress = progress;
+    job->description = (struct esk_group_description){
+        .request = {progress->group, caller->owner, caller->admin, .done = described},
+        .scope = {.members = true, .topics = true, .offsets = true, .caller = caller},
+    };
+    esk_broker_group_describe(shard, &job->description);
+}
+
+/* --- all groups --- */
+
+static void add_up(struct esk_offset_queries *queries) {
+    struct lag_job *job = ESK_CONTAINER(queries, struct lag_job, survey.queries);
+    struct esk_group_totals *totals = job->totals;
+    struct esk_group_listing *listing = &totals->listing;
+    totals->lags = esk_arena_alloc_array(&listing->arena, listing->count, sizeof(*totals->lags));
+    for (size_t i = 0; i < listing->count; i++) {
+        totals->lags[i] = group_lag(&job->survey, &listing->groups[i]);
+    }
+    destroy(job);
+    totals->done(totals, ESK_OK);
+}
+
+static void listed(struct esk_group_listing *listing, enum esk_err err) {
+    struct lag_job *job = ESK_CONTAINER(listing, struct lag_job, listing);
+    struct esk_group_totals *totals = job->totals;
+    totals->listing = *listing;
+    if (err != ESK_OK || !totals->with_lags) {
+        destroy(job);
+        totals->done(totals, err);
+        return;
+    }
+    for (size_t i = 0; i < listing->count; i++) {
+        survey_topics(&job->survey, &listing->groups[i]);
+    }
+    eski_survey_start(&job->survey, add_up);
+}
+
+void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_totals *totals) {
+    struct lag_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    job->survey.shard = shard;
+    job->totals = totals;
+    job->listing = (struct esk_group_listing){
+        .owner = totals->caller->owner,
+        .admin = totals->caller->admin,
+        .scope = {.topics = true, .offsets = totals->with_lags, .caller = totals->caller},
+        .done = listed,
+    };
+    esk_broker_group_list(shard, &job->listing);
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Moving a group: its commits are read, the partitions are asked where the target lies, and the
+ * moves become one batch that holds only if the commits are still as they were read. A dry run
+ * takes the same way up to the entry, so it is refused wherever the real one would be. */
+#include "broker/access/caller.h"
+#include "broker/progress/survey_private.h"
+#include "broker/shards/broker_private.h"
+
+#include <stdlib.h>
+
+struct seek_job {
+    struct esk_group_seek *seek;
+    struct esk_group_description description;
+    struct eski_survey survey;
+    struct esk_commit_batch batch;
+};
+
+static void finish(struct seek_job *job, enum esk_err err) {
+    struct esk_group_seek *seek = job->seek;
+    seek->arena = job->description.arena;
+    eski_survey_fini(&job->survey);
+    free(job);
+    seek->done(seek, err);
+}
+
+static void moved(struct esk_group_request *request, enum esk_err err) {
+    struct seek_job *job = ESK_CONTAINER(request, struct seek_job, batch.request);
+    job->seek->error = request->error;
+    finish(job, err);
+}
+
+static void move(struct seek_job *job) {
+    const struct esk_group_seek *seek = job->seek;
+    for (size_t i = 0; i < seek->move_count; i++) {
+        seek->moves[i].leader_epoch = -1;
+    }
+    job->batch = (struct esk_commit_batch){
+        .request = {seek->group, seek->caller->owner, seek->caller->admin, .done = moved},
+        .rule = ESK_COMMIT_SEEK,
+        .retention_ms = ESK_COMMIT_KEPT,
+        .is_dry_run = seek->is_dry_run,
+        .items = seek->moves,
+        .count = seek->move_count,
+    };
+    esk_broker_commit_batch(job->survey.shard, &job->batch);
+}
+
+static uint64_t target_in(const struct esk_group_seek *seek, const struct esk_offset_query *found) {
+    uint64_t wanted = seek->target == ESK_SEEK_START    ? 0
+                      : seek->target == ESK_SEEK_OFFSET ? (uint64_t)seek->value
+                                                        : found->offset;
+    wanted = wanted > found->start_offset ? wanted : found->start_offset;
+    return wanted < found->high_watermark ? wanted : found->high_watermark;
+}
+
+static void surveyed(struct esk_offset_queries *queries) {
+    struct seek_job *job = ESK_CONTAINER(queries, struct seek_job, survey.queries);
+    struct esk_group_seek *seek = job->seek;
+    seek->moves =
+        esk_arena_alloc_array(&job->description.arena, queries->count, sizeof(*seek->moves));
+    for (size_t i = 0; i < queries->count; i++) {
+        const struct esk_offset_query *found = &queries->items[i];
+        if (found->err != ESK_OK) {
+            finish(job, esk_offset_query_explain(job->survey.shard, found, &seek->error));
+            return;
+        }
+        const struct esk_offset_view *commit =
+            esk_group_view_offset(&job->description.view, found->topic, found->partition);
+        seek->moves[seek->move_count++] = (struct esk_commit_item){
+            .topic = found->topic,
+            .partition = found->partition,
+            .previous = commit == NULL ? ESK_NO_COMMIT : commit->offset,
+            .offset = target_in(seek, found),
+        };
+    }
+    move(job);
+}
+
+/* The named topic, with those of its partitions that are named. */
+static enum esk_err survey_named(struct seek_job *job) {
+    struct esk_group_seek *seek = job->seek;
+    struct esk_offset_queries *queries = &job->survey.queries;
+    eski_survey_add(&job->survey, seek->topic);
+    if (queries->count == 0) {
+        return eski_unknown_topic(seek->topic, &seek->error);
+    }
+    bool *is_named = memset(esk_arena_alloc(&job->description.arena, queries->count),
+                            seek->partition_count == 0, queries->count);
+    for (size_t i = 0; i < seek->partition_count; i++) {
+        if (seek->partitions[i] >= queries->count) {
+            return eski_unknown_partition(seek->topic, seek->partitions[i], &seek->error);
+        }
+        is_named[seek->partitions[i]] = true;
+    }
+    size_t kept = 0;
+    for (size_t p = 0; p < queries->count; p++) {
+        if (is_named[p]) {
+            queries->items[kept++] = queries->items[p];
+        }
+    }
+    queries->count = kept;
+    return ESK_OK;
+}
+
+static void described(struct esk_group_request *request, enum esk_err err) {
+    struct seek_job *job = ESK_CONTAINER(request, struct seek_job, description.request);
+    struct esk_group_seek *seek = job->seek;
+    const struct esk_group_view *view = &job->description.view;
+    seek->error = request->error;
+    for (uint32_t t = 0; t < view->topic_count; t++) {
+        eski_survey_add(&job->survey, esk_slice_text(view->topics[t]));
+    }
+    if (err == ESK_OK && seek->topic.size > 0) {
+        err = survey_named(job);
+    }
+    if (err != ESK_OK) {
+        finish(job, err);
+        return;
+    }
+    for (size_t i = 0; seek->target == ESK_SEEK_TIME && i < job->survey.queries.count; i++) {
+        job->survey.queries.items[i].kind = ESK_OFFSET_TIME;
+        job->survey.queries.items[i].value = seek->value;
+    }
+    eski_survey_start(&job->survey, surveyed);
+}
+
+void esk_broker_group_seek(struct esk_broker_shard *shard, struct esk_group_seek *seek) {
+    struct seek_job *job = esk_alloc_zeroed(1, sizeof(*job));
+    job->seek = seek;
+    job->survey.shard = shard;
+    if (seek->target == ESK_SEEK_MOVES) {
+        move(job);
+        return;
+    }
+    job->description = (struct esk_group_description){
+        .request = {seek->group, seek->caller->owner, seek->caller->admin, .done = described},
+        .scope = {.topics = true, .offsets = true, .topic = seek->topic, .caller = seek->caller},
+    };
+    esk_broker_group_describe(shard, &job->description);
+}

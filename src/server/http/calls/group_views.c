@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The list of groups, and one group with its members and partitions. Answers are made row by row.
+ */
+#include "broker/progress/progress.h"
+#include "server/http/calls/calls_private.h"
+
+#include "groups/consumer_protocol.h"
+#include "model/names.h"
+
+#include <stdlib.h>
+
+/* Kafka's clients chose these bytes; data NULL is null. */
+static void write_label(struct esk_json_writer *writer, const char *key, struct esk_slice bytes) {
+    esk_json_write_key(writer, key);
+    if (bytes.data == NULL || esk_utf8_valid(bytes)) {
+        esk_json_write_string(writer, bytes);
+        return;
+    }
+    char *text = esk_text_format("%.*s", (int)bytes.size, (const char *)bytes.data);
+    esk_json_write_text(writer, text);
+    free(text);
+}
+
+static struct esk_slice null_if_empty(struct esk_slice text) {
+    return text.size == 0 ? esk_slice(NULL, 0) : text;
+}
+
+static void write_number(struct esk_json_writer *writer, const char *key, uint64_t number) {
+    esk_json_write_key(writer, key);
+    esk_json_write_uint64(writer, number);
+}
+
+static void write_if_known(struct esk_json_writer *writer, const char *key, bool is_known,
+                           int64_t number) {
+    esk_json_write_key(writer, key);
+    if (is_known) {
+        esk_json_write_int64(writer, number);
+    } else {
+        esk_json_write_null(writer);
+    }
+}
+
+static void write_standing(struct esk_json_writer *writer, const struct esk_group_view *view,
+                           int64_t lag) {
+    static const char *const kinds[] = {
+        [ESK_GROUP_NO_MEMBERS] = "",
+        [ESK_GROUP_CLASSIC] = "classic",
+        [ESK_GROUP_SERVED] = "served",
+    };
+    static const char *const phases[] = {
+        [ESK_GROUP_EMPTY] = "empty",
+        [ESK_GROUP_JOINING] = "joining",
+        [ESK_GROUP_SYNCING] = "syncing",
+        [ESK_GROUP_STABLE] = "stable",
+    };
+    write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
+    write_label(writer, "state", esk_slice_text(phases[view->phase]));
+    write_if_known(writer, "lag", lag != ESK_NO_LAG, lag);
+}
+
+/* --- the list --- */
+
+struct list_call {
+    struct esk_request *request;
+    struct esk_group_totals totals;
+};
+
+static void clean_list(struct esk_request *request) {
+    struct list_call *call = esk_request_call(request, sizeof *call);
+    esk_group_totals_fini(&call->totals);
+}
+
+static void write_group(struct esk_json_writer *writer, const struct esk_group_totals *totals,
+                        size_t position) {
+    const struct esk_group_view *view = &totals->listing.groups[position];
+    esk_json_open_object(writer);
+    write_label(writer, "group", esk_slice_text(view->name));
+    write_number(writer, "members", view->member_count);
+    write_number(writer, "generation", view->generation);
+    esk_json_write_key(writer, "topics");
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; i < view->topic_count; i++) {
+        esk_json_write_text(writer, view->topics[i]);
+    }
+    esk_json_close_array(writer);
+    if (totals->with_lags) {
+        write_standing(writer, view, totals->lags[position]);
+    }
+    esk_json_close_object(writer);
+}
+
+static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
+    struct list_call *call = esk_request_call(request, sizeof *call);
+    struct esk_json_writer writer = {out, .comma = request->position > 0};
+    if (request->position == 0) {
+        esk_buffer_append_text(out, "{\"groups\":[");
+    }
+    while (request->position < call->totals.listing.count) {
+        write_group(&writer, &call->totals, request->position++);
+        if (out->size > ESK_FILL_BYTES / 2) {
+            return false;
+        }
+    }
+    esk_buffer_append_text(out, "]}");
+    return true;
+}
+
+static void listed(struct esk_group_totals *totals, enum esk_err err) {
+    struct esk_request *request = ESK_CONTAINER(totals, struct list_call, totals)->request;
+    request->clean = clean_list;
+    if (err) {
+        esk_respond_error(request, err, &totals->listing.error);
+    } else {
+        esk_respond_fill(request, fill_list);
+    }
+}
+
+enum esk_err eski_group_list_read(struct esk_request *request, const struct esk_json_value *body,
+                                  struct esk_error *error) {
+    struct list_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter totals = {.name = "totals", .high = 1};
+    (void)body;
+    enum esk_err err = esk_query_read(request, &totals, 1, error);
+    call->totals.with_lags = totals.number == 1;
+    return err;
+}
+
+void eski_group_list_run(struct esk_request *request) {
+    struct list_call *call = esk_request_call(request, sizeof *call);
+    call->totals.caller = &request->caller;
+    call->totals.done = listed;
+    esk_broker_group_totals(request->broker, &call->totals);
+}
+
+/* --- one group --- */
+
+struct group_call {
+    struct esk_request *request;
+    struct esk_group_progress progress;
+    /* How far the answer has come. */
+    struct esk_json_writer writer;
+    uint32_t member;
+    bool is_member_open;
+    struct esk_consumer_topics held; /* of the open member */
+    uint32_t held_position;          /* in the topic at hand */
+    size_t row;
+};
+
+static void clean_group(struct esk_request *request) {
+    struct group_call *call = esk_request_call(request, sizeof *call);
+    esk_group_progress_fini(&call->progress);
+}
+
+static void write_head(struct esk_json_writer *writer, const struct esk_group_progress *progress) {
+    const struct esk_group_view *view = &progress->description.view;
+    esk_json_open_object(writer);
+    write_label(writer, "group", esk_slice_text(view->name));
+    write_standing(writer, view, progress->lag);
+    write_number(writer, "generation", view->generation);
+    write_label(writer, "protocol_type", null_if_empty(view->protocol_type));
+    write_label(writer, "protocol", null_if_empty(view->protocol));
+    esk_json_write_key(writer, "members");
+    esk_json_open_array(writer);
+}
+
+static void open_member(struct esk_json_writer *writer, const struct esk_member_view *member) {
+    struct esk_slice host = member->host;
+    if (host.size > 0 && host.data[0] == '/') { /* as Kafka's tools show it */
+        host = esk_slice(host.data + 1, host.size - 1);
+    }
+    esk_json_open_object(writer);
+    write_label(writer, "member_id", member->id);
+    write_label(writer, "instance_id", member->instance_id);
+    write_label(writer, "client_id", member->client_id);
+    write_label(writer, "host", host);
+    esk_json_write_key(writer, "assignment");
+    esk_json_open_array(writer);
+}
+
+/* One step: a member's head, one of its partitions, or its end. */
+static void write_of_member(struct group_call *call) {
+    const struct esk_group_view *view = &call->progress.description.view;
+    struct esk_json_writer *writer = &call->writer;
+    struct esk_consumer_topics *held = &call->held;
+    if (!call->is_member_open) {
+        open_member(writer, &view->members[call->member]);
+        *held =
+            esk_consumer_assignment(view->protocol_type, view->members[call->member].assignment);
+        call->is_member_open = true;
+    } else if (call->held_position < held->partition_count) {
+        esk_json_open_object(writer);
+        write_label(writer, "topic", held->name);
+        write_number(writer, "partition", esk_consumer_partition(held, call->held_position++));
+        esk_json_close_object(writer);
+    } else if (esk_consumer_topics_next(held)) {
+        bool is_shown = esk_topic_name_check(held->name, NULL) == ESK_OK &&
+                        esk_caller_may(call->progress.caller, ESK_ACTION_READ, held->name);
+        call->held_position = is_shown ? 0 : held->partition_count;
+    } else {
+        esk_json_close_array(writer);
+        esk_json_close_object(writer);
+        call->is_member_open = false;
+        call->member++;
+    }
+}
+
+static void write_row(struct esk_json_writer *writer, const struct esk_progress_row *row) {
+    static const struct esk_offset_view none;
+    const struct esk_offset_view *commit = row->commit != NULL ? row->commit : &none;
+    esk_json_open_object(writer);
+    write_label(writer, "topic", row->topic);
+    write_number(writer, "partition", row->partition);
+    write_label(writer, "member_id", row->member != NULL ? row->member->id : esk_slice(NULL, 0));
+    write_if_known(writer, "committed", row->commit != NULL, (int64_t)commit->offset);
+    write_if_known(writer, "committed_ms", commit->time_ms > 0, commit->time_ms);
+    write_label(writer, "metadata", commit->metadata);
+    write_number(writer, "start_offset", row->start_offset);
+    write_number(writer, "high_watermark", row->high_watermark);
+    write_if_known(writer, "lag", row->commit != NULL, row->lag);
+    esk_json_close_object(writer);
+}
+
+static bool fill_group(struct esk_request *request, struct esk_buffer *out) {
+    struct group_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_group_progress *progress = &call->progress;
+    struct esk_json_writer *writer = &call->writer;
+    writer->buffer = out;
+    if (request->position++ == 0) {
+        write_head(writer, progress);
+    }
+    while (call->member < progress->description.view.member_count) {
+        write_of_member(call);
+        if (out->size > ESK_FILL_BYTES / 2) {
+            return false;
+        }
+    }
+    if (call->row == 0) {
+        esk_json_close_array(writer);
+        esk_json_write_key(writer, "partitions");
+        esk_json_open_array(writer);
+    }
+    while (call->row < progress->row_count) {
+        write_row(writer, &progress->rows[call->row++]);
+        if (out->size > ESK_FILL_BYTES / 2) {
+            return false;
+        }
+    }
+    esk_json_close_array(writer);
+    esk_json_close_object(writer);
+    return true;
+}
+
+static void described(struct esk_group_progress *progress, enum esk_err err) {
+    struct esk_request *request = ESK_CONTAINER(progress, struct group_call, progress)->request;
+    request->clean = clean_group;
+    if (err) {
+        esk_respond_error(request, err, &progress->description.request.error);
+    } else {
+        esk_respond_fill(request, fill_group);
+    }
+}
+
+void eski_group_describe_run(struct esk_request *request) {
+    struct group_call *call = esk_request_call(request, sizeof *call);
+    call->progress.group = request->parameters[0];
+    call->progress.caller = &request->caller;
+    call->progress.done = described;
+    esk_broker_group_progress(request->broker, &call->progress);
+}
