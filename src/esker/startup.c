@@ -3,6 +3,8 @@
  * what was made. The broker recovers before a door listens, so a client that connects is served. */
 #include "esker/startup.h"
 
+#include "backup/backup.h"
+#include "backup/unpack.h"
 #include "broker/broker.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
@@ -37,6 +39,7 @@ struct startup {
     struct esk_loop **loops;
     struct esk_certificates *certificates; /* NULL: no TLS */
     struct esk_counter certificate_expiry_ns;
+    struct esk_backups *backups;
     struct esk_broker *broker;
     struct esk_http *http;
     struct esk_es01 *es01;                    /* NULL: off */
@@ -121,6 +124,26 @@ static enum esk_err check_data_folder(const struct startup *startup, struct esk_
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
         return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a folder", path);
     }
+    return esk_backup_check_unpacked(path, error);
+}
+
+/* The backup that --restore names, or NULL. */
+static const char *backup_to_restore(const struct startup *startup) {
+    return startup->options->values[ESK_OPTION_RESTORE].text;
+}
+
+static enum esk_err restore(const struct startup *startup, struct esk_error *error) {
+    const char *folder = startup->options->values[ESK_OPTION_DATA_DIR].text;
+    int64_t time_ms;
+    esk_stop_task_begin();
+    enum esk_err err =
+        esk_backup_unpack(startup->platform, backup_to_restore(startup), folder, &time_ms, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "--restore %s", backup_to_restore(startup));
+        return err;
+    }
+    ESK_LOG(startup->log, ESK_LOG_INFO, "unpacked", "the backup is whole; opening it",
+            esk_field_u64("time_ms", (uint64_t)time_ms));
     return ESK_OK;
 }
 
@@ -131,7 +154,9 @@ static bool asks_for_keys(const struct startup *startup) {
 static enum esk_err start_broker(struct startup *startup, struct esk_error *error) {
     struct esk_broker_options options;
     esk_broker_options_init(&options);
-    options.platform = startup->platform;
+    startup->backups =
+        esk_backups_create(startup->platform, startup->options->values[ESK_OPTION_DATA_DIR].text);
+    options.platform = esk_backups_platform(startup->backups);
     options.loops = startup->loops;
     options.shard_count = startup->shard_count;
     options.data_folder = startup->options->values[ESK_OPTION_DATA_DIR].text;
@@ -176,6 +201,7 @@ static void read_origins(struct startup *startup, struct esk_http_options *optio
 static void make_http(struct startup *startup) {
     struct esk_http_options options;
     esk_http_options_init(&options);
+    options.backups = startup->backups;
     options.platform = startup->platform;
     options.broker = startup->broker;
     options.shard_count = startup->shard_count;
@@ -343,10 +369,18 @@ static enum esk_err start(struct startup *startup, struct esk_error *error) {
     if (err == ESK_OK) {
         err = check_data_folder(startup, error);
     }
+    if (err == ESK_OK && backup_to_restore(startup)) {
+        err = restore(startup, error);
+    }
     if (err == ESK_OK) {
         err = start_broker(startup, error);
     }
+    if (backup_to_restore(startup)) {
+        esk_stop_task_end();
+        return err;
+    }
     if (err == ESK_OK && esk_stop_open()) {
+        esk_backups_tidy(startup->backups);
         err = open_doors(startup, error);
     }
     if (err == ESK_OK && !esk_stop_asked()) {
@@ -400,6 +434,7 @@ static void end(struct startup *startup) {
         esk_stop_fail(&error);
         end_at_once();
     }
+    esk_backups_destroy(startup->backups);
     stop_loops(startup);
     esk_certificates_release(startup->certificates);
 #ifdef ESK_TEST_HOOKS

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -28,6 +29,7 @@ static struct {
     void *day_context;
     const struct esk_log *log;
     pthread_t thread;
+    atomic_bool has_task;
 } stop = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
 /* SIGUSR1 is ours: a failure wakes the signal thread with it, which then counts the time. */
@@ -130,7 +132,7 @@ static void *wait_for_signals(void *context) {
                     esk_field_text("signal", signal_name(number)));
             if (is_starting()) { /* nobody was answered, and a start may be broken off anywhere */
                 esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "within the start", NULL, 0);
-                end(ESK_EXIT_CLEAN);
+                end(atomic_load(&stop.has_task) ? ESK_EXIT_FAILURE : ESK_EXIT_CLEAN);
             }
         }
     }
@@ -156,6 +158,14 @@ void esk_stop_serve(const struct esk_log *log) {
     stop.log = log;
     stop.serves = true;
     pthread_mutex_unlock(&stop.mutex);
+}
+
+void esk_stop_task_begin(void) {
+    atomic_store(&stop.has_task, true);
+}
+
+void esk_stop_task_end(void) {
+    ask(false);
 }
 
 void esk_stop_fail(const struct esk_error *error) {

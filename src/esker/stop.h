@@ -29,6 +29,11 @@ enum esk_err esk_stop_begin(struct esk_error *error);
 /* From here on a stop has something to do. The log is borrowed for ever. */
 void esk_stop_serve(const struct esk_log *log);
 
+/* For a run that has one task and opens no door. From _begin on, a signal that breaks it off is a
+ * failure; _end asks for the end. */
+void esk_stop_task_begin(void);
+void esk_stop_task_end(void);
+
 /* Before the first door opens: false when the end was asked for already. Until then the first
  * signal to stop ends the process at once: a start may take long, and can be broken off anywhere.
  */

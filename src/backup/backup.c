@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From an image to an archive, on the worker. Nothing is read ahead of the client. */
+#include "backup/watch_private.h"
+
+#include "base/assert.h"
+#include "base/list.h"
+
+#include <stdlib.h>
+
+#define STEPS_MAX 4 /* of one read: a block or a folder each */
+
+struct job {
+    struct esk_backup backup;
+    struct esk_backups *backups;
+    struct esk_loop *loop;
+    struct esk_mail mail;
+    void (*done)(void *context);
+    void *context;
+    struct eski_image *image; /* NULL: not taken yet, or dropped */
+    size_t next;              /* of its entries */
+    uint8_t *block;
+};
+
+/* --- on the worker --- */
+
+static void put_frame(struct job *job, enum esk_archive_kind kind, uint64_t number,
+                      struct esk_slice bytes) {
+    esk_archive_write(&(struct esk_archive_frame){kind, number, bytes}, &job->backup.checksum,
+                      &job->backup.bytes);
+}
+
+static enum esk_err take_image(struct job *job) {
+    struct esk_backups *backups = job->backups;
+    if (atomic_load(&backups->image)) {
+        return esk_fail(&job->backup.error, ESK_ERR_CONFLICT, "another backup is running");
+    }
+    pthread_rwlock_wrlock(&backups->lock);
+    enum esk_err err =
+        eski_image_create(backups->inner, backups->data_folder, &job->image, &job->backup.error);
+    atomic_store(&backups->image, err ? NULL : job->image); /* the instant */
+    pthread_rwlock_unlock(&backups->lock);
+    uint8_t time[sizeof(int64_t)];
+    esk_store_u64(time, (uint64_t)esk_wall_ms(backups->inner));
+    put_frame(job, ESK_ARCHIVE_BEGIN, job->image->total_bytes, esk_slice(time, sizeof(time)));
+    return err;
+}
+
+static void drop_image(struct job *job) {
+    if (job->image) {
+        atomic_store(&job->backups->image, NULL);
+        pthread_rwlock_wrlock(&job->backups->lock); /* who still uses it has done so then */
+        pthread_rwlock_unlock(&job->backups->lock);
+        eski_image_destroy(job->image);
+        job->image = NULL;
+    }
+}
+
+/* Journals are made of zeros, which need not travel. */
+static struct esk_slice without_last_zeros(const uint8_t *block, size_t size) {
+    while (size >= sizeof(uint64_t) && esk_load_u64(block + size - sizeof(uint64_t)) == 0) {
+        size -= sizeof(uint64_t);
+    }
+    return esk_slice(block, size);
+}
+
+static enum esk_err put_next(struct job *job) {
+    if (job->next == job->image->count) {
+        put_frame(job, ESK_ARCHIVE_END, 0, esk_slice(NULL, 0));
+        job->backup.is_whole = true;
+        return ESK_OK;
+    }
+    struct eski_image_entry *entry = &job->image->entries[job->next];
+    if (entry->is_folder) {
+        put_frame(job, ESK_ARCHIVE_FOLDER, 0, esk_slice_text(entry->name));
+        job->next++;
+        return ESK_OK;
+    }
+    uint64_t position = entry->read_upto;
+    size_t size;
+    enum esk_err err = eski_image_read(job->image, entry, job->block, &size, &job->backup.error);
+    if (err) {
+        return err;
+    }
+    if (position == 0) {
+        put_frame(job, ESK_ARCHIVE_FILE, entry->size, esk_slice_text(entry->name));
+    }
+    if (size) {
+        put_frame(job, ESK_ARCHIVE_DATA, position, without_last_zeros(job->block, size));
+    }
+    job->next += entry->read_upto == entry->size;
+    return ESK_OK;
+}
+
+static void on_read_done(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    job->done(job->context);
+}
+
+static void on_read(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_backup *backup = &job->backup;
+    backup->bytes.size = 0;
+    backup->err = job->image ? ESK_OK : take_image(job);
+    for (int i = 0; i < STEPS_MAX && !backup->err && !backup->is_whole; i++) {
+        backup->err = put_next(job);
+    }
+    if (backup->err || backup->is_whole) {
+        drop_image(job);
+    }
+    mail->run = on_read_done;
+    esk_post(&job->loop->executor, mail);
+}
+
+static void on_destroy(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    drop_image(job);
+    esk_buffer_fini(&job->backup.bytes);
+    free(job->block);
+    free(job);
+}
+
+static void on_tidy(struct esk_mail *mail) {
+    const struct esk_backups *backups = ESK_CONTAINER(mail, struct esk_backups, tidying);
+    char *path = esk_text_format("%s/" ESKI_IMAGE_FOLDER, backups->data_folder);
+    eski_tree_remove(path);
+    free(path);
+}
+
+/* --- in a loop --- */
+
+struct esk_backup *esk_backup_create(struct esk_backups *backups, struct esk_loop *loop,
+                                     void (*done)(void *context), void *context) {
+    struct job *job = esk_alloc(sizeof(*job));
+    *job = (struct job){.backups = backups, .loop = loop, .done = done, .context = context};
+    job->block = eski_block_create();
+    esk_buffer_init(&job->backup.bytes);
+    return &job->backup;
+}
+
+static void post_to_worker(struct esk_backup *backup, void (*run)(struct esk_mail *mail)) {
+    struct job *job = ESK_CONTAINER(backup, struct job, backup);
+    job->mail.run = run;
+    esk_post(job->backups->worker, &job->mail);
+}
+
+void esk_backup_read(struct esk_backup *backup) {
+    ESK_ASSERT(!backup->err);
+    ESK_ASSERT(!backup->is_whole);
+    post_to_worker(backup, on_read);
+}
+
+void esk_backup_destroy(struct esk_backup *backup) {
+    post_to_worker(backup, on_destroy);
+}
+
+/* --- in the main thread --- */
+
+struct esk_backups *esk_backups_create(struct esk_platform *inner, const char *data_folder) {
+    struct esk_backups *backups = esk_alloc_zeroed(1, sizeof(*backups));
+    backups->platform.ops = &eski_watch_ops;
+    backups->inner = inner;
+    backups->data_folder = data_folder;
+    backups->worker = esk_worker_create(inner, "backup", 1);
+    pthread_rwlockattr_t kind; /* or a busy broker would never let the instant come */
+    pthread_rwlockattr_init(&kind);
+    pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&backups->lock, &kind);
+    pthread_rwlockattr_destroy(&kind);
+    return backups;
+}
+
+void esk_backups_destroy(struct esk_backups *backups) {
+    if (backups) {
+        esk_worker_destroy(backups->inner, backups->worker);
+        pthread_rwlock_destroy(&backups->lock);
+        free(backups);
+    }
+}
+
+struct esk_platform *esk_backups_platform(struct esk_backups *backups) {
+    return &backups->platform;
+}
+
+void esk_backups_tidy(struct esk_backups *backups) {
+    backups->tidying.run = on_tidy;
+    esk_post(backups->worker, &backups->tidying);
+}

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Copy on write. A block is read from the live file by whoever needs it first, the backup or a
+ * writer, under the entry's lock. Live files are read around the page cache: they may be written
+ * that way, and consumers have better use for it. */
+#include "backup/image_private.h"
+
+#include "base/assert.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define FREE_BYTES_MIN (UINT64_C(128) << 20) /* below it the disk's room is the broker's */
+
+uint8_t *eski_block_create(void) {
+    uint8_t *block = aligned_alloc(ESK_FILE_ALIGNMENT, ESKI_BLOCK_BYTES);
+    ESK_ASSERT(block);
+    return block;
+}
+
+/* Notes err if it is the first failure; returns the first, with its text. */
+static enum esk_err settle(struct eski_image *image, enum esk_err err, struct esk_error *error) {
+    pthread_mutex_lock(&image->lock);
+    if (image->err) {
+        err = image->err;
+        *error = image->error;
+    } else if (err) {
+        image->err = err;
+        image->error = *error;
+    }
+    pthread_mutex_unlock(&image->lock);
+    return err;
+}
+
+static enum esk_err check_room(const struct eski_image *image, struct esk_error *error) {
+    uint64_t free_bytes;
+    uint64_t total_bytes;
+    enum esk_err err =
+        esk_path_space(image->platform, image->folder, &free_bytes, &total_bytes, error);
+    return err || free_bytes >= FREE_BYTES_MIN
+               ? err
+               : esk_fail(error, ESK_ERR_NO_SPACE,
+                          "the disk has no room for what changes during the backup");
+}
+
+void eski_image_note_removal(struct eski_image *image) {
+    struct esk_error error;
+    (void)settle(image, check_room(image, &error), &error);
+}
+
+/* Whoever changes a file looks first, so the first look finds its size at the instant. */
+static enum esk_err look(const struct eski_image *image, struct eski_image_entry *entry,
+                         struct esk_error *error) {
+    if (entry->is_set_aside) {
+        return ESK_OK;
+    }
+    char *path = eski_image_path(image, entry, "");
+    struct stat status = {0};
+    enum esk_err err =
+        stat(path, &status) == 0 ? ESK_OK : esk_fail_errno(error, ESK_ERR_IO, errno, "%s", path);
+    entry->size = (uint64_t)status.st_size;
+    entry->is_set_aside = esk_alloc_zeroed(entry->size / ESKI_BLOCK_BYTES + 1, sizeof(bool));
+    free(path);
+    return err;
+}
+
+static size_t block_size(const struct eski_image_entry *entry, uint64_t position) {
+    return entry->size - position < ESKI_BLOCK_BYTES ? entry->size - position : ESKI_BLOCK_BYTES;
+}
+
+static enum esk_err read_block_as(const struct eski_image *image,
+                                  const struct eski_image_entry *entry, unsigned flags,
+                                  uint64_t position, uint8_t *block, struct esk_error *error) {
+    bool is_old = entry->is_set_aside[position / ESKI_BLOCK_BYTES];
+    char *path = eski_image_path(image, entry, is_old ? ".old" : "");
+    struct esk_file *file = NULL;
+    size_t got = 0;
+    enum esk_err err =
+        esk_file_open(image->platform, path, ESK_FILE_READ | (is_old ? 0 : flags), &file, error);
+    err = err ? err : esk_file_read(file, block, ESKI_BLOCK_BYTES, position, 0, &got, error);
+    if (err == ESK_OK && got < block_size(entry, position)) {
+        err = esk_fail(error, ESK_ERR_CORRUPT, "%s was cut during the backup", entry->name);
+    }
+    esk_file_close(file);
+    free(path);
+    return err;
+}
+
+static enum esk_err read_block(const struct eski_image *image, const struct eski_image_entry *entry,
+                               uint64_t position, uint8_t *block, struct esk_error *error) {
+    enum esk_err err = read_block_as(image, entry, ESK_FILE_DIRECT, position, block, error);
+    return err == ESK_ERR_UNSUPPORTED ? read_block_as(image, entry, 0, position, block, error)
+                                      : err;
+}
+
+static enum esk_err set_aside(const struct eski_image *image, struct eski_image_entry *entry,
+                              uint64_t position, struct esk_error *error) {
+    char *path = eski_image_path(image, entry, ".old");
+    uint8_t *block = eski_block_create();
+    struct esk_file *file = NULL;
+    enum esk_err err = check_room(image, error);
+    err = err ? err : read_block(image, entry, position, block, error);
+    err =
+        err ? err
+            : esk_file_open(image->platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
+    err = err ? err
+              : esk_file_write(file, &(struct esk_slice){block, block_size(entry, position)}, 1,
+                               position, error);
+    entry->is_set_aside[position / ESKI_BLOCK_BYTES] = true;
+    esk_file_close(file);
+    free(block);
+    free(path);
+    return err;
+}
+
+void eski_image_preserve(struct eski_image *image, int descriptor, uint64_t from, uint64_t to) {
+    struct esk_error error;
+    struct stat status = {0};
+    enum esk_err err = fstat(descriptor, &status) == 0
+                           ? ESK_OK
+                           : esk_fail_errno(&error, ESK_ERR_IO, errno, "fstat");
+    struct eski_image_entry *entry = eski_image_find(image, status.st_ino);
+    if (settle(image, err, &error) != ESK_OK || !entry) {
+        return;
+    }
+    pthread_mutex_lock(&entry->lock);
+    err = look(image, entry, &error);
+    to = to < entry->size ? to : entry->size;
+    from = from > entry->read_upto ? from : entry->read_upto;
+    for (; err == ESK_OK && from < to; from += ESKI_BLOCK_BYTES) {
+        from -= from % ESKI_BLOCK_BYTES;
+        if (!entry->is_set_aside[from / ESKI_BLOCK_BYTES]) {
+            err = set_aside(image, entry, from, &error);
+        }
+    }
+    (void)settle(image, err, &error);
+    pthread_mutex_unlock(&entry->lock);
+}
+
+static void let_go(const struct eski_image *image, const struct eski_image_entry *entry,
+                   const char *ending) {
+    struct esk_error error;
+    char *path = eski_image_path(image, entry, ending);
+    (void)esk_path_remove(image->platform, path, &error);
+    free(path);
+}
+
+enum esk_err eski_image_read(struct eski_image *image, struct eski_image_entry *entry,
+                             uint8_t *block, size_t *size, struct esk_error *error) {
+    ESK_ASSERT(!entry->is_folder);
+    pthread_mutex_lock(&entry->lock);
+    enum esk_err err = look(image, entry, error);
+    err = err ? err : read_block(image, entry, entry->read_upto, block, error);
+    *size = block_size(entry, entry->read_upto);
+    entry->read_upto += *size;
+    pthread_mutex_unlock(&entry->lock);
+    if (entry->read_upto == entry->size) {
+        let_go(image, entry, "");
+        let_go(image, entry, ".old");
+    }
+    return settle(image, err, error); /* after the read: writers stop preserving at a failure */
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From a backup to a data folder. It is unpacked in restore.tmp, and moves up when all of it was
+ * found right and is on the disk. Main thread, before the broker starts; blocks. */
+#ifndef ESK_BACKUP_UNPACK_H
+#define ESK_BACKUP_UNPACK_H
+
+#include "platform/platform.h"
+
+/* `path` may be a pipe, or - for standard input. The folder is empty or not there, else
+ * ESK_ERR_CONFLICT; a backup that is refused leaves it empty. *time_ms: the backup's instant. */
+enum esk_err esk_backup_unpack(struct esk_platform *platform, const char *path,
+                               const char *data_folder, int64_t *time_ms, struct esk_error *error);
+/* ESK_ERR_CONFLICT: unpacking into the folder has begun and not ended. */
+enum esk_err esk_backup_check_unpacked(const char *data_folder, struct esk_error *error);
+
+#endif

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* esk backup: the broker's archive goes to a file, and is checked on its way. */
+#include "esk/commands.h"
+#include "esk/interrupt.h"
+#include "esk/moment.h"
+#include "esk/output_file.h"
+#include "esk/progress.h"
+#include "esk/terminal.h"
+#include "wire/backup/archive.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+struct checking {
+    struct esk_session *session;
+    const char *path;
+    struct esk_archive_reader reader;
+    struct esk_progress progress;
+};
+
+static int check_bytes(struct checking *checking, struct esk_slice bytes) {
+    struct esk_archive_reader *reader = &checking->reader;
+    struct esk_error error;
+    if (esk_archive_feed(reader, bytes, &error) != ESK_OK) {
+        return esk_complain(ESK_EXIT_FAILED, "%s: %s", checking->path, error.text);
+    }
+    checking->progress.total = reader->total_bytes;
+    esk_progress_show(&checking->progress, reader->done_bytes, 0, reader->position);
+    return ESK_EXIT_DONE;
+}
+
+/* Leaves what there is to say in the session's output. */
+static int check_end(const struct checking *checking) {
+    const struct esk_archive_reader *reader = &checking->reader;
+    struct esk_buffer *out = &checking->session->out;
+    struct esk_error error;
+    char time[ESK_MOMENT_TEXT_BYTES];
+    esk_progress_clear();
+    if (esk_archive_finish(reader, &error) != ESK_OK) {
+        return esk_complain(ESK_EXIT_FAILED, "%s: %s", checking->path, error.text);
+    }
+    if (checking->session->is_json) {
+        esk_buffer_format(
+            out, "{\"time_ms\":%" PRId64 ",\"files\":%" PRIu64 ",\"size_bytes\":%" PRIu64 "}\n",
+            reader->time_ms, reader->file_count, reader->position);
+    } else {
+        esk_buffer_format(out, "the backup of %s is whole: %" PRIu64 " files in %s\n",
+                          esk_moment_text(reader->time_ms, time), reader->file_count,
+                          esk_figure_size(reader->position).text);
+    }
+    return ESK_EXIT_DONE;
+}
+
+static int check_file(struct checking *checking) {
+    const char *path = checking->path;
+    uint8_t bytes[65536];
+    int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    int code = ESK_EXIT_DONE;
+    for (ssize_t count;
+         code == ESK_EXIT_DONE && (count = fd < 0 ? -1 : read(fd, bytes, sizeof(bytes))) != 0;) {
+        code = count < 0 ? esk_complain(ESK_EXIT_FAILED, "%s: %s", path, strerror(errno))
+                         : check_bytes(checking, esk_slice(bytes, (size_t)count));
+    }
+    if (fd > STDIN_FILENO) {
+        close(fd);
+    }
+    code = code == ESK_EXIT_DONE ? check_end(checking) : code;
+    return code == ESK_EXIT_DONE ? esk_session_flush(checking->session) : code;
+}
+
+static int download(struct checking *checking, struct esk_output_file *file) {
+    struct esk_session *session = checking->session;
+    struct esk_http_answer *answer = &session->client.answer;
+    struct esk_error error;
+    enum esk_err err =
+        esk_http_client_send(&session->client, "POST", "/admin/backup", esk_slice("", 0), &error);
+    session->was_reached = err == ESK_OK;
+    for (err = err ? err : ESK_ERR_AGAIN; err == ESK_ERR_AGAIN && !esk_interrupted();) {
+        err = esk_http_client_pull(&session->client, session->client.timeout_ms, &error);
+        if (answer->status == 200) {
+            struct esk_slice bytes = esk_buffer_slice(&answer->body);
+            answer->body.size = 0;
+            if (check_bytes(checking, bytes) != ESK_EXIT_DONE ||
+                esk_output_file_write(file, bytes) != ESK_EXIT_DONE) {
+                return ESK_EXIT_FAILED;
+            }
+        }
+    }
+    if (err != ESK_OK) {
+        return esk_interrupted() ? ESK_EXIT_FAILED : esk_session_complain(session, err, &error);
+    }
+    if (answer->status != 200) {
+        struct esk_json_value root;
+        memset(esk_buffer_grow(&answer->body, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
+        (void)esk_session_read(session, answer, &root);
+        return ESK_EXIT_FAILED;
+    }
+    return check_end(checking);
+}
+
+static int make_file(struct checking *checking) {
+    struct esk_output_file file;
+    int code = esk_output_file_open(&file, checking->path, 0600);
+    esk_interrupt_begin();
+    code = code == ESK_EXIT_DONE ? esk_output_file_keep(&file, 0) : code;
+    code = code == ESK_EXIT_DONE ? download(checking, &file) : code;
+    code = code == ESK_EXIT_DONE ? esk_output_file_finish(&file) : code;
+    code = code == ESK_EXIT_DONE ? esk_output_file_report(&file, checking->session)
+                                 : esk_complain(code, "no backup was made");
+    esk_output_file_close(&file, false);
+    return code;
+}
+
+int esk_backup_command(struct esk_session *session) {
+    struct checking checking = {
+        .session = session,
+        .path = session->arguments->arguments[0],
+        .progress = esk_progress_begin(session->shows_progress, 0, 0),
+    };
+    esk_archive_reader_init(&checking.reader);
+    int code = esk_arguments_given(session->arguments, "check") ? check_file(&checking)
+                                                                : make_file(&checking);
+    esk_archive_reader_fini(&checking.reader);
+    return code;
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "wire/backup/archive.h"
+
+#include "base/assert.h"
+#include "base/hash.h"
+
+#include <inttypes.h>
+
+#define MAGIC "ESKBACKP"
+#define MAGIC_BYTES 8
+#define VERSION 1
+#define PREAMBLE_BYTES 12
+
+enum { AT_CHECKSUM = 0, AT_KIND = 4, AT_SIZE = 8, AT_NUMBER = 12, HEAD_BYTES = 20 };
+
+void esk_archive_write(const struct esk_archive_frame *frame, uint32_t *checksum,
+                       struct esk_buffer *out) {
+    ESK_ASSERT(frame->bytes.size <= ESK_ARCHIVE_BYTES_MAX);
+    if (frame->kind == ESK_ARCHIVE_BEGIN) {
+        esk_buffer_append_text(out, MAGIC);
+        esk_buffer_u32(out, VERSION);
+    }
+    size_t size = HEAD_BYTES + frame->bytes.size;
+    uint8_t *at = esk_buffer_grow(out, size);
+    esk_store_u32(at + AT_KIND, frame->kind);
+    esk_store_u32(at + AT_SIZE, (uint32_t)frame->bytes.size);
+    esk_store_u64(at + AT_NUMBER, frame->number);
+    if (frame->bytes.size) {
+        memcpy(at + HEAD_BYTES, frame->bytes.data, frame->bytes.size);
+    }
+    *checksum = esk_crc32c(*checksum, at + AT_KIND, size - AT_KIND);
+    esk_store_u32(at + AT_CHECKSUM, *checksum);
+    out->size += size;
+}
+
+void esk_archive_reader_init(struct esk_archive_reader *reader) {
+    *reader = (struct esk_archive_reader){0};
+    esk_buffer_init(&reader->pending);
+}
+
+void esk_archive_reader_fini(struct esk_archive_reader *reader) {
+    esk_buffer_fini(&reader->pending);
+}
+
+static enum esk_err refuse_as_damaged(const struct esk_archive_reader *reader, const char *why,
+                                      struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_CORRUPT, "the backup is damaged at byte %" PRIu64 ": %s",
+                    reader->position, why);
+}
+
+/* None of its parts is empty or begins with a dot. */
+static bool is_name(struct esk_slice name) {
+    uint8_t before = '/';
+    for (size_t i = 0; i < name.size; before = name.data[i++]) {
+        if (name.data[i] == '\0' ||
+            (before == '/' && (name.data[i] == '/' || name.data[i] == '.'))) {
+            return false;
+        }
+    }
+    return before != '/' && name.size <= ESK_ARCHIVE_NAME_BYTES_MAX;
+}
+
+static bool may_follow(const struct esk_archive_reader *reader,
+                       const struct esk_archive_frame *frame) {
+    if (reader->last_kind == 0) {
+        return frame->kind == ESK_ARCHIVE_BEGIN && frame->bytes.size == sizeof(int64_t);
+    }
+    if (frame->kind == ESK_ARCHIVE_FOLDER || frame->kind == ESK_ARCHIVE_FILE) {
+        return is_name(frame->bytes) && frame->number <= INT64_MAX;
+    }
+    if (frame->kind == ESK_ARCHIVE_DATA) {
+        return frame->number >= reader->file_position && frame->number < reader->file_size &&
+               frame->bytes.size <= reader->file_size - frame->number;
+    }
+    return frame->kind == ESK_ARCHIVE_END || frame->kind == ESK_ARCHIVE_FAILED;
+}
+
+static void count_frame(struct esk_archive_reader *reader, const struct esk_archive_frame *frame) {
+    bool is_data = frame->kind == ESK_ARCHIVE_DATA;
+    uint64_t reached = is_data ? frame->number + frame->bytes.size : reader->file_size;
+    reader->done_bytes += reached - reader->file_position;
+    reader->file_position = is_data ? reached : 0;
+    if (!is_data) {
+        reader->file_size = frame->kind == ESK_ARCHIVE_FILE ? frame->number : 0;
+    }
+    if (frame->kind == ESK_ARCHIVE_BEGIN) {
+        reader->total_bytes = frame->number;
+        reader->time_ms = (int64_t)esk_load_u64(frame->bytes.data);
+    }
+    reader->file_count += frame->kind == ESK_ARCHIVE_FILE;
+    reader->last_kind = frame->kind;
+}
+
+static enum esk_err take_frame(struct esk_archive_reader *reader, struct esk_error *error) {
+    const uint8_t *at = reader->pending.data;
+    const struct esk_archive_frame frame = {
+        .kind = (enum esk_archive_kind)esk_load_u32(at + AT_KIND),
+        .number = esk_load_u64(at + AT_NUMBER),
+        .bytes = esk_slice(at + HEAD_BYTES, reader->pending.size - HEAD_BYTES),
+    };
+    reader->checksum = esk_crc32c(reader->checksum, at + AT_KIND, reader->pending.size - AT_KIND);
+    if (reader->checksum != esk_load_u32(at + AT_CHECKSUM)) {
+        return refuse_as_damaged(reader, "a checksum is wrong", error);
+    }
+    if (!may_follow(reader, &frame)) {
+        return refuse_as_damaged(reader, "a frame has a wrong kind, name or position", error);
+    }
+    if (frame.kind == ESK_ARCHIVE_FAILED) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker gave the backup up: %.*s",
+                        (int)frame.bytes.size, (const char *)frame.bytes.data);
+    }
+    count_frame(reader, &frame);
+    return reader->visit ? reader->visit(reader, &frame, error) : ESK_OK;
+}
+
+static enum esk_err check_preamble(const uint8_t *at, struct esk_error *error) {
+    uint32_t version = esk_load_u32(at + MAGIC_BYTES);
+    if (memcmp(at, MAGIC, MAGIC_BYTES) != 0) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "it is no backup of Esker");
+    }
+    return version == VERSION
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_VERSION,
+                          "the backup has version %" PRIu32 ", and this program reads %d", version,
+                          VERSION);
+}
+
+/* Of what is pending, as far as that is known. */
+static uint64_t whole_size(const struct esk_archive_reader *reader) {
+    if (reader->position == 0) {
+        return PREAMBLE_BYTES;
+    }
+    return reader->pending.size < HEAD_BYTES
+               ? HEAD_BYTES
+               : HEAD_BYTES + (uint64_t)esk_load_u32(reader->pending.data + AT_SIZE);
+}
+
+enum esk_err esk_archive_feed(struct esk_archive_reader *reader, struct esk_slice bytes,
+                              struct esk_error *error) {
+    struct esk_buffer *pending = &reader->pending;
+    enum esk_err err = ESK_OK;
+    while (bytes.size && err == ESK_OK) {
+        if (reader->last_kind == ESK_ARCHIVE_END) {
+            return refuse_as_damaged(reader, "something follows its end", error);
+        }
+        if (whole_size(reader) > HEAD_BYTES + ESK_ARCHIVE_BYTES_MAX) {
+            return refuse_as_damaged(reader, "a frame is too large", error);
+        }
+        size_t size = whole_size(reader) - pending->size;
+        size = size < bytes.size ? size : bytes.size;
+        esk_buffer_append(pending, bytes.data, size);
+        bytes = esk_slice(bytes.data + size, bytes.size - size);
+        if (pending->size == whole_size(reader)) {
+            err =
+                reader->position ? take_frame(reader, error) : check_preamble(pending->data, error);
+            reader->position += pending->size;
+            pending->size = 0;
+        }
+    }
+    return err;
+}
+
+enum esk_err esk_archive_finish(const struct esk_archive_reader *reader, struct esk_error *error) {
+    return reader->last_kind == ESK_ARCHIVE_END
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CORRUPT, "the backup is cut off after %" PRIu64 " bytes",
+                          reader->position + reader->pending.size);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The reader of backups: on the input as it is, and on frames made of it, whose checksums are
+ * right. What it lets through must be safe to unpack. */
+#include "base/assert.h"
+#include "wire/backup/archive.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static enum esk_err visit(struct esk_archive_reader *reader, const struct esk_archive_frame *frame,
+                          struct esk_error *error) {
+    (void)error;
+    if (frame->kind == ESK_ARCHIVE_DATA) {
+        ESK_ASSERT(reader->file_count > 0);
+        ESK_ASSERT(frame->number + frame->bytes.size <= reader->file_size);
+    } else if (frame->kind == ESK_ARCHIVE_FILE || frame->kind == ESK_ARCHIVE_FOLDER) {
+        ESK_ASSERT(!strchr("./", frame->bytes.data[0]));
+        ESK_ASSERT(!memmem(frame->bytes.data, frame->bytes.size, "/..", 3));
+    }
+    return ESK_OK;
+}
+
+static void read_archive(struct esk_slice bytes) {
+    struct esk_archive_reader reader;
+    struct esk_error error;
+    esk_archive_reader_init(&reader);
+    reader.visit = visit;
+    if (esk_archive_feed(&reader, bytes, &error) == ESK_OK) {
+        (void)esk_archive_finish(&reader, &error);
+    }
+    esk_archive_reader_fini(&reader);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct esk_buffer made;
+    uint32_t checksum = 0;
+    esk_buffer_init(&made);
+    for (size_t at = 0; at + 3 <= size && at + 3 + data[at + 2] <= size; at += 3u + data[at + 2]) {
+        const struct esk_archive_frame frame = {(enum esk_archive_kind)data[at],
+                                                (uint64_t)data[at + 1] - 1,
+                                                esk_slice(data + at + 3, data[at + 2])};
+        esk_archive_write(&frame, &checksum, &made);
+    }
+    read_archive(esk_slice(data, size));
+    read_archive(esk_buffer_slice(&made));
+    esk_buffer_fini(&made);
+    return 0;
+}
