@@ -137,8 +137,8 @@ static void a_wrong_value_says_which_why_and_what_is_allowed(void **state) {
     assert_refused(PARSE("--flush-interval=-1s"), "not a duration");
     assert_refused(PARSE("--flush-interval=18446744073709551617s"), "not a duration");
     assert_refused(PARSE("--flush-interval=18446744073709551615d"), "not a duration");
-    assert_refused(PARSE("--memory=1.5GiB"), "--memory '1.5GiB': not a size");
-    assert_refused(PARSE("--memory=64mib"), "not a size");
+    assert_refused(PARSE("--memory=1,5GiB"), "--memory '1,5GiB': not a size");
+    assert_refused(PARSE("--memory=64mbit"), "not a size");
     assert_refused(PARSE("--shards", "0"), "--shards '0': too small; allowed is 1 to 256");
     assert_refused(PARSE("--shards", "2x"), "not a whole number");
     assert_refused(PARSE("--log-level", "loud"), "allowed is error|warn|info|debug");

@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness.broker import esker_binary
+from harness.broker import esk_binary, esker_binary
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
@@ -270,3 +270,37 @@ def test_a_stop_does_not_wait_for_room(make_broker, data_root):
     numbers = [int(record["value"].split("-")[0]) for record in found["records"]]
     assert numbers[:len(stalled.writer.acknowledged)] == stalled.writer.acknowledged
     assert len(numbers) - len(stalled.writer.acknowledged) in (0, 1), "the one in the stalled write"
+
+
+def test_esk_produce_waits_for_room(small_disk, make_broker):
+    broker = make_broker("--shards", "1", data_dir=small_disk / "data")
+    client = broker.client()
+    for name in ("large", "t"):
+        client.create_topic(name, 1, segment_bytes=4 << 20)
+    Writer("large").until(client, 507)
+    lines = [f"{i:0100000}" for i in range(300)]
+    file = small_disk.parent / "lines"
+    file.write_text("\n".join(lines))
+    with subprocess.Popen([esk_binary(), "--server", broker.url, "produce", "t", file],
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert b"trying again" in process.stderr.readline()
+        assert client.delete("/topics/large").status == 200
+        assert process.communicate()[0] == b"300 records written\n"
+    assert client.values("t") == lines
+
+
+def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
+    broker = make_broker("--shards", "1", data_dir=small_disk / "data")
+    client = broker.client()
+    client.create_topic("large", 1, segment_bytes=4 << 20)
+    Writer("large").until(client, 507)
+    connection = broker.client().connection
+    connection.request("POST", "/admin/backup")
+    backup = connection.getresponse()
+    folder = max(broker.data_dir.glob("groups/*/*.segment")).parent
+    assert client.delete("/topics/large").status == 200
+    while folder.exists():
+        assert client.get("/healthz").status == 200
+    assert b"no room for what changes" in backup.read()[-100:]
+    client.create_topic("t")
+    Writer("t").until(client, 200)

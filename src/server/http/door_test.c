@@ -233,7 +233,7 @@ static void large_bodies_and_answers_pass(void **state) {
     esk_buffer_init(&expected);
     esk_buffer_format(&expected,
                       "{\"records\":[{\"partition\":0,\"offset\":0,\"timestamp_ms\":1763500000000,"
-                      "\"key\":null,\"value\":\"%s\"}],\"next_offset\":1,\"high_watermark\":1}",
+                      "\"key\":null,\"value\":\"%s\"}],\"next_offset\":1,\"high_watermark\":1}\n",
                       value.data);
     assert_int_equal(strlen(found + 4), expected.size);
     assert_memory_equal(found + 4, expected.data, expected.size);
