@@ -1,12 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* esk consume --binary: the same output as over HTTP, from the records of libesker. Following asks
- * again and again with a short pause, since the binary protocol has no answer that waits. */
+ * again and again with a short pause. */
 #include "esk/binary.h"
 #include "esk/consume_private.h"
+
+#include <esker/records.h>
 
 #define ANSWER_RECORDS_MAX 10000
 #define ANSWER_BYTES_MAX (8 * 1024 * 1024)
 #define FOLLOW_PAUSE_MS 50
+
+/* Only --format shows them here, so they may stay in their order. */
+static void take_headers(const struct esk_client_message *message, struct esk_arena *arena,
+                         struct esk_tool_record *record) {
+    struct esk_client_header header;
+    size_t count = 0;
+    for (size_t at = 0; esk_client_header_next(message, &at, &header);) {
+        count++;
+    }
+    esk_arena_reset(arena);
+    record->headers = esk_arena_alloc_array(arena, count + 1, sizeof(*record->headers));
+    for (size_t at = 0; esk_client_header_next(message, &at, &header);) {
+        record->headers[record->header_count++] = (struct esk_record_header){
+            esk_slice(header.name, header.name_size), esk_slice(header.value, header.value_size)};
+    }
+}
 
 static int print_batch(struct eski_consuming *consuming, struct eski_reading *reading,
                        const struct esk_client_batch *batch) {
@@ -15,13 +33,16 @@ static int print_batch(struct eski_consuming *consuming, struct eski_reading *re
     }
     for (size_t i = 0; i < batch->count; i++) {
         const struct esk_client_message *message = &batch->messages[i];
-        const struct esk_tool_record record = {
+        struct esk_tool_record record = {
             .partition = message->partition,
             .offset = (int64_t)message->offset,
             .timestamp_ms = message->timestamp_ms,
             .key = esk_slice(message->key, message->key_size),
             .value = esk_slice(message->value, message->value_size),
         };
+        if (consuming->printer.format) {
+            take_headers(message, &consuming->printer.arena, &record);
+        }
         if (consuming->printer.form == ESK_PRINT_TEXT && !esk_tool_record_is_text(&record)) {
             eski_consume_stop(consuming, reading);
             return ESK_EXIT_DONE;
@@ -39,8 +60,14 @@ int eski_consume_binary(struct eski_consuming *consuming, struct eski_reading *r
     struct esk_client_batch batch;
     struct esk_client_error error;
     uint64_t most = consuming->left < ANSWER_RECORDS_MAX ? consuming->left : ANSWER_RECORDS_MAX;
-    if (esk_client_consume(consuming->binary, consuming->topic, reading->partition, reading->offset,
-                           (uint32_t)most, ANSWER_BYTES_MAX, &batch, &error) != ESK_CLIENT_OK) {
+    const struct esk_client_read read = {consuming->topic, reading->partition, reading->offset,
+                                         (uint32_t)most,   ANSWER_BYTES_MAX,   0};
+    enum esk_client_code result =
+        consuming->printer.format
+            ? esk_client_fetch(consuming->binary, &read, &batch, &error)
+            : esk_client_consume(consuming->binary, read.topic, read.partition, read.offset,
+                                 read.max_records, read.max_bytes, &batch, &error);
+    if (result != ESK_CLIENT_OK) {
         return esk_binary_complain(consuming->session, &error);
     }
     reading->end = batch.high_watermark;
@@ -53,6 +80,7 @@ int eski_consume_binary_follow(struct eski_consuming *consuming) {
         if (eski_member_is_outdated(consuming->member)) {
             return ESKI_CONSUME_OUTDATED;
         }
+        (void)eski_consume_widen(consuming);
         uint64_t before = consuming->printed;
         is_any_left = false;
         for (size_t i = 0; i < consuming->reading_count && consuming->left; i++) {

@@ -175,7 +175,7 @@ static bool is_any_left(const struct following *following) {
     return is_any && following->consuming->left;
 }
 
-int eski_consume_follow(struct eski_consuming *consuming) {
+static int follow_readings(struct eski_consuming *consuming) {
     size_t count =
         consuming->reading_count < CONNECTIONS_MAX ? consuming->reading_count : CONNECTIONS_MAX;
     struct following following = {.consuming = consuming, .count = count};
@@ -191,11 +191,21 @@ int eski_consume_follow(struct eski_consuming *consuming) {
     }
     int code = connect_followers(&following);
     while (following.is_lost || (code == ESK_EXIT_DONE && is_any_left(&following))) {
-        code = following.is_lost ? come_back(&following) : turn(&following);
+        code = following.is_lost               ? come_back(&following)
+               : eski_consume_widen(consuming) ? ESKI_CONSUME_OUTDATED
+                                               : turn(&following);
     }
     for (size_t i = 0; i < count; i++) {
         esk_http_client_fini(&following.followers[i].client);
     }
     free(following.followers);
+    return code;
+}
+
+int eski_consume_follow(struct eski_consuming *consuming) {
+    int code;
+    do {
+        code = follow_readings(consuming);
+    } while (code == ESKI_CONSUME_OUTDATED && !consuming->member);
     return code;
 }

@@ -8,7 +8,7 @@
 
 #include <esker/client.h>
 
-/* Beside enum esk_exit: reading ends, since the member has to ask for its partitions again. */
+/* Beside enum esk_exit: reading ends, to begin again with other partitions. */
 #define ESKI_CONSUME_OUTDATED (-1)
 
 struct eski_reading {
@@ -36,6 +36,7 @@ struct eski_consuming {
     int pipe_bytes;        /* what the output's pipe held before; 0: nothing was changed */
     struct eski_reading *readings;
     size_t reading_count;
+    uint64_t counted_ms; /* when the topic's partitions were */
 };
 
 /* Finds the partitions that --partition names, or all, and where --offset begins; enum esk_exit.
@@ -43,6 +44,9 @@ struct eski_consuming {
 int eski_consume_init(struct eski_consuming *consuming, struct esk_session *session,
                       const char *group);
 int eski_consume_fini(struct eski_consuming *consuming, int code);
+/* For who follows all partitions: every few seconds, adds readings for new ones. true: it has, and
+ * all readings have moved. */
+bool eski_consume_widen(struct eski_consuming *consuming);
 /* Moves each reading up to the group's commit; enum esk_exit. */
 int eski_consume_from_commits(struct eski_consuming *consuming, struct esk_retry *retry);
 /* Reads the partitions to their ends, or follows them; enum esk_exit. */

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define COUNTED_EVERY_MS 5000
+
 /* What --offset says. */
 struct start {
     enum { AT_OFFSET, BEFORE_END, AT_TIME } kind;
@@ -70,6 +72,43 @@ static int choose_partitions(struct eski_consuming *consuming, const struct esk_
     consuming->readings = chosen;
     consuming->reading_count = count;
     return code;
+}
+
+/* 0: the broker does not tell now, which reading will notice too. */
+static size_t count_partitions(const struct eski_consuming *consuming) {
+    struct esk_session *session = consuming->session;
+    struct esk_json_value root;
+    struct esk_json_value partitions;
+    struct esk_error error;
+    bool was_sent;
+    char *path = esk_path("/topics/", consuming->topic, "");
+    enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
+    free(path);
+    err = err ? err
+              : esk_json_document_parse(session->document,
+                                        esk_buffer_slice(&session->client.answer.body), &root,
+                                        &error);
+    return err == ESK_OK && esk_json_find(&root, "partitions", &partitions)
+               ? esk_json_count(&partitions)
+               : 0;
+}
+
+bool eski_consume_widen(struct eski_consuming *consuming) {
+    if (consuming->group || esk_steady_ms() < consuming->counted_ms + COUNTED_EVERY_MS ||
+        esk_arguments_given(consuming->session->arguments, "partition")) {
+        return false;
+    }
+    size_t count = count_partitions(consuming);
+    consuming->counted_ms = esk_steady_ms();
+    if (count <= consuming->reading_count) {
+        return false;
+    }
+    consuming->readings = esk_realloc(consuming->readings, count * sizeof(*consuming->readings));
+    for (size_t i = consuming->reading_count; i < count; i++) {
+        consuming->readings[i] = (struct eski_reading){.partition = (uint32_t)i};
+    }
+    consuming->reading_count = count;
+    return true;
 }
 
 int eski_consume_from_commits(struct eski_consuming *consuming, struct esk_retry *retry) {
@@ -168,6 +207,7 @@ int eski_consume_init(struct eski_consuming *consuming, struct esk_session *sess
         .session = session,
         .topic = session->arguments->arguments[0],
         .group = group,
+        .counted_ms = esk_steady_ms(),
         .left = most->count ? most->number : UINT64_MAX,
     };
     int code = esk_printer_init(&consuming->printer, session);

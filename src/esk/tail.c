@@ -79,13 +79,16 @@ static bool is_any_left(const struct eski_tailing *tailing, bool *is_lost) {
     return is_any && tailing->left;
 }
 
-static int tail(struct eski_tailing *tailing) {
+static int tail(struct eski_tailing *tailing, struct eski_consuming *consuming) {
     int pause_ms = PAUSE_MS_MIN;
     uint64_t before = tailing->left;
     bool is_lost = false;
     int code = ESK_EXIT_DONE;
     bool is_whole = true;
     for (bool is_first = true; is_any_left(tailing, &is_lost); is_first = false) {
+        if (!is_lost && eski_consume_widen(consuming)) {
+            return ESKI_CONSUME_OUTDATED;
+        }
         if (is_lost && !is_first) {
             if (!tailing->is_away) {
                 tailing->is_away = true;
@@ -107,7 +110,7 @@ static int tail(struct eski_tailing *tailing) {
     return tailing->has_failed ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
 }
 
-static int tail_streams(struct eski_tailing *tailing, const struct eski_consuming *consuming) {
+static int tail_streams(struct eski_tailing *tailing, struct eski_consuming *consuming) {
     tailing->count = consuming->reading_count;
     tailing->streams = esk_alloc_zeroed(tailing->count + 1, sizeof(*tailing->streams));
     for (size_t i = 0; i < tailing->count; i++) {
@@ -119,8 +122,11 @@ static int tail_streams(struct eski_tailing *tailing, const struct eski_consumin
         esk_http_client_init(&stream->client, &tailing->session->server,
                              tailing->session->client.timeout_ms);
     }
-    int code = tail(tailing);
+    int code = tail(tailing, consuming);
+    consuming->left = tailing->left;
     for (size_t i = 0; i < tailing->count; i++) {
+        (void)esk_number_read(tailing->streams[i].from, ESK_TOOL_INTEGER,
+                              &consuming->readings[i].offset);
         esk_buffer_fini(&tailing->streams[i].data);
         esk_http_client_fini(&tailing->streams[i].client);
     }
@@ -143,7 +149,7 @@ int esk_topic_tail(struct esk_session *session) {
             eski_consume_go_on(&consuming, reading, reading->end, false);
         }
     }
-    if (code == ESK_EXIT_DONE) {
+    for (bool goes_on = code == ESK_EXIT_DONE; goes_on; goes_on = code == ESKI_CONSUME_OUTDATED) {
         code = consuming.reading_count > STREAMS_MAX ? eski_consume_follow(&consuming)
                                                      : tail_streams(&tailing, &consuming);
     }

@@ -107,6 +107,8 @@ def test_the_format_is_that_of_kcat(broker, client):
             "7 0 0 k %s a=1,a=NULL\n8 0 1   \n"
     assert broker.esk("consume", "t", "--format", r"%t%%%K\t%S\x41\0").stdout == \
         "t%1\t2A\0t%-1\t-1A\0"
+    assert broker.esk("--binary-server", broker.door("binary"), "consume", "t", "-b",
+                      "--format", "%h").stdout == "a=1,a=NULL"
     assert broker.esk("consume", "t", "-n1", "--format", "%R%s").stdout == "\0\0\0\2%s"
     for wrong in ("%", "%x", "\\", r"\x4"):
         assert broker.esk("consume", "t", "--format", wrong, check=False).returncode == 2
