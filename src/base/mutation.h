@@ -36,6 +36,7 @@
     X(NUMBERED_NOT_IN_SNAPSHOT, "a snapshot leaves the windows of Kafka's producers out")          \
     X(REPEAT_WRITTEN_TWICE, "a Kafka producer's batch is judged by what is applied alone")         \
     X(REPEAT_BEFORE_DURABLE, "a repeated batch is answered before its original is durable")        \
+    X(LAST_BATCH_GOES, "compaction leaves no batch that reaches the log's end")                    \
     X(TRIM_BEFORE_DURABLE, "a trim is answered before it is durable")                              \
     X(RETENTION_BY_WALL_CLOCK, "the age of segments follows the machine's clock wherever it goes") \
     X(LARGE_RETRY_UNKNOWN, "a large request is forgotten in part, and refused when it comes "      \

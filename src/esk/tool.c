@@ -22,6 +22,7 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_TOPIC_CONFIG] = esk_topic_config_command,
     [ESK_TOOL_TOPIC_ADD_PARTITIONS] = esk_topic_add_partitions,
     [ESK_TOOL_TOPIC_DELETE] = esk_topic_delete,
+    [ESK_TOOL_TOPIC_TRIM] = esk_topic_trim,
     [ESK_TOOL_PRODUCE] = esk_produce,
     [ESK_TOOL_CONSUME] = esk_consume,
     [ESK_TOOL_GROUP_OFFSETS] = esk_group_offsets,

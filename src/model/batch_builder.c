@@ -117,3 +117,13 @@ void esk_batch_builder_abandon(struct esk_batch_builder *builder) {
     esk_block_release(builder->block);
     builder->block = NULL;
 }
+
+void esk_batch_builder_mark(struct esk_batch_builder *builder, uint32_t position,
+                            uint8_t attributes) {
+    ESK_ASSERT(position >= ESK_BATCH_HEADER_BYTES && position < builder->block->size);
+    uint8_t *length = builder->block->data + position;
+    while (*length & 0x80) {
+        length++;
+    }
+    length[1] = attributes;
+}

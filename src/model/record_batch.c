@@ -177,7 +177,7 @@ static bool next_record(struct esk_record_iterator *iterator, struct esk_record 
         return false;
     }
     const uint8_t *end = at + size;
-    at++; /* attributes: not used by any version */
+    record->attributes = *at++;
     if (!varint64(&at, end, &record->timestamp_delta) ||
         !varint32(&at, end, &record->offset_delta) || !sized_bytes(&at, end, true, &record->key) ||
         !sized_bytes(&at, end, true, &record->value) ||

@@ -39,6 +39,9 @@
  * timestamps stay base + delta. */
 #define ESK_BATCH_DELETE_HORIZON 0x40
 
+/* In a record's attributes, which Kafka's clients pass over: its null came as an empty value. */
+#define ESK_RECORD_CAME_EMPTY 0x40
+
 struct esk_batch_header {
     int64_t base_offset;
     uint32_t size_bytes; /* of the whole batch: 12 + its length field; at least 61 */
@@ -129,6 +132,7 @@ struct esk_record {
     struct esk_slice key;
     struct esk_slice value;
     struct esk_reader headers;
+    uint8_t attributes;
 };
 
 struct esk_record_header {
@@ -185,6 +189,9 @@ void esk_batch_builder_begin(struct esk_batch_builder *builder, int64_t timestam
 enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk_slice key,
                                    struct esk_slice value, const struct esk_record_header *headers,
                                    int32_t header_count);
+/* Sets the attributes of the record that was added when the block had `position` bytes. */
+void esk_batch_builder_mark(struct esk_batch_builder *builder, uint32_t position,
+                            uint8_t attributes);
 /* The finished batch (base offset 0, leader epoch -1: esk_batch_patch sets them); returns owned,
  * the builder is empty then. */
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compaction of sealed segments: the newest record of each key stays, older ones go, and tombstones
- * (null or empty values) go some time after the first pass over them. Records without a key stay,
- * all offsets stay.
+ * (null values, and empty ones below a mark) go some time after the first pass over them. Records
+ * without a key stay, all offsets stay.
  *
  * A round is: note in a key map where each key of a range is newest (esk_compaction_map), then
  * write the segments up to that range's end anew, in ascending order, each durable before the next
@@ -29,6 +29,10 @@ struct esk_compaction_filter {
     uint64_t map_end; /* offsets below it are in the map, or lie in what was compacted before */
     int64_t now_ms;
     int64_t tombstone_retention_ms;
+    uint64_t empty_stays_from; /* from this offset on an empty value is no tombstone */
+    /* A batch that ends here stays, if need be without records: Kafka's consumers move on only by
+     * batches, and wait for the log's end. */
+    uint64_t log_end;
     int64_t written_ms; /* the newest record of the segments; 0: as the records that stay say */
     struct esk_buffer inflated; /* scratch, as the rest */
     struct esk_buffer kept;
@@ -46,7 +50,7 @@ struct esk_compaction_outcome {
     int64_t horizon_ms;     /* when its tombstones may go, or ESK_HORIZON_NONE */
 };
 /* The batch is whole and its CRC right. What stays of a compressed batch is compressed the same
- * way. A batch's last offset becomes that of its last record. ESK_ERR_CORRUPT: it is not what it
+ * way. Its last offset stays. ESK_ERR_CORRUPT: it is not what it
  * claims; ESK_ERR_TOO_LARGE: it would be too large to be read. */
 enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
                                          struct esk_slice batch,

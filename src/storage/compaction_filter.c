@@ -15,12 +15,11 @@ struct verdict {
     bool stamp;         /* it begins now */
     bool tombstones;    /* some stay */
     int32_t count;      /* of what stays */
-    int32_t last_delta;
     int64_t timestamp_ms;
 };
 
 void esk_compaction_filter_init(struct esk_compaction_filter *filter) {
-    *filter = (struct esk_compaction_filter){0};
+    *filter = (struct esk_compaction_filter){.empty_stays_from = UINT64_MAX};
     esk_buffer_init(&filter->inflated);
     esk_buffer_init(&filter->kept);
     esk_buffer_init(&filter->records);
@@ -50,6 +49,12 @@ static int64_t horizon_of(const struct esk_compaction_filter *filter,
     return horizon_ms;
 }
 
+static bool is_tombstone(const struct esk_compaction_filter *filter,
+                         const struct esk_record *record, uint64_t offset) {
+    return record->key.data != NULL && record->value.size == 0 &&
+           (record->value.data == NULL || offset < filter->empty_stays_from);
+}
+
 static bool stays(const struct esk_compaction_filter *filter, const struct verdict *verdict,
                   const struct esk_record *record, struct esk_hash128 hash, uint64_t offset) {
     if (record->key.data == NULL ||
@@ -59,7 +64,7 @@ static bool stays(const struct esk_compaction_filter *filter, const struct verdi
     if (esk_key_map_has_newer(filter->map, hash, offset)) {
         return false;
     }
-    bool over = record->value.size == 0 && verdict->horizon_ms <= filter->now_ms;
+    bool over = is_tombstone(filter, record, offset) && verdict->horizon_ms <= filter->now_ms;
     if (over) {
         ESK_REACHED(COMPACTION_TOMBSTONE);
     }
@@ -75,7 +80,7 @@ static enum esk_err judge(struct esk_compaction_filter *filter, struct esk_slice
     struct eski_ahead ahead = eski_ahead(filter->map, records, header->record_count);
     int64_t last_delta = -1;
     verdict->horizon_ms = horizon_of(filter, header, &verdict->stamp);
-    verdict->timestamp_ms = INT64_MIN;
+    verdict->timestamp_ms = -1;
     filter->kept.size = 0;
     while (esk_record_next(&iterator, &record)) {
         if (record.offset_delta <= last_delta || record.offset_delta > header->last_offset_delta) {
@@ -90,8 +95,7 @@ static enum esk_err judge(struct esk_compaction_filter *filter, struct esk_slice
         }
         int64_t timestamp_ms = esk_record_timestamp_ms(header, &record);
         verdict->count++;
-        verdict->last_delta = record.offset_delta;
-        verdict->tombstones |= record.key.data != NULL && record.value.size == 0;
+        verdict->tombstones |= is_tombstone(filter, &record, offset);
         verdict->timestamp_ms =
             timestamp_ms > verdict->timestamp_ms ? timestamp_ms : verdict->timestamp_ms;
     }
@@ -150,8 +154,10 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
     struct esk_buffer *batch = &filter->batch;
     batch->size = 0;
     esk_buffer_append(batch, old, ESK_BATCH_HEADER_BYTES);
-    enum esk_err err =
-        esk_compress(esk_batch_codec(header), esk_buffer_slice(&filter->records), batch, error);
+    enum esk_err err = verdict->count == 0
+                           ? ESK_OK
+                           : esk_compress(esk_batch_codec(header),
+                                          esk_buffer_slice(&filter->records), batch, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -162,9 +168,14 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
     }
     uint8_t *at = batch->data;
     esk_store_u32(at + ESK_BATCH_AT_LENGTH, (uint32_t)batch->size - ESK_BATCH_LENGTH_BYTES);
-    esk_store_u32(at + ESK_BATCH_AT_LAST_DELTA, (uint32_t)verdict->last_delta);
     esk_store_u32(at + ESK_BATCH_AT_RECORD_COUNT, (uint32_t)verdict->count);
     esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP, (uint64_t)verdict->timestamp_ms);
+    if (verdict->count == 0) { /* a bare head */
+        esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES,
+                      header->attributes &
+                          (uint16_t) ~(ESK_BATCH_CODEC_MASK | ESK_BATCH_DELETE_HORIZON));
+        esk_store_u64(at + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)verdict->timestamp_ms);
+    }
     if (verdict->stamp) {
         esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES,
                       header->attributes | (uint16_t)ESK_BATCH_DELETE_HORIZON);
@@ -203,11 +214,13 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         ((header->attributes & ESK_BATCH_DELETE_HORIZON) != 0 || verdict.stamp)) {
         outcome->horizon_ms = verdict.horizon_ms < 0 ? 0 : verdict.horizon_ms;
     }
-    if (outcome->removed == 0 && !verdict.stamp) {
+    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
+    bool goes = verdict.count == 0 && (end != filter->log_end || ESK_MUTATED(LAST_BATCH_GOES));
+    if (outcome->removed == 0 && !verdict.stamp && !goes) {
         return ESK_OK;
     }
     outcome->changed = true;
-    if (verdict.count == 0) {
+    if (goes) {
         outcome->batch = esk_slice(NULL, 0);
         return ESK_OK;
     }

@@ -154,7 +154,7 @@ static void add_segment(struct log *log) {
     assert_int_equal(esk_segment_sync(segment, NULL), ESK_OK);
     assert_int_equal(esk_index_build(segment, base, bytes.size, &index, NULL), ESK_OK);
     const struct esk_segment_summary summary = {
-        base, log->end, bytes.size, log->now_ms + 50, ESK_HORIZON_NONE, 0};
+        base, log->end, bytes.size, log->now_ms + 50, ESK_HORIZON_NONE, 0, 0};
     assert_int_equal(esk_segment_seal(storage, GROUP, segment, &summary, &index, NULL), ESK_OK);
     assert_int_equal(esk_segment_sync_names(storage, GROUP, NULL), ESK_OK);
     log->inputs[log->count++] =
@@ -258,6 +258,9 @@ static void expect_segment(const struct log *log, const struct esk_compaction_in
             expect_record(log, &header, &record, offset++);
         }
         assert_false(iterator.failed);
+        while (offset <= (uint64_t)(header.base_offset + header.last_offset_delta)) {
+            assert_true(log->records[offset++].gone);
+        }
         assert_int_equal(offset, header.base_offset + header.last_offset_delta + 1);
         esk_buffer_fini(&scratch);
     }

@@ -182,7 +182,9 @@ static void every_flipped_bit_is_noticed(void **state) {
         for (size_t bit = 0; bit < golden.size * 8; bit++) {
             struct esk_error error = {0};
             golden.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-            bool version = bit / 8 >= 8 && bit / 8 < 12;
+            uint32_t number = esk_load_u32(golden.bytes + 8);
+            bool is_known = formats[f].parse == parse_index && number >= 1 && number <= 3;
+            bool version = bit / 8 >= 8 && bit / 8 < 12 && !is_known;
             assert_int_equal(formats[f].parse(slice, &error),
                              version ? ESK_ERR_VERSION : ESK_ERR_CORRUPT);
             assert_non_null(strstr(error.text, "file: "));

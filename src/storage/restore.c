@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An index file that is missing or damaged is made anew from its segment. The batches say all that
- * it said: a sealed segment ends in an end mark, and its file was synced before its index was
- * stored. Each batch is checked as a read would.
+ * it said but for its age: a sealed segment ends in an end mark, and its file was synced before its
+ * index was stored. Each batch is checked as a read would.
  *
  * Only a start stores it. A read makes one for itself: while the broker runs, index files are the
  * writer's and compaction's, who put others in their place.
@@ -81,8 +81,9 @@ static enum esk_err read_all(struct eski_scan *scan, struct esk_segment_summary 
         summary->bytes += batch.size;
         summary->end_offset = base_offset + (uint64_t)header.last_offset_delta + 1;
         summary->largest_ms = index->timestamp_ms;
-        /* Without timestamps: in the future, which a start takes for the next segment's age. */
-        summary->timestamp_ms = index->timestamp_ms < 0 ? INT64_MAX : index->timestamp_ms;
+        /* Records say nothing of when they were written. A time in the future is what a start
+         * replaces by the next segment's, so nothing expires early. */
+        summary->timestamp_ms = INT64_MAX;
     }
 }
 

@@ -161,7 +161,7 @@ static void syncs_cover_the_file_and_every_name(void **state) {
     assert_int_equal(fixture->disk.syncs, before + 2);
 }
 
-static const struct esk_segment_summary summary10 = {0, 10, 6000, 90, ESK_HORIZON_NONE, 0};
+static const struct esk_segment_summary summary10 = {0, 10, 6000, 90, ESK_HORIZON_NONE, 0, 90};
 
 static void add_entries(struct esk_index *index) {
     esk_index_init(index);
@@ -191,7 +191,10 @@ static void a_sealed_segment_is_known_by_its_index_file(void **state) {
     for (int again = 0; again < 2; again++) {
         assert_int_equal(esk_segment_load(&fixture->storage, GROUP, 0, &summary, &loaded, NULL),
                          ESK_OK);
-        assert_memory_equal(&summary, &summary10, sizeof(summary));
+        assert_memory_equal(&summary, &summary10,
+                            offsetof(struct esk_segment_summary, revision) +
+                                sizeof(summary.revision));
+        assert_int_equal(summary.largest_ms, 90);
         assert_int_equal(loaded.count, 2);
         assert_memory_equal(loaded.entries, index.entries, 2 * sizeof(*index.entries));
     }

@@ -180,22 +180,21 @@ def test_a_truncated_file_is_noticed_and_undone_it_is_all_there(make_broker, fol
     expect_all(broker)
 
 
-def index_without_times(path):
-    """Where batches lie. Times are the partition's clock, or, made anew, the records' own."""
+def index_without_age(path):
+    """All but the segment's age, which its records cannot tell."""
     index = path.read_bytes()
-    assert index[8:12] == bytes([0, 0, 0, 1])
-    entries = index[60:]
-    return index[16:48], [entries[i:i + 8] for i in range(0, len(entries), 16)]
+    assert index[8:12] == bytes([0, 0, 0, 3])
+    return index[16:48], index[56:]
 
 
 def test_missing_index_files_are_made_anew(make_broker, folder):
-    before = {path: index_without_times(path) for path in folder.glob("groups/*/*.index")}
+    before = {path: index_without_age(path) for path in folder.glob("groups/*/*.index")}
     for path in before:
         path.unlink()
     broker = make_broker("--shards", "1", data_dir=folder)
     assert len(broker.events("index-restored")) == len(before) > 1
     expect_all(broker)
-    assert {path: index_without_times(path) for path in before} == before
+    assert {path: index_without_age(path) for path in before} == before
     next(iter(before)).unlink()  # while it is served
     expect_all(broker)
     broker.restart()

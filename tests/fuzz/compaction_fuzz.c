@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The filter of compaction on a batch whose CRC is right and whose contents are anybody's. Bits of
  * the first byte choose: whether the map knows newer records of its keys, whether the batch lies
- * below the map's end, whether tombstones are due. What comes out of a batch that passes the check
- * passes it, too, has at most its records, and is not changed when it is filtered again. */
+ * below the map's end, whether tombstones are due, whether it ends the log. What comes out of a
+ * batch that passes the check passes it, too, has at most its records, and is not changed when it
+ * is filtered again. */
 #include "fuzz.h"
 
 #include "base/assert.h"
@@ -60,7 +61,7 @@ static void check_outcome(struct esk_compaction_filter *filter,
         ESK_ASSERT((uint64_t)found.record_count + outcome->removed ==
                    (uint64_t)header->record_count);
         ESK_ASSERT(found.base_offset == header->base_offset);
-        ESK_ASSERT(found.last_offset_delta <= header->last_offset_delta);
+        ESK_ASSERT(found.last_offset_delta == header->last_offset_delta);
         struct esk_compaction_outcome again;
         ESK_ASSERT(esk_compaction_filter_batch(filter, batch, &found, &again, NULL) == ESK_OK);
         ESK_ASSERT(!again.changed);
@@ -90,6 +91,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     filter.map_end = data[0] & 2 ? UINT64_MAX : (uint64_t)header.base_offset + 1;
     filter.now_ms = data[0] & 4 ? INT64_MAX : 1700000000000;
     filter.tombstone_retention_ms = data[0] & 8 ? 0 : 86400000;
+    if (data[0] & 16) {
+        filter.log_end = (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1;
+    }
     if (data[0] & 1) {
         fill_map(&map, esk_slice(batch, size), &header);
     }

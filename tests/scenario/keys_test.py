@@ -132,6 +132,7 @@ CALLS = [  # method, path, body; what it needs: any key, read, write or admin
     ("GET", "/groups/g/consume?topic={topic}&partition=0", None, "read"),
     ("POST", "/topics/{topic}/produce", {"records": [{"value": "v"}]}, "write"),
     ("PUT", "/topics/{topic}/config", {"retention_ms": None}, "admin"),
+    ("POST", "/topics/{topic}/trim", {"all": True}, "admin"),
     ("GET", "/admin/keys", None, "admin"),
     ("DELETE", "/admin/keys/k_0123456789abcdef", None, "admin"),
     ("POST", "/admin/keys", {"name": "x", "acls": [READ_ORDERS]}, "admin"),

@@ -41,7 +41,7 @@ sim_library(sim_broker "security;catalogue;groups;broker" "sim_partition;sim_sch
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
     broker_classic.c
     broker_clients.c broker_members.c broker_model.c broker_scan.c broker_scenario.c
-    broker_writers.c)
+    broker_numbered.c broker_writers.c)
 target_link_libraries(esk_sim PRIVATE sim_platform sim_broker)
 set_target_properties(esk_sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)
 

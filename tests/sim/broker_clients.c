@@ -494,6 +494,9 @@ static void tick(struct esk_timer *timer) {
         case BC_PRODUCER:
             do_produce(client);
             break;
+        case BC_NUMBERED:
+            bn_act(client);
+            break;
         case BC_CONSUMER:
             do_consume(client);
             break;

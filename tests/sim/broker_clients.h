@@ -7,12 +7,21 @@
 #include "broker_classic.h"
 #include "broker_members.h"
 #include "broker_model.h"
+#include "broker_numbered.h"
 #include "broker_writers.h"
 
 #define BC_SHARDS 3
 #define BC_CLIENTS 8
 
-enum bc_kind { BC_PRODUCER, BC_CONSUMER, BC_ADMIN, BC_COMMITTER, BC_MEMBER, BC_WRITER };
+enum bc_kind {
+    BC_PRODUCER,
+    BC_NUMBERED,
+    BC_CONSUMER,
+    BC_ADMIN,
+    BC_COMMITTER,
+    BC_MEMBER,
+    BC_WRITER
+};
 
 struct bs;
 struct bc_client {
@@ -36,6 +45,7 @@ struct bs {
     struct be_model members;
     struct bk_model classic;
     struct bw_writer writers[BW_WRITERS];
+    struct bn_producer numbered;
     bool forgetful; /* producers go soon: then nobody relies on them */
     uint32_t client_ids;
     unsigned in_flight; /* operations without an answer */

@@ -256,7 +256,7 @@ void bm_scanned(struct bm_model *model, struct bm_topic *topic, uint32_t partiti
     struct sim_run *run = model->run;
     uint64_t least = model->loose ? log->durable : log->answered_end;
     least = log->strict_end > least ? log->strict_end : least;
-    if (end < least || start < log->start || (topic->retains && start > 0)) {
+    if (end < least || start < log->start || (topic->retains && !topic->compacts && start > 0)) {
         sim_run_fail(run,
                      "%s/%u: from %" PRIu64 " to %" PRIu64 "; was from %" PRIu64 ", and %" PRIu64
                      " must be there%s",
@@ -266,7 +266,8 @@ void bm_scanned(struct bm_model *model, struct bm_topic *topic, uint32_t partiti
     }
     if (topic->compacts && end > 0) {
         place_at(log, end - 1);
-        check_gaps(model, topic, partition, start, end);
+        /* Retention may drop a segment that compaction left nothing of, and no more. */
+        check_gaps(model, topic, partition, topic->retains ? 0 : start, end);
     }
     for (uint64_t offset = start; offset < end && !topic->compacts; offset++) {
         if (offset >= log->count || !log->places[offset].request) {

@@ -45,6 +45,8 @@ void bc_check_parts(struct bs *bs, struct bm_topic *topic, const struct esk_cons
                 *next = before ? *next : offset + 1;
                 bm_seen(&bs->model, topic, consume->partition, offset, &record);
             }
+            uint64_t end = (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1;
+            *next = topic->compacts && end > *next ? end : *next;
             if (at.failed) {
                 sim_run_fail(run, "%s/%u: records do not parse", topic->name, consume->partition);
             }
@@ -142,13 +144,12 @@ static void scan_read(struct esk_consume *consume, enum esk_err err) {
     if (!bs->scan_begun) {
         bs->scan_begun = true;
         bs->scan_start = consume->start_offset;
-    } else if (topic->retains && consume->start_offset != bs->scan_start) {
+    } else if (topic->retains && !topic->compacts && consume->start_offset != bs->scan_start) {
         sim_run_fail(bs->run, "%s/%u: the start moves", topic->name, bs->scan_partition);
     }
     bs->scan_start = consume->start_offset;
     bc_check_parts(bs, topic, consume, &next);
-    bool at_end = next >= consume->high_watermark ||
-                  (topic->compacts && consume->part_count == 0); /* all of the rest is gone */
+    bool at_end = next >= consume->high_watermark; /* some batch reaches it, also when compacted */
     if (!at_end && consume->part_count == 0) {
         sim_run_fail(bs->run, "%s/%u: nothing at %" PRIu64 " of %" PRIu64, topic->name,
                      bs->scan_partition, next, consume->high_watermark);

@@ -97,6 +97,8 @@ static void start_clients(struct bs *bs) {
         if (i > 2 && writers < BW_WRITERS && sim_one_in(random, 3)) {
             kind = BC_WRITER;
             writer = &bs->writers[writers++];
+        } else if (i == 3 && !sim_one_in(random, 3)) {
+            kind = BC_NUMBERED;
         }
         *client =
             (struct bc_client){.bs = bs, .kind = kind, .id = ++bs->client_ids, .writer = writer};
@@ -105,6 +107,7 @@ static void start_clients(struct bs *bs) {
         client->actions = kind == BC_ADMIN ? sim_scaled(random, 12) : sim_between(random, 1, 60);
         client->in_flight_max = kind == BC_PRODUCER || kind == BC_WRITER
                                     ? (unsigned)sim_scaled(random, 4)
+                                : kind == BC_NUMBERED ? 2 * BN_BATCHES
                                 : kind == BC_CONSUMER ? 2
                                                       : 1;
         bc_client_start(client);
@@ -310,6 +313,7 @@ static void live(struct life *life, bool calm) {
     be_over(bs);
     bk_over(bs);
     bw_over(bs->writers);
+    bs->numbered.sent = 0;
     sim_world_end(&run->world, power_loss);
     bc_note_segments(bs, sim_image_find(&run->world.image, GROUPS, NULL, NULL));
 }

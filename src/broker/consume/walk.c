@@ -115,6 +115,9 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
             walk->bytes_left -= size;
             walk->records_left--;
         }
+        if (walk->record.value.data == NULL && (walk->record.attributes & ESK_RECORD_CAME_EMPTY)) {
+            walk->record.value = esk_slice_text("");
+        }
         walk->is_first = false;
         walk->has_record = true;
         *found = true;

@@ -8,12 +8,14 @@
 
 static void copy_record(struct esk_batch_builder *builder, struct esk_record *record) {
     size_t count = (size_t)record->header_count;
+    uint32_t position = builder->block->size;
     struct esk_record_header *headers = esk_alloc(count * sizeof(*headers));
     for (size_t i = 0; i < count; i++) {
         ESK_ASSERT(esk_record_header_next(record, &headers[i]));
     }
     ESK_ASSERT(esk_batch_builder_add(builder, record->key, record->value, headers,
                                      (int32_t)count) == ESK_OK);
+    esk_batch_builder_mark(builder, position, record->attributes);
     free(headers);
 }
 

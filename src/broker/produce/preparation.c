@@ -48,6 +48,7 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     job->groups = topic->groups;
     job->partition_count = topic->partition_count;
     job->partitioner = topic->config.partitioner;
+    job->is_compacted = (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     job->cursor = topic->cursor;
     esk_topic_cursor_retain(job->cursor);
     job->guess_bytes = first_bytes;
@@ -206,6 +207,19 @@ static void set_time(const struct eski_produce_job *job, struct eski_produce_par
     builder->delta_ms = time_ms - builder->timestamp_ms;
 }
 
+/* An empty value is a tombstone for HTTP and ES01, and for Kafka's clients only null is. */
+static enum esk_err add_empty_as_null(struct esk_batch_builder *builder,
+                                      const struct esk_produce_record *record) {
+    struct esk_produce_record tombstone = *record;
+    uint32_t position = builder->block->size;
+    tombstone.value.data = NULL;
+    enum esk_err err = add_with_headers(builder, &tombstone);
+    if (err == ESK_OK) {
+        esk_batch_builder_mark(builder, position, ESK_RECORD_CAME_EMPTY);
+    }
+    return err;
+}
+
 /* --- for doors --- */
 
 enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produce_record *record) {
@@ -241,9 +255,14 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     job->record_count++;
     job->bytes += bytes;
     part->bytes += bytes;
-    err = record->header_count == 0
-              ? esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0)
-              : add_with_headers(&part->builder, record);
+    if (record->value.size == 0 && job->is_compacted && record->value.data != NULL &&
+        record->key.data != NULL) {
+        err = add_empty_as_null(&part->builder, record);
+    } else {
+        err = record->header_count == 0
+                  ? esk_batch_builder_add(&part->builder, record->key, record->value, NULL, 0)
+                  : add_with_headers(&part->builder, record);
+    }
     return err == ESK_OK && part->builder.block->size <= BATCH_BYTES_MAX
                ? ESK_OK
                : esk_fail(&produce->error, ESK_ERR_TOO_LARGE,

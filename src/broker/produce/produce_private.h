@@ -37,6 +37,7 @@ struct eski_produce_job {
     struct esk_topic_groups groups;
     uint32_t partition_count;
     enum esk_partitioner partitioner;
+    bool is_compacted;
     struct esk_topic_cursor *cursor; /* a reference */
 
     bool is_array;         /* the request's records tell where they went */

@@ -57,7 +57,8 @@ static void begin_work(struct eski_compaction *compaction) {
 }
 
 static bool is_unsettled(const struct esk_partition *partition) {
-    return eski_settled_segments(partition) + 1 < partition->segment_count;
+    return eski_settled_segments(partition) + 1 < partition->segment_count ||
+           partition->submit_segment_offset > eski_segment_open_one(partition)->base_offset;
 }
 
 /* What is asked for is everything: what is sealed already is settled first. */
@@ -72,7 +73,6 @@ static void begin_partition(struct eski_compaction *compaction, struct esk_parti
     if (compaction->pass.everything && is_unsettled(partition)) {
         compaction->waiting = true;
         compaction->patience_ns = esk_loop_now_ns(shard->loop) + PATIENCE_NS;
-        eski_mover_settle(partition);
     } else {
         begin_work(compaction);
     }
@@ -121,6 +121,8 @@ static void watch(struct esk_timer *timer) {
     if (compaction->waiting && (now >= compaction->patience_ns || eski_cleaning_ends(shard) ||
                                 compaction->partition->removed)) {
         wait_over(compaction);
+    } else if (compaction->waiting) {
+        eski_mover_settle(compaction->partition); /* its roll may have been applied only now */
     }
 }
 
@@ -141,8 +143,15 @@ static void begin_compaction(struct eski_pass *pass) {
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     if (partition->machine != NULL || !partition->serving ||
-        !(partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) ||
-        partition->segment_count == 1) {
+        (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0) {
+        return true;
+    }
+    if (eski_open_segment_is_due(partition)) {
+        eski_submit_roll(partition, NULL);
+    }
+    if (is_unsettled(partition)) {
+        eski_mover_settle(partition); /* for the next pass, or for this one */
+    } else if (partition->segment_count == 1) {
         return true;
     }
     begin_partition((struct eski_compaction *)pass, partition);

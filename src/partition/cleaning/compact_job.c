@@ -43,6 +43,8 @@ static enum esk_err make_map(struct eski_compaction *compaction) {
     compaction->filter.map = &compaction->map;
     compaction->filter.now_ms = compaction->now_ms;
     compaction->filter.tombstone_retention_ms = compaction->tombstone_retention_ms;
+    compaction->filter.empty_stays_from = compaction->empty_stays_from;
+    compaction->filter.log_end = compaction->log_end;
     if (compaction->from ==
         last->end_offset) { /* all is compacted: only tombstones, or small files */
         compaction->map_end = compaction->from;

@@ -37,9 +37,10 @@ struct eski_compaction {
     uint64_t from, map_end;
     int64_t now_ms;
     int64_t tombstone_retention_ms;
-    int64_t written_ms; /* the newest record of what is rewritten */
-    bool complete;      /* all up to map_end were written */
-    bool again;         /* retention dropped what was read */
+    uint64_t empty_stays_from, log_end; /* for the filter */
+    int64_t written_ms;                 /* the newest record of what is rewritten */
+    bool complete;                      /* all up to map_end were written */
+    bool again;                         /* retention dropped what was read */
 
     /* the job */
     bool working;

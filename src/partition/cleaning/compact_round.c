@@ -19,8 +19,6 @@
 
 #include <stdlib.h>
 
-#define DIRTY_PERCENT 50 /* of a log, from where on a pass is worth it: Kafka */
-
 /* Ends the work on the partition; what it holds is given back by the cleaner. */
 static void finish_round(struct eski_compaction *compaction, bool complete) {
     struct esk_partition *partition = compaction->partition;
@@ -69,14 +67,18 @@ static size_t group_size(const struct eski_compaction *compaction, size_t at) {
     return end - at;
 }
 
-static void take_inputs(struct eski_compaction *compaction) {
+static void take_inputs(struct eski_compaction *compaction, int64_t now_ms) {
     const struct esk_partition *partition = compaction->partition;
     size_t settled = eski_settled_segments(partition);
+    int64_t lag_ms = partition->settings.min_compaction_lag_ms;
     compaction->inputs =
         esk_realloc(compaction->inputs, (settled + 1) * sizeof(*compaction->inputs));
     compaction->input_count = 0;
     for (size_t i = 0; i < settled; i++) {
         const struct eski_segment *segment = partition->segments[i];
+        if (lag_ms > 0 && now_ms - segment->timestamp_ms < lag_ms) {
+            break;
+        }
         if (segment->end_offset > partition->log_start) {
             compaction->inputs[compaction->input_count++] = (struct esk_compaction_input){
                 .base_offset = segment->base_offset,
@@ -89,9 +91,12 @@ static void take_inputs(struct eski_compaction *compaction) {
     }
 }
 
-/* Whether enough of the log is not compacted yet. */
-static bool is_dirty(const struct eski_compaction *compaction) {
-    uint64_t cleaned_offset = compaction->partition->cleaned_offset;
+/* Whether enough of the log is not compacted yet, or has waited long enough. A sealed segment that
+ * was found at the start counts as begun long ago. */
+static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
+    const struct esk_partition *partition = compaction->partition;
+    uint64_t cleaned_offset = partition->cleaned_offset;
+    int64_t waited_ms = now_ms - eski_segment_at(partition, cleaned_offset)->begun_ms;
     uint64_t bytes = 0;
     uint64_t dirty_bytes = 0;
     for (size_t i = 0; i < compaction->input_count; i++) {
@@ -100,7 +105,8 @@ static bool is_dirty(const struct eski_compaction *compaction) {
         dirty_bytes += input->end_offset > cleaned_offset ? input->bytes : 0;
     }
     return compaction->inputs[compaction->input_count - 1].end_offset > cleaned_offset &&
-           (compaction->pass.everything || dirty_bytes * 100 >= bytes * DIRTY_PERCENT);
+           (compaction->pass.everything || waited_ms > partition->settings.max_compaction_lag_ms ||
+            (double)dirty_bytes >= (double)bytes * partition->settings.min_cleanable_dirty_ratio);
 }
 
 /* Leaves the inputs that are compacted already; whether they can do with another round: tombstones
@@ -123,11 +129,11 @@ static bool keep_clean_inputs(struct eski_compaction *compaction, int64_t now_ms
 
 /* Sets what the round reads keys of and writes anew; false: there is nothing to do. */
 static bool choose_range(struct eski_compaction *compaction, int64_t now_ms) {
-    take_inputs(compaction);
+    take_inputs(compaction, now_ms);
     if (compaction->input_count == 0) {
         return false;
     }
-    if (!is_dirty(compaction)) {
+    if (!is_dirty(compaction, now_ms)) {
         return keep_clean_inputs(compaction, now_ms);
     }
     uint64_t first = compaction->inputs[0].base_offset;
@@ -147,6 +153,8 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     }
     compaction->now_ms = now_ms;
     compaction->tombstone_retention_ms = compaction->partition->settings.tombstone_retention_ms;
+    compaction->empty_stays_from = compaction->partition->producers.empty_stays_from;
+    compaction->log_end = compaction->partition->checkpoint.next_offset; /* later may get lost */
     compaction->at = 0;
     compaction->group_count = 0;
     compaction->map_bytes_max = shard->options.key_map_bytes;

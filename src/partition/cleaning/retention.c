@@ -2,8 +2,7 @@
 /* Retention by age and size: a pass looks at every partition of the shard, a few per mail, and
  * submits a log-start entry where sealed segments are due. Segments go when that entry is applied,
  * so that replicas agree; their files go behind it, in the writer. The open segment never goes:
- * when it is due by age and was begun long enough ago, the pass seals it, with an entry too, and
- * the next one drops it.
+ * when its time is over the pass seals it, with an entry too, and a later one drops it.
  *
  * Ages are those of the partition's clock (clock.c).
  *
@@ -16,6 +15,7 @@
 #include <stdlib.h>
 
 #define PATIENCE_NS UINT64_C(10000000000) /* with checkpoints, of those who asked: 10 s */
+#define OPEN_MS_MAX 604800000 /* of a segment, unless segment_ms is set: 7 days, as in Kafka */
 
 /* The pass that runs. */
 struct eski_retention {
@@ -190,7 +190,7 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
         const struct eski_segment *segment = partition->segments[i];
         bool old = is_old(partition, segment, now_ms);
         bool large = settings->retention_bytes >= 0 && bytes > (uint64_t)settings->retention_bytes;
-        if (!old && !large) {
+        if (!old && !large && segment->end_offset > partition->log_start) {
             break;
         }
         if (!is_settled(partition, segment)) {
@@ -226,12 +226,21 @@ static struct esk_submit *begin_entry(struct eski_retention *retention,
     return &entry->submit;
 }
 
-/* Whether all of the open segment is due, and nothing is on its way to it. */
-static bool is_to_be_sealed(const struct esk_partition *partition, int64_t now_ms) {
+bool eski_open_segment_is_due(const struct esk_partition *partition) {
+    const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_segment_open_one(partition);
-    return segment->bytes > 0 && partition->submit_segment_bytes == segment->bytes &&
-           is_old(partition, segment, now_ms) &&
-           now_ms - segment->begun_ms > partition->settings.segment_ms;
+    int64_t now_ms = esk_partition_time_ms(partition);
+    int64_t open_ms = now_ms - segment->begun_ms;
+    if (segment->bytes == 0 || partition->submit_segment_offset > segment->base_offset) {
+        return false;
+    }
+    bool is_set = (settings->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS)) != 0;
+    bool has_expired = (settings->cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
+                       partition->submit_segment_bytes == segment->bytes &&
+                       is_old(partition, segment, now_ms);
+    bool is_overdue = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0 &&
+                      open_ms > settings->max_compaction_lag_ms;
+    return is_overdue || open_ms > (is_set || has_expired ? settings->segment_ms : OPEN_MS_MAX);
 }
 
 static void look_at(struct eski_retention *retention, struct esk_partition *partition) {
@@ -253,7 +262,7 @@ static void look_at(struct eski_retention *retention, struct esk_partition *part
         eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(start),
                              begin_entry(retention, partition, ESK_ENTRY_LOG_START));
     }
-    if (is_to_be_sealed(partition, now_ms)) {
+    if (eski_open_segment_is_due(partition)) {
         eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));
     }
 }

@@ -22,11 +22,12 @@ uint64_t eski_read_content(uint64_t size, uint64_t count, uint64_t wanted) {
     return size > overhead && count > 0 ? (size - overhead) * wanted / count : 0;
 }
 
-/* How many of its records may lie at the offset or behind it. */
+/* How many of its records surely lie at the offset or behind it. */
 static uint64_t records_from(const struct esk_batch_header *header, uint64_t offset) {
     uint64_t count = (uint64_t)header->record_count;
-    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
-    return end - offset < count ? end - offset : count;
+    uint64_t base = (uint64_t)header->base_offset;
+    uint64_t before = offset > base ? offset - base : 0;
+    return count > before ? count - before : 0;
 }
 
 /* Takes one batch at `at` of the block if it is whole and right. *size 0: it goes on behind `got`;

@@ -77,6 +77,7 @@ struct esk_partition {
 
     /* submitted: what the next entry gets */
     uint64_t submit_offset;
+    uint64_t submit_segment_offset; /* of the last roll of this life */
     uint64_t submit_segment_bytes;
     uint64_t submit_segment_limit;
     bool submitted_empty_stays;

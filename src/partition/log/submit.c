@@ -201,6 +201,7 @@ struct esk_block *eski_offset_payload(uint64_t offset) {
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit) {
     eski_submit_internal(partition, ESK_ENTRY_SEGMENT_ROLL,
                          eski_offset_payload(partition->submit_offset), submit);
+    partition->submit_segment_offset = partition->submit_offset;
     partition->submit_segment_bytes = 0;
     partition->submit_segment_limit = partition->settings.segment_bytes;
 }

@@ -251,6 +251,8 @@ static enum esk_err world_recover(struct world *world) {
             .group_id = FIRST_GROUP + i,
             .settings = {.segment_bytes = (uint32_t)world->segment_bytes,
                          .segment_ms = world->segment_ms,
+                         .max_compaction_lag_ms = INT64_MAX,
+                         .min_cleanable_dirty_ratio = 0.5,
                          .retention_ms = world->retention_ms,
                          .retention_bytes = world->retention_bytes,
                          .cleanup_policy = world->compaction

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Kafka's producers in a partition: what needs a hand on the disk, the clock or the memory. */
+#include "partition/shard/shard_fixture.inc"
+
+#include "partition/producers/numbered.h"
+
+#define HOUR_NS UINT64_C(3600000000000)
+
+static int setup(void **state) {
+    struct world *world = world_create(false);
+    *state = world;
+    world->options.producer_bytes_max = 8000; /* a dozen windows */
+    assert_int_equal(world_start(world), ESK_OK);
+    return 0;
+}
+
+static int teardown(void **state) {
+    world_destroy(*state);
+    return 0;
+}
+
+static struct esk_block *batch_of(int64_t id, int32_t sequence) {
+    struct esk_batch_builder builder;
+    esk_batch_builder_begin(&builder, 1000, 200);
+    builder.producer_id = id;
+    builder.producer_epoch = 3;
+    builder.base_sequence = sequence;
+    assert_int_equal(
+        esk_batch_builder_add(&builder, esk_slice(NULL, 0), esk_slice_text("v"), NULL, 0), ESK_OK);
+    return esk_batch_builder_finish(&builder);
+}
+
+static void send_begin(struct world *world, struct write *write, int64_t id, int32_t sequence) {
+    *write = (struct write){.submit = {.kind = ESK_ENTRY_BATCH,
+                                       .block = batch_of(id, sequence),
+                                       .record_count = 1,
+                                       .is_idempotent = true,
+                                       .done = write_done}};
+    esk_partition_submit(world->partitions[id % 2], &write->submit);
+}
+
+/* The offset; -1: out of order. */
+static int64_t send_one(struct world *world, int64_t id, int32_t sequence) {
+    struct write write;
+    send_begin(world, &write, id, sequence);
+    run_all(world);
+    assert_int_equal(write.done, 1);
+    assert_true(write.err == ESK_OK || write.err == ESK_ERR_SEQUENCE_GAP);
+    return write.err == ESK_OK ? (int64_t)write.submit.base_offset : -1;
+}
+
+static void five_batches_are_submitted_before_the_first_is_durable(void **state) {
+    struct world *world = *state;
+    struct write writes[10];
+    struct esk_partition_figures figures;
+    for (int32_t i = 0; i < 10; i++) {
+        send_begin(world, &writes[i], 0, i % 5);
+    }
+    esk_partition_figures(world->partitions[0], &figures);
+    assert_int_equal(figures.last_index - figures.applied_index, 5);
+    run_all(world);
+    for (int32_t i = 0; i < 10; i++) {
+        assert_int_equal(writes[i].done, 1);
+        assert_int_equal(writes[i].err, ESK_OK);
+        assert_int_equal(writes[i].submit.base_offset, i % 5);
+    }
+}
+
+static void pass_done(struct esk_retention_pass *pass) {
+    (void)pass;
+}
+
+static void a_window_ends_after_a_day_unused_and_stays_ended(void **state) {
+    struct world *world = *state;
+    struct esk_retention_pass pass = {.done = pass_done};
+    assert_int_equal(send_one(world, 0, 0), 0);
+    assert_int_equal(send_one(world, 2, 0), 1);
+    advance(world, 2 * HOUR_NS);
+    assert_int_equal(send_one(world, 0, 1), 2);
+    advance(world, 23 * HOUR_NS);
+    assert_int_equal(world_crash(world), ESK_OK);
+    assert_int_equal(send_one(world, 2, 50), -1);
+    esk_shard_run_retention(world->shard, &pass);
+    run_all(world);
+    assert_int_equal(world_crash(world), ESK_OK);
+    assert_int_equal(send_one(world, 0, 50), -1);
+    assert_int_equal(send_one(world, 2, 50), 3);
+}
+
+static void full_memory_forgets_the_longest_unused(void **state) {
+    struct world *world = *state;
+    assert_int_equal(send_one(world, 1, 0), 0);
+    for (int32_t i = 0; i < 40; i++) {
+        assert_int_equal(send_one(world, 0, i), i);
+        assert_int_equal(send_one(world, 101 + 2 * i, 0), i + 1);
+        advance(world, 1000000);
+    }
+    assert_int_equal(send_one(world, 1, 70), 41); /* begins anew, also for a replay */
+    for (int life = 0; life < 3; life++) {
+        assert_in_range(esk_counter_get(&esk_shard_metrics(world->shard)->producer_bytes), 3000,
+                        4000);
+        assert_int_equal(send_one(world, 0, 36), 36);
+        assert_int_equal(send_one(world, 1, 70), 41);
+        assert_int_equal(send_one(world, 1, 0), -1);
+        advance(world, (uint64_t)life * HOUR_NS); /* from the journal, then from snapshots */
+        assert_int_equal(world_crash(world), ESK_OK);
+    }
+}
+
+/* --- bytes --- */
+
+struct bench {
+    struct esk_counter counter;
+    struct eski_producer_index index;
+    struct eski_producers producers;
+    struct esk_buffer bytes;
+};
+
+static void bench_init(struct bench *bench) {
+    *bench = (struct bench){0};
+    eski_producer_index_init(&bench->index, 0, &bench->counter);
+    eski_producers_init(&bench->producers, &bench->index, 1);
+    esk_buffer_init(&bench->bytes);
+}
+
+static void bench_fini(struct bench *bench) {
+    eski_producers_fini(&bench->producers);
+    eski_producer_index_fini(&bench->index);
+    esk_buffer_fini(&bench->bytes);
+}
+
+static const struct eski_numbered_trailer trailer = {false, 1700000000000, 0x9f};
+
+static void bench_apply(struct bench *bench, int64_t id, int32_t sequence) {
+    const struct esk_batch_header header = {.base_offset = 500 + sequence,
+                                            .last_offset_delta = 1,
+                                            .max_timestamp_ms = 1000,
+                                            .producer_id = id,
+                                            .producer_epoch = 3,
+                                            .base_sequence = sequence};
+    eski_numbered_apply(&bench->producers, &header, &trailer, bench->producers.applied_index + 1);
+}
+
+static void expect_golden(const char *path, const uint8_t *bytes, size_t size) {
+    uint8_t golden[256];
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    assert_int_equal(fread(golden, 1, sizeof(golden), file), size);
+    fclose(file);
+    assert_memory_equal(bytes, golden, size);
+}
+
+static void trailers_and_snapshots_have_the_golden_bytes(void **state) {
+    (void)state;
+    struct bench bench;
+    struct esk_block *block = batch_of(0, 0);
+    expect_golden("tests/golden/numbered-trailer-v1.bin", block->data + block->size,
+                  eski_numbered_trailer_write(block, &trailer));
+    esk_block_release(block);
+    bench_init(&bench);
+    bench.producers.empty_stays_from = 77;
+    bench_apply(&bench, 1004, 10);
+    bench_apply(&bench, 1004, 12);
+    eski_windows_begin(&bench.producers, &bench.bytes);
+    assert_true(eski_windows_encode(&bench.producers, &bench.bytes, SIZE_MAX));
+    expect_golden("tests/golden/numbered-windows-v1.bin", bench.bytes.data, bench.bytes.size);
+    bench_fini(&bench);
+}
+
+static void a_snapshot_misses_no_window_that_is_used_meanwhile(void **state) {
+    (void)state;
+    for (int64_t used = 0; used < 3; used++) {
+        struct bench bench, loaded;
+        bench_init(&bench);
+        bench_init(&loaded);
+        for (int64_t id = 0; id < 3; id++) {
+            bench_apply(&bench, id, 0);
+        }
+        eski_windows_begin(&bench.producers, &bench.bytes);
+        assert_false(eski_windows_encode(&bench.producers, &bench.bytes, 100)); /* two of them */
+        bench_apply(&bench, used, 2);
+        assert_true(eski_windows_encode(&bench.producers, &bench.bytes, SIZE_MAX));
+        assert_int_equal(
+            eski_windows_decode(&loaded.producers, esk_buffer_slice(&bench.bytes), NULL), ESK_OK);
+        assert_int_equal(loaded.index.numbered_count, 3);
+        assert_int_equal(eski_numbered_use(&loaded.producers, (uint64_t)used)->applied.count, 2);
+        bench_fini(&bench);
+        bench_fini(&loaded);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(five_batches_are_submitted_before_the_first_is_durable,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_window_ends_after_a_day_unused_and_stays_ended, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(full_memory_forgets_the_longest_unused, setup, teardown),
+        cmocka_unit_test(trailers_and_snapshots_have_the_golden_bytes),
+        cmocka_unit_test(a_snapshot_misses_no_window_that_is_used_meanwhile),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

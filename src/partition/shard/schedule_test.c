@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* When segments are sealed by time and when compaction is due, by a topic's settings. */
+#include "partition/shard/shard_fixture.inc"
+
+#define MINUTE_MS INT64_C(60000)
+
+static int setup(void **state) {
+    *state = world_create(false);
+    assert_int_equal(world_start(*state), ESK_OK);
+    return 0;
+}
+
+static int teardown(void **state) {
+    world_destroy(*state);
+    return 0;
+}
+
+static struct esk_topic_config compacted(bool seals_each_minute) {
+    struct esk_topic_config config;
+    esk_topic_config_init(&config);
+    config.cleanup_policy = ESK_CLEANUP_COMPACT;
+    if (seals_each_minute) {
+        config.segment_ms = MINUTE_MS;
+        config.given = ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS);
+    }
+    return config;
+}
+
+/* A batch for each letter, which is its key; without timestamps. */
+static void write_keys(struct world *world, const char *keys) {
+    for (; *keys != '\0'; keys++) {
+        struct esk_batch_builder builder;
+        esk_batch_builder_begin(&builder, -1, 64);
+        assert_int_equal(
+            esk_batch_builder_add(&builder, esk_slice(keys, 1), esk_slice_text("v"), NULL, 0),
+            ESK_OK);
+        struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
+                                         .block = esk_batch_builder_finish(&builder),
+                                         .record_count = 1,
+                                         .done = write_done}};
+        esk_partition_submit(world->partitions[0], &write.submit);
+        run_all(world);
+        assert_int_equal(write.done, 1);
+    }
+}
+
+static void compaction_done(struct esk_compaction_pass *pass) {
+    (void)pass;
+}
+
+static void retention_done(struct esk_retention_pass *pass) {
+    (void)pass;
+}
+
+/* Records and segments that go in the timers' passes so much later; it takes one to seal. */
+static uint64_t removed_after(struct world *world, int64_t minutes) {
+    uint64_t removed = 0;
+    advance(world, (uint64_t)(minutes * MINUTE_MS) * 1000000);
+    for (int i = 0; i < 2; i++) {
+        struct esk_compaction_pass compaction = {.done = compaction_done};
+        struct esk_retention_pass retention = {.done = retention_done};
+        esk_shard_run_compaction(world->shard, &compaction);
+        esk_shard_run_retention(world->shard, &retention);
+        run_all(world);
+        advance(world, UINT64_C(5000000000));
+        removed += compaction.records_removed + retention.segments_deleted;
+    }
+    return removed;
+}
+
+static void segment_ms_seals_when_set_and_else_a_week_does(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config = compacted(false);
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "aa");
+    assert_int_equal(removed_after(world, 7 * 24 * 60 - 1), 0);
+    assert_int_equal(removed_after(world, 1), 1);
+    config = compacted(true);
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "aa");
+    assert_int_equal(removed_after(world, 0), 0);
+    assert_int_equal(removed_after(world, 1), 2);
+}
+
+static void the_least_lag_keeps_young_records(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config = compacted(true);
+    config.min_compaction_lag_ms = 10 * MINUTE_MS;
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "aa");
+    assert_int_equal(removed_after(world, 9), 0);
+    assert_int_equal(removed_after(world, 1), 1);
+}
+
+static void the_dirty_ratio_says_when_a_pass_is_worth_it(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config = compacted(true);
+    config.min_cleanable_dirty_ratio = 0.15;
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "abcdefghi");
+    assert_int_equal(removed_after(world, 2), 0);
+    write_keys(world, "a");
+    assert_int_equal(removed_after(world, 2), 0);
+    write_keys(world, "b");
+    assert_int_equal(removed_after(world, 2), 2);
+}
+
+static void the_largest_lag_seals_and_compacts_whatever_the_ratio(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config = compacted(false);
+    config.max_compaction_lag_ms = 10 * MINUTE_MS;
+    esk_partition_configure(world->partitions[0], &config);
+    write_keys(world, "aabcdefghi");
+    assert_int_equal(removed_after(world, 11), 1);
+    write_keys(world, "a");
+    assert_int_equal(removed_after(world, 9), 0);
+    assert_int_equal(removed_after(world, 1), 1);
+}
+
+static void records_without_timestamps_age_from_their_writing(void **state) {
+    struct world *world = *state;
+    struct esk_topic_config config = compacted(true);
+    config.cleanup_policy = ESK_CLEANUP_DELETE;
+    config.retention_ms = 10 * MINUTE_MS;
+    write_keys(world, "ab");
+    assert_int_equal(world_crash(world), ESK_OK);
+    esk_partition_configure(world->partitions[0], &config);
+    assert_int_equal(removed_after(world, 9), 0);
+    write_keys(world, "c");
+    assert_int_equal(removed_after(world, 1), 1);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(segment_ms_seals_when_set_and_else_a_week_does, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_least_lag_keeps_young_records, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_dirty_ratio_says_when_a_pass_is_worth_it, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_largest_lag_seals_and_compacts_whatever_the_ratio,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(records_without_timestamps_age_from_their_writing, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A partition's snapshot, and a numbered entry, of anybody's bytes. What is read can be written and
+ * read again. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "partition/producers/numbered.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct esk_counter counter = {0};
+    struct eski_producer_index index;
+    struct eski_producers first, second;
+    struct esk_batch_header header;
+    struct eski_numbered_trailer trailer;
+    struct esk_buffer again;
+    esk_buffer_init(&again);
+    eski_producer_index_init(&index, 4000, &counter);
+    eski_producers_init(&first, &index, 1);
+    eski_producers_init(&second, &index, 2);
+    bool is_entry =
+        eski_numbered_entry_read(esk_slice(data, size), &header, &trailer, NULL) == ESK_OK &&
+        header.base_offset >= 0;
+    if (is_entry) {
+        eski_numbered_apply(&first, &header, &trailer, 1);
+    }
+    if (is_entry || eski_windows_decode(&first, esk_slice(data, size), NULL) == ESK_OK) {
+        eski_windows_begin(&first, &again);
+        ESK_ASSERT(eski_windows_encode(&first, &again, SIZE_MAX));
+        ESK_ASSERT(again.size == 0 ||
+                   eski_windows_decode(&second, esk_buffer_slice(&again), NULL) == ESK_OK);
+    }
+    eski_producers_fini(&first);
+    eski_producers_fini(&second);
+    ESK_ASSERT(index.bytes == 0);
+    eski_producer_index_fini(&index);
+    esk_buffer_fini(&again);
+    return 0;
+}
