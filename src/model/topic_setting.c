@@ -71,7 +71,7 @@ static bool parse_set(const struct esk_setting *setting, struct esk_slice text, 
     *bits = 0;
     while (text.size > 0 && esk_setting_split(&rest, ',', &item)) {
         int64_t index;
-        if (!parse_choice(setting, item, &index) || (*bits >> index & 1)) {
+        if (!parse_choice(setting, item, &index)) {
             return false;
         }
         *bits |= INT64_C(1) << index;

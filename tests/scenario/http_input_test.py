@@ -249,7 +249,7 @@ def test_misspelt_settings_are_named(orders):
         assert refused(orders.post("/topics", body)) == error
     assert refused(orders.put("/topics/orders/config", {"retentionMs": 1})) == (
         "unknown field retentionMs, perhaps retention_ms is meant")
-    error = refused(orders.put("/topics/orders/config", {"min_insync_replicas": 2}))
+    error = refused(orders.put("/topics/orders/config", {"replication_factor": 2}))
     assert "segment_bytes" in error
     key = {"name": "k", "acls": [{"action": "read", "topic_prefix": "*"}]}
     assert refused(orders.post("/admin/keys", {**key, "produce_bytes_per_second": 1})) == (

@@ -195,3 +195,15 @@ def test_the_longest_name_is_read_through_every_door(make_broker):
     broker.restart()
     assert broker.client().values(name) == ["a", "b"]
     assert broker.client().delete(f"/topics/{name}").status == 200
+
+
+def test_changes_are_in_the_audit_trail(broker):
+    kafka = broker.kafka()
+    metadata(kafka, "t", create=True)
+    metadata(kafka, "t", create=True)
+    create(kafka, "t")
+    kafka.call("DeleteTopics", 5, TopicNames=["none", "other", "t"])
+    broker.wait_for_event("audit", operation="DeleteTopics", status=200)
+    assert [(e["operation"], e["target"], e["status"]) for e in broker.events("audit")] == [
+        ("Metadata", "t", 200), ("CreateTopics", "t", 409), ("DeleteTopics", "none", 404),
+        ("DeleteTopics", "t", 200)]

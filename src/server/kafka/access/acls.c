@@ -214,7 +214,7 @@ void esk_kafka_create_acls(struct esk_kafka_call *call) {
             eski_verdict_refuse(verdict, ESK_KAFKA_ERR_INVALID_REQUEST, obstacle);
         }
     }
-    eski_edits_run(call, "CreateAcls", response);
+    eski_edits_run(call, response);
 }
 
 /* --- DeleteAcls --- */
@@ -285,5 +285,5 @@ void esk_kafka_delete_acls(struct esk_kafka_call *call) {
     }
     esk_buffer_fini(&found);
     esk_key_list_fini(&keys);
-    eski_edits_run(call, "DeleteAcls", response);
+    eski_edits_run(call, response);
 }

@@ -175,5 +175,5 @@ void esk_kafka_alter_client_quotas(struct esk_kafka_call *call) {
             eski_verdict_refuse(verdict, ESK_KAFKA_ERR_INVALID_REQUEST, obstacle);
         }
     }
-    eski_edits_run(call, "AlterClientQuotas", response);
+    eski_edits_run(call, response);
 }

@@ -16,7 +16,6 @@ struct edits {
     struct esk_kafka_call *call;
     struct esk_link queue;
     struct esk_key_editing editing; /* of the queue's first */
-    const char *api;
     const void *response;
 };
 
@@ -77,19 +76,6 @@ struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call, struct eski_ver
     return &queued->edit;
 }
 
-static void audit_edit(const struct edits *edits, struct esk_slice user, enum esk_err err) {
-    struct esk_kafka_call *call = edits->call;
-    const struct esk_key *key = call->caller->key;
-    bool is_name = esk_id_check(user, "user", NULL) == ESK_OK;
-    ESK_LOG(call->options->log, ESK_LOG_INFO, "audit",
-            err == ESK_OK ? "an administrative act" : "an administrative act was refused or failed",
-            esk_field_text("key", key ? (const char *)eski_user_id(call, key).data : "none"),
-            esk_field_text("name", key ? esk_arena_text(&call->arena, key->about.name) : ""),
-            esk_field_text("operation", edits->api),
-            esk_field_text("target", is_name ? esk_arena_text(&call->arena, user) : ""),
-            esk_field_u64("status", (uint64_t)(err == ESK_OK ? 200 : esk_err_http_status(err))));
-}
-
 static void run_next_edit(struct edits *edits) {
     struct esk_link *first;
     while ((first = esk_list_first(&edits->queue)) != NULL) {
@@ -120,20 +106,19 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
         *queued->verdict.message = esk_kafka_format(edits->call, "%s", text);
     }
     if (!queued->edit.is_dry_run) {
-        audit_edit(edits, queued->edit.user, err);
+        esk_kafka_audit(edits->call, queued->edit.user, err);
     }
     esk_list_remove(&queued->link);
     run_next_edit(edits);
 }
 
-void eski_edits_run(struct esk_kafka_call *call, const char *api, const void *response) {
+void eski_edits_run(struct esk_kafka_call *call, const void *response) {
     struct edits *edits = open_edits(call);
-    edits->api = api;
     edits->response = response;
     edits->editing.done = on_edited;
     esk_kafka_charge(call, call->arena.bytes);
     if (!call->caller->admin) {
-        audit_edit(edits, esk_slice_text(""), ESK_ERR_FORBIDDEN);
+        esk_kafka_audit(edits->call, esk_slice_text(""), ESK_ERR_FORBIDDEN);
     }
     run_next_edit(edits);
 }

@@ -29,7 +29,7 @@ bool eski_entries_admit(struct esk_kafka_call *call, int32_t count, int32_t most
 /* Queues an edit, which the caller fills in; uses call->state. */
 struct esk_key_edit *eski_edits_add(struct esk_kafka_call *call, struct eski_verdict verdict);
 /* Carries out those whose verdicts have no error, in order, then answers with the response. That
- * lies in the call's arena, with the verdicts. `api` is for the audit trail. */
-void eski_edits_run(struct esk_kafka_call *call, const char *api, const void *response);
+ * lies in the call's arena, with the verdicts. */
+void eski_edits_run(struct esk_kafka_call *call, const void *response);
 
 #endif

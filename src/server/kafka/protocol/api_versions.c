@@ -2,6 +2,9 @@
 /* ApiVersions: the table of APIs, as clients ask for it. */
 #include "server/kafka/protocol/door_private.h"
 
+#include "broker/shards/place.h"
+#include "broker/topics/topics.h"
+
 #include <ctype.h>
 
 /* KIP-511: letters and digits, and between them also '-' and '.'. */
@@ -15,6 +18,19 @@ static bool is_software_name(struct esk_slice name) {
     return name.size > 0;
 }
 
+/* A client may say which node of which cluster it meant to reach: both, or neither. */
+static int16_t check_addressee(const struct esk_kafka_call *call) {
+    const struct esk_kafka_api_versions_request *request = call->request;
+    bool is_named = request->cluster_id.data != NULL;
+    if (is_named != (request->node_id != -1)) {
+        return ESK_KAFKA_ERR_INVALID_REQUEST;
+    }
+    bool is_this =
+        request->node_id == (int32_t)esk_broker_node(call->broker) &&
+        esk_slice_equal(request->cluster_id, esk_slice_text(esk_broker_cluster_id(call->broker)));
+    return is_named && !is_this ? ESK_KAFKA_ERR_REBOOTSTRAP_REQUIRED : ESK_KAFKA_ERR_NONE;
+}
+
 static int16_t check_request(const struct esk_kafka_call *call) {
     const struct esk_kafka_api_versions_request *request = call->request;
     if (request == NULL) { /* of a version that could not be read */
@@ -24,7 +40,7 @@ static int16_t check_request(const struct esk_kafka_call *call) {
                                !is_software_name(request->client_software_version))) {
         return ESK_KAFKA_ERR_INVALID_REQUEST;
     }
-    return ESK_KAFKA_ERR_NONE;
+    return call->version >= 5 ? check_addressee(call) : ESK_KAFKA_ERR_NONE;
 }
 
 void esk_kafka_api_versions(struct esk_kafka_call *call) {

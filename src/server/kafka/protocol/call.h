@@ -66,6 +66,8 @@ struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *forma
 /* Kafka's code for an error of the broker, from definitions/errors.toml. Counts the call as failed,
  * and a refusal as the other doors do. text may be NULL. */
 int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char *text);
+/* Writes an administrative act on a topic, user or group, or its refusal, to the audit trail. */
+void esk_kafka_audit(struct esk_kafka_call *call, struct esk_slice target, enum esk_err err);
 
 /* Ends the call with the API's response struct, which is read before this returns. A zeroed slice
  * is null, and a null where the version has none is our fault: logged, and the connection ends.

@@ -45,6 +45,18 @@ static void add_node(struct config_list *list) {
     add_text(list, "delete.topic.enable", ESKI_CONFIG_BOOLEAN, "true", "Admins may delete topics.");
 }
 
+static void add_groups(struct config_list *list) {
+    const struct esk_broker_options *options = esk_broker_shard_options(list->call->broker);
+    add_number(list, "group.initial.rebalance.delay.ms", ESKI_CONFIG_INT,
+               options->group_initial_delay_ms, "--group-initial-delay");
+    add_number(list, "group.min.session.timeout.ms", ESKI_CONFIG_INT,
+               options->session_timeout_ms_min, "--group-min-session-timeout");
+    add_number(list, "group.max.session.timeout.ms", ESKI_CONFIG_INT,
+               options->session_timeout_ms_max, "--group-max-session-timeout");
+    add_number(list, "offsets.retention.minutes", ESKI_CONFIG_INT,
+               options->offsets_retention_ms / 60000, "--offsets-retention");
+}
+
 static void add_door(struct config_list *list) {
     const struct esk_kafka_options *door = list->call->options;
     add_text(list, "auto.create.topics.enable", ESKI_CONFIG_BOOLEAN,
@@ -65,6 +77,7 @@ struct eski_configs eski_broker_configs(struct esk_kafka_call *call) {
     struct config_list list = {.call = call};
     ESK_KAFKA_NEW(call, list.configs.items, OPTION_CONFIGS_MAX + ESK_SETTING_COUNT);
     add_node(&list);
+    add_groups(&list);
     add_door(&list);
     for (int32_t i = 0; i < defaults.count; i++) {
         struct eski_config config = defaults.items[i];

@@ -20,7 +20,9 @@ static void tell_topic(struct esk_kafka_call *call, const struct eski_listed_top
     told->name = topic->name;
     told->topic_id = topic->uuid;
     told->topic_authorized_operations =
-        eski_topic_operations(call, topic->name, request->include_topic_authorized_operations);
+        eski_topic_operations(call, topic->name,
+                              request->include_topic_authorized_operations &&
+                                  topic->code != ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED);
     told_partition *partitions = ESKI_ITEMS(call, told->partitions, topic->count);
     for (uint32_t p = 0; p < topic->count; p++) {
         const struct eski_replicas replicas = eski_replicas_of(call, topic->rows[p].group_id);

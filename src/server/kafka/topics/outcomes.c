@@ -29,7 +29,7 @@ struct eski_outcome eski_outcome_of(struct esk_kafka_call *call, enum esk_err er
     struct esk_slice text = esk_slice_text(error->text);
     text.size = esk_utf8_valid_size(text); /* a client's words in it may have been cut */
     struct eski_outcome outcome = {esk_kafka_fail(call, err, error->text),
-                                   esk_arena_copy(&call->arena, text)};
+                                   esk_arena_copy(&call->arena, text), err};
     if (err == ESK_ERR_INVALID) {
         outcome.code = invalid_code;
     }
@@ -52,7 +52,7 @@ struct eski_outcome eski_require_admin(struct esk_kafka_call *call, int16_t code
         return ESKI_ACCEPTED;
     }
     esk_kafka_fail(call, ESK_ERR_FORBIDDEN, text);
-    return (struct eski_outcome){code, esk_slice_text(text)};
+    return (struct eski_outcome){code, esk_slice_text(text), ESK_ERR_FORBIDDEN};
 }
 
 struct eski_outcome eski_require_partition(struct esk_kafka_call *call, struct esk_slice topic,
@@ -64,7 +64,7 @@ struct eski_outcome eski_require_partition(struct esk_kafka_call *call, struct e
     }
     const char *text = is_known ? "the topic has no such partition" : "the topic does not exist";
     return (struct eski_outcome){esk_kafka_fail(call, ESK_ERR_NOT_FOUND, text),
-                                 esk_slice_text(text)};
+                                 esk_slice_text(text), ESK_ERR_NOT_FOUND};
 }
 
 struct eski_outcome eski_require_replicas(struct esk_kafka_call *call, const int32_t *nodes,

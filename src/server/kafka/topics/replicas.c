@@ -21,7 +21,7 @@ static void elect_in_topic(struct esk_kafka_call *call,
                                           : eski_require_partition(call, topic->topic, partition);
         if (outcome.code == 0) {
             outcome = (struct eski_outcome){ESK_KAFKA_ERR_ELECTION_NOT_NEEDED,
-                                            esk_slice_text("its only replica leads")};
+                                            esk_slice_text("its only replica leads"), ESK_OK};
         }
         results[p] = (partition_election){partition, outcome.code, outcome.message, NULL};
     }

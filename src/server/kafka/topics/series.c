@@ -32,7 +32,18 @@ eski_mentions(struct esk_kafka_call *call, int32_t count,
     return mentions;
 }
 
+/* Every change, and a request's first refusal: one request cannot flood the log. */
+static void audit_item(struct eski_topic_series *series, enum esk_err err) {
+    const struct esk_topic_operation *operation = &series->operation;
+    if (!operation->is_dry_run &&
+        (err == ESK_OK ? operation->name.data != NULL : !series->has_audited_refusal)) {
+        esk_kafka_audit(series->call, operation->name, err);
+        series->has_audited_refusal |= err != ESK_OK;
+    }
+}
+
 static void record_item(struct eski_topic_series *series, struct eski_outcome outcome) {
+    audit_item(series, outcome.err);
     if (series->ops->record != NULL) {
         series->ops->record(series, outcome);
         series->result_count++;

@@ -18,6 +18,7 @@
 struct eski_outcome {
     int16_t code;             /* Kafka's; 0: it went well */
     struct esk_slice message; /* null without an error */
+    enum esk_err err;         /* for the audit trail */
 };
 #define ESKI_ACCEPTED ((struct eski_outcome){0})
 
@@ -82,6 +83,7 @@ struct eski_topic_series {
     /* internal */
     int32_t count;
     bool is_abandoned;
+    bool has_audited_refusal;
 };
 /* Takes call->state. When the client goes or the broker stops, the remaining items are dropped. */
 void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_series_ops *ops,
