@@ -56,7 +56,10 @@ const struct esk_metric_description esk_metric_table[ESK_METRIC_COUNT] = {{
 DOCUMENT = """<!-- Made from definitions/metrics.toml by tools/generate_metrics.py; do not edit. -->
 # Metrics
 
-`GET /metrics` answers in the Prometheus text format. Durations are in seconds.
+`GET /metrics` answers in the Prometheus text format. Durations are in seconds. A histogram's
+buckets appear once they count something. [monitoring/](../monitoring) has a dashboard to import
+into Grafana and alerts for `rule_files` of Prometheus; with `--auth required` both need the scrape
+to have an admin's key.
 
 | name | kind | labels | meaning |
 |---|---|---|---|
@@ -80,7 +83,7 @@ def check(entry, seen):
         raise Invalid(f"{name}: counters, and nothing else, end in _total")
     if entry.get("unit", "nanoseconds") != "nanoseconds":
         raise Invalid(f"{name}: unknown unit {entry['unit']}")
-    if ("unit" in entry) != name.endswith("_seconds"):
+    if ("unit" in entry) != name.endswith(("_seconds", "_seconds_total")):
         raise Invalid(f"{name}: times, and nothing else, end in _seconds")
     if ("buckets" in entry) != (entry["kind"] == "histogram"):
         raise Invalid(f"{name}: histograms, and nothing else, have buckets")
@@ -107,13 +110,17 @@ def load(text):
     return metrics
 
 
+def shown_name(name: str) -> str:
+    return name if name.startswith("process_") else f"esker_{name}"
+
+
 def row(entry):
     unit = "ESK_METRIC_NANOSECONDS" if "unit" in entry else "ESK_METRIC_PLAIN"
     first, last = entry.get("buckets", [0, 0])
     labels = ", ".join(f'"{label}"' for label in entry["labels"]) or "NULL"
     labels = labels.replace("NULL", "0")
     return (
-        f'    [ESK_METRIC_{entry["name"].upper()}] = {{"esker_{entry["name"]}",\n'
+        f'    [ESK_METRIC_{entry["name"].upper()}] = {{"{shown_name(entry["name"])}",\n'
         f'        "{entry["help"]}",\n'
         f'        ESK_METRIC_{entry["kind"].upper()}, {unit}, {first}, {last}, '
         f'{len(entry["labels"])}, {{{labels}}}}},\n'
@@ -124,7 +131,7 @@ def render(metrics):
     """Returns {path below the output directory: text}."""
     codes = "".join(f"    ESK_METRIC_{m['name'].upper()},\n" for m in metrics)
     lines = "".join(
-        f"| `esker_{m['name']}` | {m['kind']} | {', '.join(m['labels'])} | {m['help']} |\n"
+        f"| `{shown_name(m['name'])}` | {m['kind']} | {', '.join(m['labels'])} | {m['help']} |\n"
         for m in metrics
     )
     return {

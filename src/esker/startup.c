@@ -13,6 +13,7 @@
 #include "runtime/faults.h"
 #include "runtime/loop.h"
 #include "runtime/platform.h"
+#include "runtime/probe.h"
 #include "server/connection/server.h"
 #include "server/es01/es01.h"
 #include "server/http/http.h"
@@ -175,6 +176,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.session_timeout_ms_max = number(startup, ESK_OPTION_GROUP_MAX_SESSION_TIMEOUT);
     options.offsets_retention_ms = number(startup, ESK_OPTION_OFFSETS_RETENTION);
     options.auth_required = asks_for_keys(startup);
+    options.probe = &esk_runtime_probe;
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);
 }

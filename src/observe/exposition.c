@@ -139,17 +139,22 @@ static void append_bucket(struct esk_buffer *out, const struct esk_metric_descri
     esk_buffer_u8(out, '\n');
 }
 
+/* Buckets that count nothing are left out, and so is a histogram without values: they would be most
+ * of a scrape. Counts are cumulative, so sums over series lose nothing by it. */
 static void append_histogram(struct esk_buffer *out, const struct esk_metric_description *d,
                              struct esk_slice labels, const uint64_t *buckets, uint64_t sum) {
     uint64_t count = 0;
     for (unsigned i = 0; i < ESK_HISTOGRAM_BUCKETS; i++) {
         count += buckets[i];
-        if (i >= d->first_bucket && i <= d->last_bucket) {
+        if (count > 0 && i >= d->first_bucket && i <= d->last_bucket) {
             uint64_t bound = UINT64_C(1) << i;
             append_bucket(out, d, labels, &bound, count);
         }
     }
     count += buckets[ESK_HISTOGRAM_BUCKETS];
+    if (count == 0) {
+        return;
+    }
     append_bucket(out, d, labels, NULL, count);
     esk_buffer_append_text(out, d->name);
     esk_buffer_append_text(out, "_sum");

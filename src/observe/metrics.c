@@ -35,3 +35,17 @@ uint64_t esk_histogram_quantile(const struct esk_histogram *histogram, double qu
     }
     return UINT64_MAX;
 }
+
+void esk_histogram_add(struct esk_histogram *histogram, const struct esk_histogram *more) {
+    for (unsigned i = 0; i <= ESK_HISTOGRAM_BUCKETS; i++) {
+        esk_counter_add(&histogram->buckets[i], esk_counter_get(&more->buckets[i]));
+    }
+    esk_counter_add(&histogram->sum, esk_counter_get(&more->sum));
+}
+
+void esk_histogram_subtract(struct esk_histogram *histogram, const struct esk_histogram *less) {
+    for (unsigned i = 0; i <= ESK_HISTOGRAM_BUCKETS; i++) {
+        esk_counter_add(&histogram->buckets[i], 0 - esk_counter_get(&less->buckets[i]));
+    }
+    esk_counter_add(&histogram->sum, 0 - esk_counter_get(&less->sum));
+}

@@ -36,6 +36,9 @@ struct esk_histogram {
 };
 /* The owner only. */
 void esk_histogram_record(struct esk_histogram *histogram, uint64_t value);
+/* The owner of the first; the second may be anybody's. What is taken away was added before. */
+void esk_histogram_add(struct esk_histogram *histogram, const struct esk_histogram *more);
+void esk_histogram_subtract(struct esk_histogram *histogram, const struct esk_histogram *less);
 /* Values recorded. Any thread, as the next. */
 uint64_t esk_histogram_count(const struct esk_histogram *histogram);
 /* The upper bound of the bucket in which the quantile (0 to 1) lies, so at most twice the true one;

@@ -49,7 +49,7 @@ def test_every_metric_is_there(make_broker):
     call("POST", "/admin/run-retention")
     found = scrape(client, headers=headers)
     for metric in tomllib.loads(TABLE.read_text())["metric"]:
-        name = "esker_" + metric["name"]
+        name = ("" if metric["name"].startswith("process_") else "esker_") + metric["name"]
         name += "_count" if metric["kind"] == "histogram" else ""
         assert name in found, name
         for pairs in found[name]:
@@ -66,6 +66,27 @@ def test_every_metric_is_there(make_broker):
     assert list(found["esker_key_produce_bytes_total"].values()) == [9]
     assert {dict(pairs)["door"] for pairs in found["esker_requests_total"]} >= {"http", "es01"}
     assert found["esker_topics"] == {frozenset(): 1}
+
+
+def test_no_bucket_is_empty(client):
+    client.create_topic("t")
+    found = scrape(client)
+    assert all(all(found[name].values()) for name in found if name.endswith("_bucket"))
+    timed = {dict(pairs)["operation"] for pairs in found["esker_request_duration_seconds_count"]}
+    assert timed == {"readyz", "topic_create"}
+
+
+def test_the_process_is_as_the_system_sees_it(broker, client):
+    found = {name: values.get(frozenset()) for name, values in scrape(client).items()}
+    process = pathlib.Path(f"/proc/{broker.pid}")
+    resident = int(re.search(r"VmRSS:\s*(\d+)", (process / "status").read_text())[1]) * 1024
+    assert resident / 2 < found["process_resident_memory_bytes"] < resident * 2
+    assert abs(found["process_open_fds"] - len(list((process / "fd").iterdir()))) <= 6
+    assert abs(found["process_threads"] - len(list((process / "task").iterdir()))) <= 4
+    limit = re.search(r"Max open files\s*(\d+)", (process / "limits").read_text())[1]
+    assert found["process_max_fds"] == int(limit)
+    assert 0 < time.time() - found["process_start_time_seconds"] < 120
+    assert 0 < found["process_cpu_seconds_total"] < 120
 
 
 def test_ten_thousand_partitions(client):

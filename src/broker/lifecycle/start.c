@@ -9,6 +9,7 @@
 #include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
+#include "broker/report/history_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/broker_private.h"
 #include "broker/topics/topics_private.h"
@@ -54,6 +55,7 @@ static void serve_run(struct esk_mail *mail) {
     if (shard->index == 0) {
         resume_deletions(shard);
         eski_producers_start(shard);
+        eski_history_start(shard);
     }
     eski_cleaning_start(shard);
     eski_membership_serve(shard);
@@ -101,6 +103,7 @@ static bool relieve(void *context) {
 static void destroy(struct esk_broker *broker) {
     struct esk_platform *platform = broker->options.platform;
     eski_shards_destroy(broker);
+    eski_history_destroy(broker);
     esk_usage_registry_destroy(broker->usages);
     if (broker->helpers != NULL) {
         esk_worker_destroy(platform, broker->helpers);
@@ -153,6 +156,8 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->options.platform = broker->guard;
     broker->data_folder = esk_text_copy(options->data_folder);
     broker->memory_share = options->memory_bytes / REQUEST_SHARE / options->shard_count;
+    broker->started_ms = esk_wall_ms(options->platform);
+    broker->started_ns = esk_monotonic_ns(options->platform);
     broker->usages = esk_usage_registry_create();
     broker->helpers = esk_worker_create(broker->guard, "helper", options->helper_threads);
     enum esk_err err = eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
@@ -190,6 +195,7 @@ static void drain_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     shard->stopping = true;
     eski_cleaning_stop(shard);
+    eski_history_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_membership_stop(shard);
     esk_shard_end_waits(shard->log);

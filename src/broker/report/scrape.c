@@ -6,9 +6,10 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/visits_private.h"
-#include "broker/topics/topics.h"
 
 #include "broker/access/refusals.h"
+#include "broker/report/census.h"
+#include "broker/report/vitals.h"
 #include "observe/exposition.h"
 
 #include <stdio.h>
@@ -18,12 +19,11 @@
 #define ROWS_PER_TURN 1000 /* about 0.2 us each to gather or write */
 
 struct row {
-    const char *topic; /* the job's copy */
+    const char *topic; /* the census's */
     uint32_t partition;
     uint32_t labels_size; /* 0: not made yet */
     size_t labels;        /* their position in the job's */
-    uint64_t group_id;
-    struct esk_partition_figures figures;
+    const struct esk_partition_figures *figures;
 };
 
 struct commit_row {
@@ -39,8 +39,8 @@ struct job {
     struct esk_mail mail;
     struct esk_broker_shard *home;
     struct esk_metrics_scrape *scrape;
-    char **names;
-    size_t name_count;
+    struct esk_census census;
+    struct esk_vitals vitals;
     struct row *rows;
     size_t row_count;
     struct esk_u64_map first_rows; /* topic id -> its first row */
@@ -117,13 +117,10 @@ static bool sees_all(const struct job *job) {
 
 static void finish(struct job *job) {
     struct esk_metrics_scrape *scrape = job->scrape;
-    for (size_t i = 0; i < job->name_count; i++) {
-        free(job->names[i]);
-    }
     for (size_t i = 0; i < job->commit_count; i++) {
         free(job->commits[i].group);
     }
-    free(job->names);
+    esk_census_fini(&job->census);
     free(job->rows);
     free(job->commits);
     esk_buffer_fini(&job->rebalances);
@@ -140,32 +137,58 @@ static void write_single(struct esk_buffer *out, enum esk_metric metric, uint64_
     esk_metrics_sample(out, metric, esk_slice(NULL, 0), value);
 }
 
-static void write_rest(struct job *job) {
+/* Of a metric with one label. */
+static void write_labelled(struct esk_buffer *out, enum esk_metric metric, const char *label,
+                           uint64_t value) {
+    const struct esk_slice text = esk_slice_text(label);
+    struct esk_buffer labels;
+    esk_buffer_init(&labels);
+    esk_metrics_labels(&labels, metric, &text);
+    esk_metrics_sample(out, metric, esk_buffer_slice(&labels), value);
+    esk_buffer_fini(&labels);
+}
+
+static void write_vitals(struct job *job) {
+    struct esk_buffer *out = &job->scrape->text;
+    const struct esk_vitals *vitals = &job->vitals;
+    write_single(out, ESK_METRIC_MEMORY_BUDGET_BYTES, vitals->memory_budget_bytes);
+    write_single(out, ESK_METRIC_MEMORY_USED_BYTES, vitals->memory_used_bytes);
+    write_single(out, ESK_METRIC_PROCESS_CPU_SECONDS_TOTAL, vitals->process.cpu_ns);
+    write_single(out, ESK_METRIC_PROCESS_RESIDENT_MEMORY_BYTES, vitals->process.resident_bytes);
+    write_single(out, ESK_METRIC_PROCESS_VIRTUAL_MEMORY_BYTES, vitals->process.virtual_bytes);
+    write_single(out, ESK_METRIC_PROCESS_THREADS, vitals->process.threads);
+    write_single(out, ESK_METRIC_PROCESS_OPEN_FDS, vitals->process.descriptors);
+    write_single(out, ESK_METRIC_PROCESS_MAX_FDS, vitals->process.descriptors_max);
+    write_single(out, ESK_METRIC_PROCESS_START_TIME_SECONDS,
+                 (uint64_t)vitals->started_ms * 1000000);
+    write_single(out, ESK_METRIC_ACCEPTS_PRODUCES, vitals->accepts_produces);
+    write_single(out, ESK_METRIC_DISK_SIZE_BYTES, vitals->disk.total_bytes);
+    write_single(out, ESK_METRIC_DISK_FREE_BYTES, vitals->disk.free_bytes);
+    esk_metrics_family(out, ESK_METRIC_DISK_USED_BYTES);
+    write_labelled(out, ESK_METRIC_DISK_USED_BYTES, "records", job->census.totals.size_bytes);
+    write_labelled(out, ESK_METRIC_DISK_USED_BYTES, "journal", vitals->disk.journal_bytes);
+    write_labelled(out, ESK_METRIC_DISK_USED_BYTES, "pool", vitals->disk.pool_bytes);
+    write_labelled(out, ESK_METRIC_DISK_USED_BYTES, "reserve", vitals->disk.reserve_bytes);
+}
+
+/* What is about the whole broker. */
+static void write_rest(struct esk_vitals *vitals) {
+    struct job *job = ESK_CONTAINER(vitals, struct job, vitals);
     struct esk_broker *broker = job->home->broker;
     struct esk_buffer *out = &job->scrape->text;
     const struct esk_metrics **registries =
         esk_alloc(broker->shard_count * sizeof(struct esk_metrics *));
-    uint64_t used = 0;
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         registries[i] = broker->shards[i].metrics;
-        used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
-        const struct esk_shard_metrics *log = esk_shard_metrics(broker->shards[i].log);
-        used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->producer_bytes);
-        used += esk_counter_get(&log->key_map_bytes);
     }
     esk_metrics_write(out, registries, broker->shard_count);
     free(registries);
-    write_single(out, ESK_METRIC_MEMORY_BUDGET_BYTES, broker->options.memory_bytes);
-    write_single(out, ESK_METRIC_MEMORY_USED_BYTES, used);
-    write_single(out, ESK_METRIC_TOPICS, esk_broker_topic_count(job->home));
+    write_vitals(job);
+    write_single(out, ESK_METRIC_TOPICS, job->census.topic_count);
     write_single(out, ESK_METRIC_LOG_DROPPED_LINES_TOTAL, esk_counter_get(&esk_log_dropped_lines));
-    const struct esk_slice version = esk_slice_text(ESK_VERSION);
-    struct esk_buffer labels;
-    esk_buffer_init(&labels);
     esk_metrics_family(out, ESK_METRIC_BUILD_INFO);
-    esk_metrics_labels(&labels, ESK_METRIC_BUILD_INFO, &version);
-    esk_metrics_sample(out, ESK_METRIC_BUILD_INFO, esk_buffer_slice(&labels), 1);
-    esk_buffer_fini(&labels);
+    write_labelled(out, ESK_METRIC_BUILD_INFO, ESK_VERSION, 1);
+    finish(job);
 }
 
 /* Made for a row's first family. */
@@ -208,8 +231,8 @@ static void write_commit(struct job *job, enum esk_metric metric) {
         return; /* added since */
     }
     row += partition;
-    uint64_t end = row->figures.high_watermark;
-    uint64_t value = commit->is_read_only ? row->figures.start_offset : commit->commit.offset;
+    uint64_t end = row->figures->high_watermark;
+    uint64_t value = commit->is_read_only ? row->figures->start_offset : commit->commit.offset;
     if (commit->is_read_only && metric != ESK_METRIC_GROUP_LAG_RECORDS) {
         return;
     }
@@ -222,7 +245,7 @@ static void write_commit(struct job *job, enum esk_metric metric) {
 static void write_row(struct job *job) {
     struct row *row = &job->rows[job->next];
     esk_metrics_sample(&job->scrape->text, families[job->family].metric, labels_of(job, row),
-                       families[job->family].value(&row->figures));
+                       families[job->family].value(row->figures));
 }
 
 static void write_key(struct job *job) {
@@ -293,9 +316,11 @@ static void write_run(struct esk_mail *mail) {
     esk_metrics_family(out, ESK_METRIC_GROUP_REBALANCES_TOTAL);
     esk_buffer_append(out, job->rebalances.data, job->rebalances.size);
     if (sees_all(job)) {
-        write_rest(job);
+        job->vitals.done = write_rest;
+        esk_broker_vitals(job->home, &job->vitals);
+    } else {
+        finish(job);
     }
-    finish(job);
 }
 
 /* --- gathering --- */
@@ -362,21 +387,9 @@ static void add_rebalances(void *context, struct esk_slice group, uint64_t count
     esk_buffer_fini(&labels);
 }
 
-static enum eski_visited gather_some(struct eski_visits *visits, struct esk_broker_shard *shard) {
+static enum eski_visited gather_groups(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct job *job = ESK_CONTAINER(visits, struct job, visits);
-    size_t end = job->next + ROWS_PER_TURN;
-    for (; job->next < job->row_count && job->next < end; job->next++) {
-        struct row *row = &job->rows[job->next];
-        struct esk_partition *partition = esk_shard_find(shard->log, row->group_id);
-        if (partition != NULL) {
-            esk_partition_figures(partition, &row->figures);
-        }
-    }
-    if (job->next < job->row_count) {
-        return ESKI_VISIT_AGAIN;
-    }
     job->shard = shard;
-    job->next = 0;
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
         if (shard->offsets[i] != NULL) {
             esk_offsets_each(shard->offsets[i], add_group, job);
@@ -390,20 +403,6 @@ static void all_gathered(struct eski_visits *visits) {
     struct job *job = ESK_CONTAINER(visits, struct job, visits);
     eski_operation_begin(job->home); /* until all is written */
     write_run(&job->mail);
-}
-
-/* Those that may be seen. */
-static const struct esk_topic **list_topics(struct job *job, size_t *count) {
-    size_t all;
-    const struct esk_topic **topics = esk_catalogue_sorted(&job->home->catalogue, &all);
-    *count = 0;
-    for (size_t i = 0; i < all; i++) {
-        if (sees_all(job) || esk_caller_may(job->scrape->caller, ESK_ACTION_READ,
-                                            esk_slice(topics[i]->name, topics[i]->name_size))) {
-            topics[(*count)++] = topics[i];
-        }
-    }
-    return topics;
 }
 
 static void list_keys(struct job *job) {
@@ -420,25 +419,18 @@ static void list_keys(struct job *job) {
     job->keys.count = kept;
 }
 
-static void list_rows(struct job *job) {
-    const struct esk_topic **topics = list_topics(job, &job->name_count);
-    size_t count = 0;
-    for (size_t i = 0; i < job->name_count; i++) {
-        count += topics[i]->partition_count;
-    }
-    job->names = esk_alloc((job->name_count + 1) * sizeof(char *));
-    job->rows = esk_alloc_zeroed(count + 1, sizeof(struct row));
-    for (size_t i = 0; i < job->name_count; i++) {
-        job->names[i] = esk_text_copy(topics[i]->name);
-        esk_u64_map_put(&job->first_rows, topics[i]->first_group, &job->rows[job->row_count]);
-        for (uint32_t p = 0; p < topics[i]->partition_count; p++) {
-            struct row *row = &job->rows[job->row_count++];
-            row->topic = job->names[i];
-            row->partition = p;
-            row->group_id = esk_partition_group(&topics[i]->groups, p);
+static void counted(struct esk_census *census) {
+    struct job *job = ESK_CONTAINER(census, struct job, census);
+    job->rows = esk_alloc(census->totals.partitions * sizeof(struct row));
+    for (size_t i = 0; i < census->topic_count; i++) {
+        const struct esk_census_topic *topic = &census->topics[i];
+        esk_u64_map_put(&job->first_rows, topic->id, &job->rows[job->row_count]);
+        for (uint32_t p = 0; p < topic->totals.partitions; p++) {
+            job->rows[job->row_count++] = (struct row){
+                .topic = topic->name, .partition = p, .figures = &topic->partitions[p].figures};
         }
     }
-    free(topics);
+    eski_visits_start(&job->visits);
 }
 
 void esk_broker_metrics(struct esk_broker_shard *shard, struct esk_metrics_scrape *scrape) {
@@ -448,13 +440,13 @@ void esk_broker_metrics(struct esk_broker_shard *shard, struct esk_metrics_scrap
     esk_u64_map_init(&job->first_rows);
     esk_buffer_init(&job->rebalances);
     esk_buffer_init(&job->labels);
-    list_rows(job);
     list_keys(job);
     job->visits.home = shard;
-    job->visits.visit = gather_some;
+    job->visits.visit = gather_groups;
     job->visits.done = all_gathered;
     job->visits.one_by_one = true;
-    eski_visits_start(&job->visits);
+    job->census = (struct esk_census){.caller = scrape->caller, .done = counted};
+    esk_broker_census(shard, &job->census);
 }
 
 /* --- registries --- */

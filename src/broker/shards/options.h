@@ -11,7 +11,8 @@
  * esk_broker_options_init. */
 struct esk_broker_options {
     struct esk_platform *platform;
-    struct esk_loop **loops; /* one per shard; running or about to */
+    const struct esk_probe *probe; /* platform/probe.h; NULL: nothing is measured for reports */
+    struct esk_loop **loops;       /* one per shard; running or about to */
     uint32_t shard_count;
     const char *data_folder;
     unsigned helper_threads;

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A cursor is a run of numbers: the question, the count of lanes, and each lane's position and time
+ * as differences to the lane before, which mostly are small. A number is written five bits a
+ * letter, the lowest first; the second half of the alphabet says that more follow. A cursor grants
+ * nothing, so a forged one only begins somewhere else. */
+#include "broker/browse/lane_private.h"
+
+#define DIGIT_BITS 5
+#define MORE (1u << DIGIT_BITS)
+
+static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+static void write_number(struct esk_buffer *text, uint64_t number) {
+    for (; number >= MORE; number >>= DIGIT_BITS) {
+        esk_buffer_u8(text, (uint8_t)alphabet[MORE + number % MORE]);
+    }
+    esk_buffer_u8(text, (uint8_t)alphabet[number]);
+}
+
+static uint64_t read_number(struct esk_reader *reader) {
+    uint64_t number = 0;
+    for (unsigned shift = 0; shift < 64; shift += DIGIT_BITS) {
+        const char *letter = memchr(alphabet, esk_read_u8(reader), sizeof alphabet - 1);
+        if (letter == NULL) {
+            break;
+        }
+        uint64_t digit = (uint64_t)(letter - alphabet);
+        number |= digit % MORE << shift;
+        if (digit < MORE) {
+            return number;
+        }
+    }
+    reader->failed = true;
+    return 0;
+}
+
+static void write_step(struct esk_buffer *text, uint64_t *last, uint64_t value) {
+    write_number(text, esk_zigzag((int64_t)(value - *last)));
+    *last = value;
+}
+
+static uint64_t read_step(struct esk_reader *reader, uint64_t *last) {
+    uint64_t zigzag = read_number(reader);
+    *last += (zigzag >> 1) ^ (0 - (zigzag & 1));
+    return *last;
+}
+
+void eski_cursor_write(uint64_t question, const struct eski_lane *lanes, uint32_t count,
+                       struct esk_buffer *text) {
+    uint64_t last_position = 0;
+    uint64_t last_ms = 0;
+    write_number(text, question);
+    write_number(text, count);
+    for (const struct eski_lane *lane = lanes; lane < lanes + count; lane++) {
+        bool has_time = eski_lane_unread(lane) > 0 && lane->reached_ms != ESKI_TIME_UNKNOWN;
+        write_step(text, &last_position, eski_lane_position(lane) << 1 | has_time);
+        if (has_time) {
+            write_step(text, &last_ms, (uint64_t)lane->reached_ms);
+        }
+    }
+}
+
+bool eski_cursor_read(struct esk_slice text, uint64_t question, struct eski_lane *lanes,
+                      uint32_t count) {
+    struct esk_reader reader = esk_reader(text);
+    uint64_t last_position = 0;
+    uint64_t last_ms = 0;
+    uint64_t its_question = read_number(&reader);
+    uint64_t its_count = read_number(&reader);
+    if (its_question != question || its_count > count) {
+        return false;
+    }
+    for (struct eski_lane *lane = lanes; lane < lanes + its_count; lane++) {
+        uint64_t marked = read_step(&reader, &last_position);
+        eski_lane_advance(lane, marked >> 1);
+        if (marked & 1) {
+            lane->reached_ms = (int64_t)read_step(&reader, &last_ms);
+        }
+    }
+    return !reader.failed && esk_reader_left(&reader) == 0;
+}

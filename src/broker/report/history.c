@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Shard 0 owns the ring and goes round: a census, the vitals, a point, the timer. Whoever asks gets
+ * a copy by mail. */
+#include "broker/report/history.h"
+
+#include "broker/report/census.h"
+#include "broker/report/history_private.h"
+#include "broker/report/vitals.h"
+
+#include <stdlib.h>
+
+struct eski_recorder {
+    struct esk_broker_shard *zero;
+    struct esk_timer timer;
+    struct esk_census census;
+    struct esk_vitals vitals;
+    struct esk_history_point ring[ESK_HISTORY_POINTS];
+    uint64_t count; /* of all points ever */
+    /* As of the last point: */
+    uint64_t uptime_ms;
+    struct esk_totals totals;
+    struct esk_histogram flushes;
+};
+
+/* Sums fall when a topic goes. */
+static uint64_t growth(uint64_t now, uint64_t before) {
+    return now > before ? now - before : 0;
+}
+
+static void note_flushes(struct eski_recorder *recorder, struct esk_history_point *point) {
+    const struct esk_broker *broker = recorder->zero->broker;
+    struct esk_histogram recent = {0};
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        esk_histogram_add(&recent,
+                          &esk_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns);
+    }
+    esk_histogram_subtract(&recent, &recorder->flushes);
+    esk_histogram_add(&recorder->flushes, &recent);
+    point->flushes = esk_histogram_count(&recent);
+    if (point->flushes > 0) {
+        uint64_t sum_ns = esk_counter_get(&recent.sum);
+        uint64_t p99_ns = esk_histogram_quantile(&recent, 0.99);
+        point->flush_mean_us = sum_ns / point->flushes / 1000;
+        point->flush_p99_us = (p99_ns < sum_ns ? p99_ns : sum_ns) / 1000;
+    }
+}
+
+static void measured(struct esk_vitals *vitals) {
+    struct eski_recorder *recorder = ESK_CONTAINER(vitals, struct eski_recorder, vitals);
+    const struct esk_totals *now = &recorder->census.totals;
+    const struct esk_totals *before = recorder->count > 0 ? &recorder->totals : now;
+    struct esk_history_point *point = &recorder->ring[recorder->count++ % ESK_HISTORY_POINTS];
+    *point = (struct esk_history_point){
+        .time_ms = vitals->time_ms,
+        .disk_free_bytes = vitals->disk.free_bytes,
+        .records_bytes = now->size_bytes,
+        .memory_used_bytes = vitals->memory_used_bytes,
+        .resident_bytes = vitals->process.resident_bytes,
+        .span_ms = vitals->uptime_ms - recorder->uptime_ms,
+        .records_in = growth(now->records_in, before->records_in),
+        .bytes_in = growth(now->bytes_in, before->bytes_in),
+        .records_out = growth(now->records_out, before->records_out),
+        .bytes_out = growth(now->bytes_out, before->bytes_out),
+    };
+    note_flushes(recorder, point);
+    recorder->totals = *now;
+    recorder->uptime_ms = vitals->uptime_ms;
+    esk_census_fini(&recorder->census);
+    if (!recorder->zero->stopping) {
+        struct esk_loop *loop = recorder->zero->loop;
+        esk_timer_start(loop, &recorder->timer,
+                        esk_loop_now_ns(loop) + ESK_HISTORY_INTERVAL_MS * UINT64_C(1000000));
+    }
+}
+
+static void counted(struct esk_census *census) {
+    struct eski_recorder *recorder = ESK_CONTAINER(census, struct eski_recorder, census);
+    esk_broker_vitals(recorder->zero, &recorder->vitals);
+}
+
+static void point_due(struct esk_timer *timer) {
+    struct eski_recorder *recorder = ESK_CONTAINER(timer, struct eski_recorder, timer);
+    esk_broker_census(recorder->zero, &recorder->census);
+}
+
+void eski_history_start(struct esk_broker_shard *zero) {
+    if (zero->broker->options.probe == NULL) {
+        return;
+    }
+    struct eski_recorder *recorder = esk_alloc_zeroed(1, sizeof *recorder);
+    recorder->zero = zero;
+    recorder->timer.run = point_due;
+    recorder->census.done = counted;
+    recorder->vitals.done = measured;
+    zero->broker->recorder = recorder;
+    point_due(&recorder->timer);
+}
+
+void eski_history_stop(struct esk_broker_shard *shard) {
+    if (shard->index == 0 && shard->broker->recorder != NULL) {
+        esk_timer_stop(shard->loop, &shard->broker->recorder->timer);
+    }
+}
+
+void eski_history_destroy(struct esk_broker *broker) {
+    free(broker->recorder);
+}
+
+/* --- asking --- */
+
+static void copied(struct esk_mail *mail) {
+    struct esk_history *history = ESK_CONTAINER(mail, struct esk_history, mail);
+    eski_operation_end(history->home);
+    history->done(history);
+}
+
+static void copy(struct esk_mail *mail) {
+    struct esk_history *history = ESK_CONTAINER(mail, struct esk_history, mail);
+    const struct eski_recorder *recorder = history->home->broker->recorder;
+    history->count = 0;
+    if (recorder != NULL) {
+        for (uint64_t i = growth(recorder->count, ESK_HISTORY_POINTS); i < recorder->count; i++) {
+            history->points[history->count++] = recorder->ring[i % ESK_HISTORY_POINTS];
+        }
+    }
+    eski_post(history->home, mail, copied);
+}
+
+void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *history) {
+    history->home = shard;
+    eski_operation_begin(shard);
+    eski_post(&shard->broker->shards[0], &history->mail, copy);
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What may block is measured on a helper; the rest are counters that any loop may read. */
+#include "broker/report/vitals.h"
+
+#include "broker/shards/broker_private.h"
+
+#include <stdlib.h>
+
+static uint64_t memory_used(const struct esk_broker *broker) {
+    uint64_t used = 0;
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        const struct esk_shard_metrics *log = esk_shard_metrics(broker->shards[i].log);
+        used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
+        used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->producer_bytes);
+        used += esk_counter_get(&log->key_map_bytes);
+    }
+    return used;
+}
+
+/* A file system that does not tell its size is not taken for full. */
+static bool is_short(const struct esk_disk_figures *disk) {
+    return disk->total_bytes > 0 && disk->free_bytes + disk->pool_bytes < disk->refuses_below_bytes;
+}
+
+static void measured(struct esk_mail *mail) {
+    struct esk_vitals *vitals = ESK_CONTAINER(mail, struct esk_vitals, mail);
+    const struct esk_broker *broker = vitals->home->broker;
+    struct esk_platform *platform = broker->options.platform;
+    vitals->accepts_produces = esk_broker_has_room(broker) && !is_short(&vitals->disk);
+    vitals->time_ms = esk_wall_ms(platform);
+    vitals->started_ms = broker->started_ms;
+    vitals->uptime_ms = (esk_monotonic_ns(platform) - broker->started_ns) / 1000000;
+    vitals->memory_budget_bytes = broker->options.memory_bytes;
+    vitals->memory_used_bytes = memory_used(broker);
+    eski_operation_end(vitals->home);
+    vitals->done(vitals);
+}
+
+static uint64_t bytes_of(const struct esk_broker *broker, const char *name) {
+    char *path = esk_text_format("%s/%s", broker->data_folder, name);
+    uint64_t bytes = broker->options.probe->path_bytes(path);
+    free(path);
+    return bytes;
+}
+
+static void measure(struct esk_mail *mail) {
+    struct esk_vitals *vitals = ESK_CONTAINER(mail, struct esk_vitals, mail);
+    const struct esk_broker *broker = vitals->home->broker;
+    struct esk_disk_figures *disk = &vitals->disk;
+    struct esk_error ignored;
+    if (esk_path_space(broker->options.platform, broker->data_folder, &disk->free_bytes,
+                       &disk->total_bytes, &ignored) != ESK_OK) {
+        disk->free_bytes = disk->total_bytes = 0;
+    }
+    if (broker->options.probe != NULL && (!vitals->only_room || is_short(disk))) {
+        disk->journal_bytes = bytes_of(broker, "journal");
+        disk->pool_bytes = bytes_of(broker, "pool");
+        disk->reserve_bytes = bytes_of(broker, "ballast");
+        broker->options.probe->process(&vitals->process);
+    }
+    eski_post(vitals->home, mail, measured);
+}
+
+void esk_broker_vitals(struct esk_broker_shard *shard, struct esk_vitals *vitals) {
+    vitals->home = shard;
+    vitals->process = (struct esk_process_figures){0};
+    vitals->disk =
+        (struct esk_disk_figures){.refuses_below_bytes = shard->broker->options.reserve_step_bytes};
+    vitals->mail.run = measure;
+    eski_operation_begin(shard);
+    esk_post(shard->broker->helpers, &vitals->mail);
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Sizes by stat, the process by /proc. Files come and go meanwhile; those are passed over. */
+#include "runtime/probe.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define STAT_BLOCK_BYTES 512
+#define DEPTH_MAX 3 /* links are followed, since a journal may lie elsewhere; circles end here */
+
+static uint64_t bytes_below(int parent, const char *name, unsigned depth) {
+    struct stat status;
+    if (fstatat(parent, name, &status, 0) != 0) {
+        return 0;
+    }
+    if (!S_ISDIR(status.st_mode)) {
+        return (uint64_t)status.st_blocks * STAT_BLOCK_BYTES;
+    }
+    int descriptor = depth < DEPTH_MAX ? openat(parent, name, O_DIRECTORY | O_CLOEXEC) : -1;
+    if (descriptor < 0) {
+        return 0;
+    }
+    DIR *folder = fdopendir(descriptor);
+    if (folder == NULL) {
+        close(descriptor);
+        return 0;
+    }
+    uint64_t bytes = 0;
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        if (entry->d_name[0] != '.') {
+            bytes += bytes_below(descriptor, entry->d_name, depth + 1);
+        }
+    }
+    closedir(folder);
+    return bytes;
+}
+
+static uint64_t path_bytes(const char *path) {
+    return bytes_below(AT_FDCWD, path, 0);
+}
+
+static uint64_t count_descriptors(void) {
+    struct stat status;
+    if (stat("/proc/self/fd", &status) == 0 && status.st_size > 0) {
+        return (uint64_t)status.st_size; /* from Linux 6.2 on */
+    }
+    DIR *folder = opendir("/proc/self/fd");
+    if (folder == NULL) {
+        return 0;
+    }
+    uint64_t count = 0;
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        count += entry->d_name[0] != '.';
+    }
+    closedir(folder);
+    return count - 1; /* the listing's own */
+}
+
+static uint64_t number_behind(const char *text, const char *label) {
+    const char *at = strstr(text, label);
+    return at ? strtoull(at + strlen(label), NULL, 10) : 0;
+}
+
+static void read_process(struct esk_process_figures *figures) {
+    char status[4096] = "";
+    FILE *file = fopen("/proc/self/status", "re");
+    if (file != NULL) {
+        status[fread(status, 1, sizeof status - 1, file)] = '\0';
+        (void)fclose(file);
+    }
+    struct timespec cpu = {0};
+    struct rlimit files = {0};
+    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    *figures = (struct esk_process_figures){
+        .cpu_ns = (uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec,
+        .resident_bytes = number_behind(status, "\nVmRSS:") * 1024,
+        .virtual_bytes = number_behind(status, "\nVmSize:") * 1024,
+        .threads = number_behind(status, "\nThreads:"),
+        .descriptors = count_descriptors(),
+        .descriptors_max = files.rlim_cur,
+    };
+}
+
+const struct esk_probe esk_runtime_probe = {.path_bytes = path_bytes, .process = read_process};

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The probe of a real process on Linux. */
+#ifndef ESK_RUNTIME_PROBE_H
+#define ESK_RUNTIME_PROBE_H
+
+#include "platform/probe.h"
+
+extern const struct esk_probe esk_runtime_probe;
+
+#endif

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes the Grafana dashboard and the Prometheus rules from definitions/metrics.toml.
+
+A panel or an alert that names a metric or a label that does not exist fails the build.
+"""
+import argparse
+import itertools
+import json
+import pathlib
+import string
+import tomllib
+from typing import Any
+
+from generate_metrics import Invalid, shown_name
+
+Row = dict[str, Any]
+
+ORIGIN = "Made from definitions/metrics.toml by tools/generate_monitoring.py; do not edit."
+SOURCE = {"type": "prometheus", "uid": "${source}"}
+COLUMNS, WIDTH, HEIGHT = 3, 8, 8  # Grafana's grid is 24 wide
+UNITS = {"bytes": ("bytes", "binBps"), "seconds": ("s", "percentunit")}  # as it is, as a rate
+
+
+def unit_of(metric: Row) -> str:
+    words = metric["name"].split("_")
+    plain, rate = next((UNITS[word] for word in words if word in UNITS), ("short", "cps"))
+    return rate if metric["kind"] == "counter" else plain
+
+
+def queries(metric: Row, by: list[str]) -> list[tuple[str, str]]:
+    """(expression, legend) of each of a metric's lines."""
+    if unknown := set(by) - set(metric["labels"]):
+        raise Invalid(f"{metric['name']} has no label {unknown.pop()}")
+    name, chosen = shown_name(metric["name"]), '{instance="$instance"}'
+    legend = " ".join("{{" + label + "}}" for label in by)
+    if metric["kind"] == "histogram":
+        rate = f"sum by ({', '.join([*by, 'le'])}) (rate({name}_bucket{chosen}[$__rate_interval]))"
+        return [(f"histogram_quantile(0.{percent}, {rate})", f"p{percent} {legend}".strip())
+                for percent in (50, 99)]
+    series = name + chosen
+    if metric["kind"] == "counter":  # those that never counted would fill the legend
+        series = f"rate({series}[$__rate_interval]) and {series} > 0"
+    return [(f"sum by ({', '.join(by)}) ({series})", legend or metric["name"])]
+
+
+def plot(panel: Row, metrics: dict[str, Row]) -> Row:
+    shown = [metrics[name] for name in panel["metrics"]]
+    lines = [line for metric in shown for line in queries(metric, panel.get("by", []))]
+    return {
+        "type": "timeseries",
+        "title": panel["title"],
+        "description": " ".join(metric["help"] for metric in shown),
+        "datasource": SOURCE,
+        "fieldConfig": {"defaults": {"unit": unit_of(shown[0]), "min": 0}, "overrides": []},
+        "targets": [{"refId": string.ascii_uppercase[index], "expr": query, "legendFormat": legend}
+                    for index, (query, legend) in enumerate(lines)],
+    }
+
+
+def dashboard(panels: list[Row], metrics: dict[str, Row]) -> str:
+    placed: list[Row] = []
+    top = 0
+    for title, row in itertools.groupby(panels, lambda panel: panel["row"]):
+        placed.append({"type": "row", "title": title,
+                       "gridPos": {"x": 0, "y": top, "w": COLUMNS * WIDTH, "h": 1}})
+        for index, panel in enumerate(row):
+            line, column = divmod(index, COLUMNS)
+            place = {"x": column * WIDTH, "y": top + 1 + line * HEIGHT, "w": WIDTH, "h": HEIGHT}
+            placed.append({**plot(panel, metrics), "gridPos": place})
+        top = placed[-1]["gridPos"]["y"] + HEIGHT
+    return json.dumps({
+        "uid": "esker",
+        "title": "Esker",
+        "description": ORIGIN,
+        "schemaVersion": 39,
+        "graphTooltip": 1,
+        "refresh": "30s",
+        "time": {"from": "now-1h", "to": "now"},
+        "templating": {"list": [
+            {"name": "source", "type": "datasource", "query": "prometheus"},
+            {"name": "instance", "type": "query", "datasource": SOURCE, "refresh": 2,
+             "query": "label_values(esker_build_info, instance)"},
+        ]},
+        "panels": [{"id": number, **panel} for number, panel in enumerate(placed, 1)],
+    }, indent=1) + "\n"
+
+
+def rules(alerts: list[Row], metrics: dict[str, Row]) -> str:
+    names = {name: shown_name(name) for name in metrics}
+    return f"# {ORIGIN}\ngroups:\n- name: esker\n  rules:\n" + "".join(
+        f"  - alert: Esker{alert['name']}\n"
+        f"    expr: {json.dumps(string.Template(alert['expression']).substitute(names))}\n"
+        f"    for: {alert['for']}\n"
+        f"    labels:\n      severity: {alert['severity']}\n"
+        f"    annotations:\n      summary: {json.dumps(alert['summary'])}\n"
+        for alert in alerts)
+
+
+def render(text: str) -> dict[str, str]:
+    """{name of a file: its text}; raises Invalid."""
+    table = tomllib.loads(text)
+    metrics = {metric["name"]: metric for metric in table["metric"]}
+    try:
+        return {"grafana-dashboard.json": dashboard(table["panel"], metrics),
+                "prometheus-rules.yml": rules(table["alert"], metrics)}
+    except KeyError as name:
+        raise Invalid(f"a panel or an alert needs {name}, which is not there") from None
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--out", required=True, type=pathlib.Path)
+    parser.add_argument("table", type=pathlib.Path)
+    arguments = parser.parse_args()
+    try:
+        files = render(arguments.table.read_text(encoding="utf-8"))
+    except Invalid as problem:
+        raise SystemExit(f"{arguments.table}: {problem}") from None
+    folder = arguments.out / "monitoring"
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, text in files.items():
+        (folder / name).write_text(text, encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

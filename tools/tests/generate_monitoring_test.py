@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""monitoring/ is what the table says, and the table cannot name what does not exist."""
+import pathlib
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
+import generate_monitoring
+
+ROOT = pathlib.Path(__file__).parents[2]
+TABLE = (ROOT / "definitions" / "metrics.toml").read_text()
+
+
+def test_the_files_in_the_tree_are_current():
+    for name, text in generate_monitoring.render(TABLE).items():
+        assert (ROOT / "monitoring" / name).read_text() == text, \
+            "python3 tools/generate_monitoring.py --out . definitions/metrics.toml"
+
+
+@pytest.mark.parametrize("right, wrong, part", [
+    ('metrics = ["disk_used_bytes"]', 'metrics = ["disk_bytes"]', "disk_bytes"),
+    ('by = ["part"]', 'by = ["kind"]', "no label kind"),
+    ("$accepts_produces", "$accepts", "accepts"),
+])
+def test_what_does_not_exist_is_refused(right, wrong, part):
+    with pytest.raises(generate_monitoring.Invalid, match=part):
+        generate_monitoring.render(TABLE.replace(right, wrong))
