@@ -133,6 +133,10 @@ def test_room_that_somebody_else_took_and_gave_back(make_broker, small_disk):
                 pass
         except OSError:
             pass
+    assert client.get("/readyz").status == 503, "before any produce has met it"
+    status = client.get("/status").json
+    assert not status["accepts_produces"] and status["disk"]["total_bytes"] == 200 << 20
+    assert b"\nesker_accepts_produces 0\n" in client.get("/metrics").body
     writer.until(client, 507)
     expect_refusals_to_be_seen(client)
     expect_life(client, writer)

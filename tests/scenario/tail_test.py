@@ -100,7 +100,7 @@ def test_many_and_large_records_come_whole_and_in_order(client, broker):
 @pytest.mark.parametrize("path, status, text", [
     ("/topics/none/tail?partition=0", 404, "topic 'none' does not exist"),
     ("/topics/t/tail?partition=7", 404, "topic 't' has no partition 7"),
-    ("/topics/t/tail", 400, "partition is required"),
+    ("/topics/none/tail", 404, "topic 'none' does not exist"),
     ("/topics/t/tail?partition=0&offset=-1", 400,
      "offset must be an integer from 0 to 9223372036854775807"),
     ("/topics/t/tail?partition=0&encoding=hex", 400, "encoding must be utf8 or base64"),

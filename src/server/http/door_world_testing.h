@@ -13,6 +13,7 @@
 #include "server/http/fake_producers_testing.h"
 #include "server/http/fake_records_testing.h"
 #include "server/http/fake_registry_testing.h"
+#include "server/http/fake_reports_testing.h"
 #include "server/http/http.h"
 
 #include <arpa/inet.h>

@@ -19,11 +19,6 @@
 #define INPUT_BYTES_MAX 65536
 #define ANSWER_BYTES_MAX (32u << 20) /* trees are long: some 200 bytes for a value of one byte */
 
-#define POLICY                                                                                     \
-    "\r\nContent-Security-Policy: default-src 'none'; style-src 'self'; script-src 'self'; "       \
-    "img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; "                     \
-    "frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff"
-
 struct atlas_call {
     struct esk_request *request;
     char *bytes; /* hex or base64; in the arena, as the others */
@@ -71,7 +66,7 @@ static void page_made(struct esk_mail *mail) {
         esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path");
         return;
     }
-    request->response.more = POLICY;
+    request->response.more = ESKI_PAGE_POLICY;
     esk_respond(request, 200);
 }
 

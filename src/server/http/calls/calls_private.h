@@ -8,4 +8,25 @@
 #include "server/http/protocol/request.h"
 #include "server/http/protocol/respond.h"
 
+/* A page may load this broker's style sheets and scripts, and talk to it, and nothing else. */
+#define ESKI_PAGE_POLICY                                                                           \
+    "\r\nContent-Security-Policy: default-src 'none'; style-src 'self'; script-src 'self'; "       \
+    "img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; "                     \
+    "frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff"
+
+/* Members of an object. */
+static inline void eski_write_number(struct esk_json_writer *writer, const char *name,
+                                     uint64_t number) {
+    esk_json_write_key(writer, name);
+    esk_json_write_uint64(writer, number);
+}
+static inline void eski_write_text(struct esk_json_writer *writer, const char *name,
+                                   const char *text) {
+    esk_json_write_key(writer, name);
+    esk_json_write_text(writer, text);
+}
+
+/* topics.c: the list without totals. */
+void eski_topic_names_respond(struct esk_request *request);
+
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health, readiness, metrics. */
+#include "broker/report/vitals.h"
 #include "server/http/calls/calls_private.h"
 
 /* --- healthz --- */
@@ -17,13 +18,14 @@ void eski_healthz_run(struct esk_request *request) {
 
 /* --- readyz --- */
 
-void eski_readyz_run(struct esk_request *request) {
-    if (esk_connection_stopping(request->connection) ||
-        !esk_broker_ready(esk_request_options(request)->broker)) {
-        esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "not ready");
-        return;
-    }
-    if (!esk_broker_has_room(esk_request_options(request)->broker)) {
+struct ready_call {
+    struct esk_request *request;
+    struct esk_vitals vitals;
+};
+
+static void room_measured(struct esk_vitals *vitals) {
+    struct esk_request *request = ESK_CONTAINER(vitals, struct ready_call, vitals)->request;
+    if (!vitals->accepts_produces) {
         esk_respond_error_text(request, ESK_ERR_UNAVAILABLE,
                                "the disk is full: produces are refused, reads and deletes go on");
         return;
@@ -34,6 +36,17 @@ void eski_readyz_run(struct esk_request *request) {
     esk_json_write_text(&writer, "ready");
     esk_json_close_object(&writer);
     esk_respond(request, 200);
+}
+
+void eski_readyz_run(struct esk_request *request) {
+    if (esk_connection_stopping(request->connection) ||
+        !esk_broker_ready(esk_request_options(request)->broker)) {
+        esk_respond_error_text(request, ESK_ERR_UNAVAILABLE, "not ready");
+        return;
+    }
+    struct ready_call *call = esk_request_call(request, sizeof *call);
+    call->vitals = (struct esk_vitals){.only_room = true, .done = room_measured};
+    esk_broker_vitals(request->broker, &call->vitals);
 }
 
 /* --- metrics --- */

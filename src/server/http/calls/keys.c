@@ -310,3 +310,23 @@ void eski_key_revoke_run(struct esk_request *request) {
     call->revocation.done = revoked;
     esk_broker_key_revoke(request->broker, &call->revocation);
 }
+
+/* --- who asks --- */
+
+void eski_whoami_run(struct esk_request *request) {
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "auth",
+                    esk_broker_auth_required(request->broker) ? "required" : "off");
+    esk_json_write_key(&writer, "admin");
+    esk_json_write_bool(&writer, request->caller.admin);
+    esk_json_write_key(&writer, "key");
+    if (request->caller.key) {
+        write_key(&writer, &request->caller.key->about);
+        esk_json_close_object(&writer);
+    } else {
+        esk_json_write_null(&writer);
+    }
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /topics/:topic/tail: records as server-sent events, for as long as the client stays.
+/* The tail of one partition: records as server-sent events, for as long as the client stays.
  *
  * The answer goes round: a read that waits up to 15 s for records, their events piece by piece as
  * the client takes them, the next read. So at most one read's records are held, and nothing is read
@@ -11,9 +11,9 @@
  * cuts a record. While a read is out (is_waiting) the request must stay: who wants to end it
  * cancels the read, and the end comes when that is back. */
 #include "broker/access/quotas.h"
-#include "server/http/calls/calls_private.h"
 #include "server/http/calls/consume_encoder_private.h"
 #include "server/http/calls/from_time_private.h"
+#include "server/http/calls/records_private.h"
 
 #include "base/assert.h"
 
@@ -72,10 +72,8 @@ static enum esk_err read_last_event(struct esk_request *request, struct esk_erro
     return ESK_OK;
 }
 
-enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_value *body,
-                            struct esk_error *error) {
+enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_error *error) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
     struct esk_query_parameter given[PARAMETER_COUNT] = {
         [PARTITION] = {.name = "partition", .high = INT32_MAX},
         [OFFSET] = {.name = "offset", .high = INT64_MAX},
@@ -85,9 +83,6 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK) {
         err = esk_query_read(request, given, PARAMETER_COUNT, error);
-    }
-    if (err == ESK_OK && !given[PARTITION].is_given) {
-        err = esk_body_missing("partition", error);
     }
     if (err == ESK_OK) {
         err = eski_from_time_read(&given[OFFSET], &given[TIME], &call->timestamp_ms, error);
@@ -210,19 +205,18 @@ static void read_on(struct esk_request *request) {
 
 /* --- the answer --- */
 
-static void write_error(struct esk_request *request, struct esk_buffer *out) {
-    struct tail_call *call = esk_request_call(request, sizeof *call);
+void eski_tail_write_error(struct esk_request *request, enum esk_err err, struct esk_buffer *out) {
     struct esk_json_writer writer = esk_json_writer(out);
     const char *text = request->error.text;
     char visible[40];
-    if (esk_err_http_status(call->err) == 500) {
-        esk_request_log_internal(request, call->err, text, visible);
+    if (esk_err_http_status(err) == 500) {
+        esk_request_log_internal(request, err, text, visible);
         text = visible;
     }
     esk_buffer_append_text(out, "event: error\ndata: ");
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "error");
-    esk_json_write_text(&writer, *text ? text : esk_err_meaning(call->err));
+    esk_json_write_text(&writer, *text ? text : esk_err_meaning(err));
     esk_json_close_object(&writer);
     esk_buffer_append_text(out, "\n\n");
 }
@@ -289,7 +283,7 @@ static bool fill_tail(struct esk_request *request, struct esk_buffer *out) {
         drop(request);
     }
     if (call->err) {
-        write_error(request, out);
+        eski_tail_write_error(request, call->err, out);
         return true;
     }
     read_on(request);
@@ -364,7 +358,7 @@ static void find_end(struct esk_request *request) {
     esk_broker_consume(request->broker, consume);
 }
 
-void eski_tail_run(struct esk_request *request) {
+void eski_partition_tail_run(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     eski_from_time_run(request, &call->consume, call->timestamp_ms, find_end);
 }

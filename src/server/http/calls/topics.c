@@ -193,7 +193,7 @@ static void list_topic(void *context, const struct esk_topic_view *view) {
     esk_json_close_object(writer);
 }
 
-void eski_topic_list_run(struct esk_request *request) {
+void eski_topic_names_respond(struct esk_request *request) {
     struct list list = {esk_respond_begin(request), &request->caller};
     esk_json_open_object(&list.writer);
     esk_json_write_key(&list.writer, "topics");

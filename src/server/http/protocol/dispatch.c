@@ -60,6 +60,9 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
         request->last_event_id =
             esk_arena_copy(&request->arena, esk_http_header_find(head, "last-event-id"));
     }
+    if (request->route && request->route->operation == ESK_OPERATION_CONSOLE) {
+        request->accept = esk_arena_copy(&request->arena, esk_http_header_find(head, "accept"));
+    }
     if (eski_cors_begin(request, head)) {
         eski_cors_preflight(request);
         return;

@@ -117,8 +117,8 @@ static bool read_number(struct esk_slice text, int64_t *number) {
     return true;
 }
 
-static enum esk_err take(struct esk_query_parameter *parameter, struct esk_slice value,
-                         struct esk_error *error) {
+enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct esk_slice value,
+                                struct esk_error *error) {
     if (parameter->is_given) {
         return esk_fail(error, ESK_ERR_INVALID, "%s is given twice", parameter->name);
     }
@@ -147,7 +147,7 @@ enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parame
         for (size_t i = 0; i < count; i++) {
             if (name.size == strlen(parameters[i].name) &&
                 memcmp(name.data, parameters[i].name, name.size) == 0) {
-                enum esk_err err = take(&parameters[i], value, error);
+                enum esk_err err = esk_parameter_read(&parameters[i], value, error);
                 if (err) {
                     return err;
                 }

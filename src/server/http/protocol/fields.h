@@ -28,6 +28,9 @@ struct esk_query_parameter {
 };
 enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parameter *parameters,
                             size_t count, struct esk_error *error);
+/* One of them from its text, wherever that stood. */
+enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct esk_slice value,
+                                struct esk_error *error);
 /* A parameter of the path, checked as a name of a topic or group. */
 enum esk_err esk_request_topic(struct esk_request *request, struct esk_error *error);
 enum esk_err esk_request_group(struct esk_request *request, struct esk_error *error);

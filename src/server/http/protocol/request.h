@@ -62,6 +62,7 @@ struct esk_request {
     struct esk_slice path;
     struct esk_slice query;
     struct esk_slice last_event_id; /* the header, for a tail */
+    struct esk_slice accept;        /* the header, for the console */
     struct esk_slice doubtful_host; /* the hosts file is to be asked for it; size 0: none */
     struct esk_caller caller;
     struct esk_key_watch watch; /* of a read that waits: esk_request_watch_key */

@@ -238,7 +238,7 @@ static void send_chunk(struct esk_request *request, const struct esk_buffer *pie
 /* A revoked key reads nothing more, though its request was begun before; what it wrote is told. */
 static bool is_cut_off(const struct esk_request *request) {
     return esk_caller_is_revoked(&request->caller) && request->response.status < 400 &&
-           request->route->method == ESK_HTTP_GET;
+           (request->route->method == ESK_HTTP_GET || request->route->access == ESK_ACCESS_READ);
 }
 
 /* JSON ends in a line feed, so that a shell's prompt behind it begins a line. */

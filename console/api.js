@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// Talking to the broker. A request is plain data, {method, path, query, body}: the same one is sent
+// and shown as a curl command, so the two cannot differ.
+import { parse, stringify } from './json.js';
+
+const KEY = 'esker-key';
+const ANSWER_WAIT_MS = 20000; // for a read's head; then the broker counts as away
+
+/** Tells of 'away', 'back' and 'unauthorised'. `identity` is the answer of /whoami. */
+export const session = Object.assign(new EventTarget(), { identity: null, isAway: false });
+
+export const hasKey = () => sessionStorage.getItem(KEY) !== null;
+export const setKey = key => sessionStorage.setItem(KEY, key);
+export const forgetKey = () => sessionStorage.removeItem(KEY);
+export const isAdmin = () => session.identity.admin;
+
+/** The broker's rule for prefixes. It only decides which buttons are there. */
+export function mayWrite(topic) {
+  const covers = prefix => prefix === '*' || prefix === topic ||
+    topic.startsWith(prefix) && /[._-]/.test(prefix.at(-1) + topic[prefix.length]);
+  return isAdmin() ||
+    session.identity.key.acls.some(acl => acl.action === 'write' && covers(acl.topic_prefix));
+}
+
+/** A template tag that percent-encodes what is put in. */
+export const path = (texts, ...names) => String.raw(texts, ...names.map(encodeURIComponent));
+
+export function queryText(query = {}) {
+  const given = Object.entries(query).filter(([, value]) => value != null && value !== '');
+  return given.length ? '?' + new URLSearchParams(given) : '';
+}
+
+// Relative to the page, which a proxy may have put below a prefix.
+const urlOf = request =>
+  new URL('.' + request.path + queryText(request.query), location.origin + location.pathname).href;
+
+export function curlOf(request) {
+  const quoted = text => `'${text.replaceAll("'", "'\\''")}'`;
+  const first = ['curl', request.flags, request.method && `-X ${request.method}`];
+  return [
+    [...first, quoted(urlOf(request))].filter(Boolean).join(' '),
+    session.identity.key && '-H "Authorization: Bearer $ESK_KEY"',
+    request.body && `-d ${quoted(stringify(request.body))}`,
+  ].filter(Boolean).join(' \\\n  ');
+}
+
+export class ApiError extends Error {
+  /** Status 0: there was no answer. */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+function setAway(isAway) {
+  if (session.isAway === isAway) return;
+  session.isAway = isAway;
+  session.dispatchEvent(new Event(isAway ? 'away' : 'back'));
+}
+
+export async function whenVisible() {
+  while (document.hidden) {
+    await new Promise(go => document.addEventListener('visibilitychange', go, { once: true }));
+  }
+}
+
+/** The Response of a request that succeeded. Waits while the tab is hidden. */
+export async function send(request, signal) {
+  await whenVisible();
+  const late = new AbortController();
+  const timer = request.method ? 0 : setTimeout(() => late.abort(), ANSWER_WAIT_MS);
+  const response = await fetch(urlOf(request), {
+    method: request.method,
+    headers: hasKey() ? { 'X-Es-Key': sessionStorage.getItem(KEY) } : {},
+    body: request.body && stringify(request.body),
+    cache: 'no-store',
+    signal: AbortSignal.any([late.signal, signal ?? late.signal]),
+  }).catch(() => null);
+  clearTimeout(timer);
+  signal?.throwIfAborted();
+  setAway(!response || response.status === 502 || response.status === 504); // a proxy's
+  if (session.isAway) throw new ApiError(0, 'The broker does not answer.');
+  if (response.ok) return response;
+  const answer = await response.json().catch(() => ({}));
+  signal?.throwIfAborted();
+  if (response.status === 401) session.dispatchEvent(new Event('unauthorised'));
+  throw new ApiError(response.status, answer.error ?? response.statusText);
+}
+
+/** The decoded answer. */
+export async function call(request, signal) {
+  return parse(await (await send(request, signal)).text());
+}
+
+/** The data of a response's server-sent events, a list for each piece that arrives. */
+export async function* eventsOf(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let piece; !(piece = await reader.read()).done;) {
+    const lines = (rest + piece.value).split('\n');
+    rest = lines.pop();
+    yield lines.filter(line => line.startsWith('data: ')).map(line => line.slice(6));
+  }
+}

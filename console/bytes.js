@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// Showing a record's parts (key, value, a header's name and value), whatever their bytes are.
+import { h } from './dom.js';
+import { badge } from './widgets.js';
+
+const ROW_CHARACTERS = 300;
+const LINES_PER_BLOCK = 100;
+
+/** {data: text, base64 or null; isText; size: of the whole, which the data may be the start of} */
+export const partOf = (holder, name) => ({
+  data: holder[name],
+  isText: holder[`${name}_encoding`] === 'utf8',
+  size: holder[`${name}_bytes`],
+});
+
+export const bytesOf = ({ data, isText }) => isText
+  ? new TextEncoder().encode(data) : Uint8Array.from(atob(data), letter => letter.charCodeAt(0));
+
+export function base64Of(part) {
+  if (!part.isText || part.data === null) return part.data;
+  return btoa(Array.from(bytesOf(part), byte => String.fromCharCode(byte)).join(''));
+}
+
+/** Characters that are invisible, or that turn their neighbours around, get a sign. */
+const visible = text => text.replace(/[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]/g,
+  letter => letter < ' ' ? String.fromCharCode(0x2400 + letter.charCodeAt(0))
+    : `‹U+${letter.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}›`);
+
+export const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join(' ');
+const characters = bytes => String.fromCharCode(...bytes).replace(/[^ -~]/g, '.');
+
+export function hexDump(bytes, width) {
+  return Array.from({ length: Math.ceil(bytes.length / width) }, (_, line) => {
+    const piece = bytes.subarray(line * width, (line + 1) * width);
+    const position = (line * width).toString(16).padStart(4, '0');
+    return `${position}  ${hex(piece).padEnd(width * 3)} ${characters(piece)}`;
+  }).join('\n');
+}
+
+/** One line of a part, with `found` marked and brought into sight. */
+export function glimpse(part, { found, most = ROW_CHARACTERS } = {}) {
+  if (!part.size) return badge('plain', part.data === null ? 'null' : 'empty');
+  if (!part.isText) {
+    const bytes = bytesOf(part).subarray(0, Math.max(most / 32, 12));
+    const more = bytes.length < part.size ? ' …' : '';
+    return [badge('plain', 'binary'), ' ', h('code', `${hex(bytes)}${more} ${characters(bytes)}`)];
+  }
+  const piece = (from, to) => visible(part.data.slice(from, to));
+  const at = found ? part.data.indexOf(found) : -1;
+  if (at < 0) return h('code', piece(0, most), part.data.length > most && '…');
+  const [from, end] = [at > 40 ? at - 20 : 0, at + found.length];
+  return h('code', from > 0 && '…', piece(from, at), h('mark', piece(at, end)),
+    piece(end, end + most));
+}
+
+function colour(json) {
+  return json.split(/("[^"\\]*(?:\\.[^"\\]*)*":?)/).map((text, index) =>
+    index % 2 ? h(text.endsWith(':') ? 'span.name' : 'span.string', text) : text);
+}
+
+/** Long text in blocks, which the browser lays out only when they come into sight. */
+export function listing(text, { isJson = false } = {}) {
+  const lines = visible(text).split('\n');
+  const blocks = Array.from({ length: Math.ceil(lines.length / LINES_PER_BLOCK) }, (_, index) =>
+    lines.slice(index * LINES_PER_BLOCK, (index + 1) * LINES_PER_BLOCK).join('\n'));
+  return h('pre.listing', blocks.map((block, index) =>
+    h(index ? 'span.later' : 'span', isJson && index < 5 ? colour(block) : block)));
+}

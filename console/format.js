@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Numbers, sizes and durations as people read and write them.
+
+const SIZES = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40, PiB: 2 ** 50 };
+const DURATIONS = { ms: 1, s: 1e3, min: 6e4, h: 36e5, d: 864e5 };
+
+const whole = new Intl.NumberFormat('en');
+const rough = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+
+function scaled(amount, units) {
+  const all = Object.entries(units);
+  const [unit, factor] = all.findLast(([, least]) => amount >= least) ?? all[0];
+  return `${rough.format(Number(amount) / factor)} ${unit}`;
+}
+
+export const count = amount => whole.format(amount);
+export const counted = (amount, noun) => `${count(amount)} ${noun}${amount === 1 ? '' : 's'}`;
+export const size = bytes => scaled(bytes, SIZES);
+export const duration = ms => scaled(ms, DURATIONS);
+export const rate = perSecond => perSecond == null ? '–' : `${rough.format(perSecond)}/s`;
+
+/** "1.5 GiB" or "4096" as an exact BigInt; null when it is neither. */
+function readAmount(text, units) {
+  const [, digits, fraction = '', unit] = /^(\d+)(?:\.(\d+))?\s*([a-z]*)$/i.exec(text.trim()) ?? [];
+  const name = Object.keys(units).find(each => each.toLowerCase() === unit?.toLowerCase());
+  const factor = unit === '' && !fraction ? 1 : units[name];
+  return factor
+    ? BigInt(digits + fraction) * BigInt(factor) / 10n ** BigInt(fraction.length) : null;
+}
+
+export const readSize = text => readAmount(text, { ...SIZES, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 });
+export const readDuration = text => readAmount(text, { ...DURATIONS, m: 6e4 });
+
+/** The ascending numbers 0, 1, 2, 5 as "0–2, 5". */
+export function ranges(numbers) {
+  const runs = [];
+  for (const number of numbers) {
+    if (runs.at(-1)?.[1] === number - 1) runs.at(-1)[1] = number;
+    else runs.push([number, number]);
+  }
+  return runs.map(([first, last]) => first === last ? first : `${first}–${last}`).join(', ');
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/groups and #/groups/G: who is behind, and by how much.
+import { path } from './api.js';
+import { h, update } from './dom.js';
+import { count, ranges } from './format.js';
+import { removalDialog } from './forms.js';
+import { listPanel } from './list.js';
+import { Trends, panel } from './panel.js';
+import { sparkline } from './plot.js';
+import { seekDialog } from './seek.js';
+import { Table } from './table.js';
+import { announce, badge, curlBox, facts, heading, link, soft, writeButton } from './widgets.js';
+
+export const GROUPS = { path: '/groups', query: { totals: 1 } };
+export const NO_GROUPS = 'There are no groups yet. One appears when a consumer joins or commits.';
+
+const lags = new Trends(13); // a minute of polls
+
+export const withTrends = groups => groups.map(group =>
+  ({ ...group, trend: group.lag === null ? null : lags.note(group.group, group.lag) }));
+
+const lagOf = ({ lag }) =>
+  lag === null ? soft('none') : lag < 0 ? badge('bad', 'beyond the end') : count(lag);
+
+function trendOf({ lag, trend }) {
+  if (lag === null) return soft('no commit');
+  if (lag === 0) return badge('good', 'caught up');
+  if (trend.perSecond === null) return soft('measuring…');
+  return [sparkline(trend.values), ' ', trend.perSecond > 0 ? badge('warn', 'growing')
+    : trend.perSecond < 0 ? badge('good', 'shrinking') : badge('plain', 'steady')];
+}
+
+const stateOf = ({ state }) => badge({ stable: 'good', empty: 'plain' }[state] ?? 'warn', state);
+
+/** Browsers take "." and ".." out of a path, so such a group's calls would go elsewhere. */
+const isReachable = name => !/^\.\.?$/.test(name);
+
+export const groupColumns = {
+  name: { title: 'Group', kind: 'main', sort: 'group',
+    cell: ({ group }) => link(path`/groups/${group}`, group) },
+  lag: { title: 'Lag', kind: 'number', sort: 'lag', width: 9, cell: lagOf },
+  trend: { title: 'Trend', kind: 'bare', width: 11, cell: trendOf },
+  members: { title: 'Members', kind: 'number', sort: 'members', width: 7,
+    cell: group => count(group.members) },
+  state: { title: 'State', kind: 'minor', width: 7, cell: stateOf },
+  topics: { title: 'Topics', kind: 'minor', cell: group => group.topics.join(', ') },
+};
+
+export const groupsPage = page => [
+  heading('Groups'),
+  listPanel(page, {
+    label: 'Groups',
+    request: GROUPS,
+    polls: true,
+    rowsOf: ({ groups }) => withTrends(groups),
+    columns: Object.values(groupColumns),
+    keyOf: group => group.group,
+    textOf: group => `${group.group} ${group.topics}`,
+    sort: '-lag',
+    empty: () => NO_GROUPS,
+  }),
+];
+
+/** A row leads to the records that the group will read next. */
+const PARTITION_COLUMNS = [
+  { title: 'Topic and partition', kind: 'main', sort: 'topic',
+    cell: ({ topic, partition, committed }) => link(
+      path`/topics/${topic}?partition=${partition}&order=oldest&offset=${committed ?? 0}`,
+      `${topic} / ${partition}`) },
+  { title: 'Commit', kind: 'number', width: 12, cell: row => row.committed ?? soft('none') },
+  { title: 'End', kind: 'number', width: 9, cell: row => row.high_watermark },
+  { ...groupColumns.lag, width: 10 },
+  { title: 'Member', kind: 'minor', cell: row => row.member_id ?? soft('nobody') },
+];
+
+function assignmentOf({ assignment }) {
+  const text = [...Map.groupBy(assignment ?? [], each => each.topic)].map(([topic, all]) =>
+    `${topic} ${ranges(all.map(each => each.partition).sort((a, b) => a - b))}`).join('; ');
+  return text ? h('span', { title: text }, text) : soft('nothing');
+}
+
+const MEMBER_COLUMNS = [
+  { title: 'Member', kind: 'main', cell: member => h('code', member.member_id) },
+  { title: 'Client', kind: 'minor', width: 13, cell: member => member.client_id ?? soft('–') },
+  { title: 'Host', kind: 'minor', width: 11, cell: member => member.host ?? soft('–') },
+  { title: 'Reads', cell: assignmentOf },
+];
+
+export function groupPage(page) {
+  if (!isReachable(page.name)) {
+    return [heading(page.name), h('p.empty', 'A browser cannot ask for this name. Use esk group.')];
+  }
+  const request = { path: path`/groups/${page.name}` };
+  const summary = h('div.card');
+  const actions = h('div.row');
+  const members = new Table(page,
+    { label: 'Members', columns: MEMBER_COLUMNS, keyOf: member => member.member_id });
+  const partitions = new Table(page, { label: 'Partitions', columns: PARTITION_COLUMNS,
+    keyOf: row => `${row.topic}/${row.partition}`, sort: '-lag' });
+
+  const remove = () => removalDialog({
+    label: 'Delete group',
+    name: page.name,
+    warning: 'Its commits go for good; its consumers would begin anew.',
+    path: request.path,
+    done() {
+      announce(`${page.name} is deleted.`);
+      page.go('/groups');
+    },
+  });
+
+  function show(answer) {
+    const [group] = withTrends([answer]);
+    update(actions, writeButton('Delete…', remove, 'danger'),
+      writeButton('Move offsets…', () => seekDialog(page, group, body.refresh), 'primary'));
+    update(summary, facts({ Lag: lagOf(group), Trend: trendOf(group), State: stateOf(group),
+      Members: group.members.length, Generation: group.generation, Assignor: group.protocol }));
+    members.show(group.members, { empty: 'Nobody is in the group now, so it can be moved.' });
+    partitions.show(group.partitions, { empty: 'It has no commits on topics that you may read.' });
+  }
+
+  const body = panel(page, { request, show, polls: true }, summary,
+    h('h2', 'Members'), members.node, h('h2', 'Partitions'), partitions.node, curlBox({}, request));
+  return [heading(page.name, actions), body];
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// JSON that keeps its digits: JSON.parse turns 9007199254740993 into 9007199254740992.
+
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?$)|[{}[\],:]|[^\s{}[\],:"]+/g;
+
+/** As JSON.parse, but integers beyond 2^53 are BigInts. */
+export function parse(text) {
+  if (!/\d{16}/.test(text)) return JSON.parse(text);
+  const isBig = token => /^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token));
+  const marked = text.replace(TOKEN, token => isBig(token) ? `{"\\u0000":"${token}"}` : token);
+  return JSON.parse(marked, (_, value) => value?.['\0'] ? BigInt(value['\0']) : value);
+}
+
+/** As JSON.stringify, with BigInts. */
+export function stringify(value) {
+  if (typeof value === 'bigint') return String(value);
+  if (value === null || typeof value !== 'object') return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(stringify)}]`;
+  const members = Object.entries(value).filter(([, member]) => member !== undefined);
+  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${stringify(member)}`)}}`;
+}
+
+/** Whether it is an object or an array; of a text that was cut, whether it begins like one. */
+export function isJson(text, isCut = false) {
+  if (isCut) return /^\s*(\{\s*"|\[\s*([{["]|-?[\d.]+\s*,))/.test(text);
+  try {
+    return JSON.parse(text) instanceof Object;
+  } catch {
+    return false;
+  }
+}
+
+/** Changes only the white space between tokens. */
+export function indent(text) {
+  const opens = token => token === '{' || token === '[';
+  const closes = token => token === '}' || token === ']';
+  let depth = 0, before = '', out = '';
+  for (const token of text.match(TOKEN)) {
+    if (closes(token) && depth > 0) depth--;
+    if (before === ',' || opens(before) !== closes(token)) {
+      out += '\n' + '  '.repeat(Math.min(depth, 20));
+    }
+    out += token === ':' ? ': ' : token;
+    if (opens(token)) depth++;
+    before = token;
+  }
+  return out;
+}

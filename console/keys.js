@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/keys. A key never changes: it is replaced by one that takes over its groups, then revoked.
+import { isAdmin, path, session } from './api.js';
+import { h } from './dom.js';
+import { readSize, size } from './format.js';
+import { actionDialog, dialog, removalDialog, rowList } from './forms.js';
+import { listPanel } from './list.js';
+import { second, zone } from './time.js';
+import {
+  announce, badge, button, copyButton, facts, field, heading, input, select, writeButton,
+} from './widgets.js';
+
+const grantsOf = key => key.acls.map(acl =>
+  [badge(acl.action === 'admin' ? 'warn' : 'plain', `${acl.action} ${acl.topic_prefix}`), ' ']);
+const quotaOf = bytes => bytes === null ? 'unlimited' : `${size(bytes)}/s`;
+
+function grantEditor(acl) {
+  const action = select('action', ['read', 'write', 'admin'], { value: acl?.action });
+  const prefix = input('prefix',
+    { required: true, value: acl?.topic_prefix, placeholder: 'orders, or * for all' });
+  return {
+    node: [field('May', action), field('Topics with the prefix', prefix)],
+    read: () => ({ action: action.value, topic_prefix: prefix.value }),
+  };
+}
+
+function readQuota(text) {
+  const bytes = readSize(text);
+  if (text && bytes === null) throw new Error(`“${text}” is no size. Write 500 kB or 1 MiB.`);
+  return bytes ?? undefined;
+}
+
+function createDialog(old, changed) {
+  const grants = rowList('grant', old?.acls ?? [null], grantEditor);
+  const quota = name =>
+    input(name, { value: old?.[`${name}_bytes_per_sec`], placeholder: 'unlimited' });
+  actionDialog(old ? `Replace ${old.name}` : 'New key', {
+    fields: [
+      old && h('p', 'The new key shares the groups and producer ids of the old one, ',
+        'which works until you revoke it.'),
+      field('Name', input('name', { required: true, value: old?.name })),
+      grants.node,
+      h('div.fields', field('Produces, a second', quota('produce')),
+        field('Reads, a second', quota('consume'))),
+    ],
+    label: 'Create key',
+    request: ({ name, produce, consume }) => ({ method: 'POST', path: '/admin/keys', body: {
+      name,
+      acls: grants.read(),
+      produce_bytes_per_sec: readQuota(produce),
+      consume_bytes_per_sec: readQuota(consume),
+      replaces: old?.key_id,
+    } }),
+    done({ name, secret }) {
+      changed();
+      dialog(`The secret of ${name}`, h('div.stack', h('p', 'It is shown this once.'),
+        h('pre.listing', secret), copyButton('Copy secret', () => secret)));
+    },
+  });
+}
+
+function keyDialog(key, changed) {
+  const instead = open => () => {
+    node.close();
+    open();
+  };
+  const revoke = () => removalDialog({
+    label: 'Revoke key',
+    name: key.name,
+    warning: key.key_id === session.identity.key?.key_id
+      ? 'You are signed in with it, and will be signed out.'
+      : 'Whoever uses it is refused at once.',
+    path: path`/admin/keys/${key.key_id}`,
+    done() {
+      announce(`${key.name} is revoked.`);
+      changed();
+    },
+  });
+  const node = dialog(key.name, h('div.stack',
+    facts({ Id: h('code', key.key_id), Replaces: key.replaces, Grants: grantsOf(key),
+      Produces: quotaOf(key.produce_bytes_per_sec), Reads: quotaOf(key.consume_bytes_per_sec) }),
+    h('div.row', writeButton('Replace…', instead(() => createDialog(key, changed))),
+      writeButton('Revoke…', instead(revoke), 'danger'))));
+}
+
+export function keysPage(page) {
+  const list = listPanel(page, {
+    label: 'Keys',
+    request: { path: '/admin/keys' },
+    rowsOf: ({ keys }) => keys,
+    columns: [
+      { title: 'Name', kind: 'main', sort: 'name',
+        cell: key => button(key.name, () => keyDialog(key, list.refresh), 'link') },
+      { title: 'Grants', kind: 'bare', cell: grantsOf },
+      { title: 'Id', kind: 'minor', width: 12, cell: key => h('code', key.key_id) },
+      { title: `Created (${zone})`, kind: 'minor', sort: 'created_ms', width: 16,
+        cell: key => second(key.created_ms) },
+    ],
+    keyOf: key => key.key_id,
+    textOf: key => `${key.name} ${key.key_id}`,
+    sort: 'name',
+    empty: () => 'There are no keys yet. Make one for each application.',
+  });
+  return [
+    heading('Keys',
+      isAdmin() && writeButton('New key', () => createDialog(null, list.refresh), 'primary')),
+    session.identity.auth === 'off' && h('p.notice.warn',
+      'Nobody is asked for a key until the broker is started with --auth required.'),
+    list,
+  ];
+}

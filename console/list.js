@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// A page's table of named things, with a field that filters them.
+import { h, update } from './dom.js';
+import { count } from './format.js';
+import { panel } from './panel.js';
+import { Table } from './table.js';
+import { curlBox, input, soft } from './widgets.js';
+
+/** `rowsOf(answer)` gives the rows; other options are those of a panel and of a table. */
+export function listPanel(page, { request, polls, rowsOf, empty, textOf, ...options }) {
+  const table = new Table(page, options);
+  const tally = soft();
+  const label = `Filter ${options.label.toLowerCase()}`;
+  const filter = input('filter', {
+    type: 'search',
+    value: page.query.filter,
+    placeholder: label,
+    'aria-label': label,
+    oninput() {
+      page.remember({ filter: filter.value });
+      draw();
+    },
+  });
+  let all = [];
+
+  function draw() {
+    const wanted = filter.value.trim().toLowerCase();
+    const rows = all.filter(row => (textOf ?? options.keyOf)(row).toLowerCase().includes(wanted));
+    update(tally, wanted && `${count(rows.length)} of ${count(all.length)}`);
+    table.show(rows, { empty: all.length ? 'None has that in its name.' : empty() });
+  }
+
+  function show(answer) {
+    all = rowsOf(answer);
+    draw();
+  }
+
+  return panel(page, { request, polls, show },
+    h('div.row', filter, tally), table.node, curlBox({}, request));
+}

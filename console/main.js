@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+// The frame: who is signed in, whether the broker answers, and which page an address means.
+//
+// A page is a function that returns its nodes. It gets {name, rest, query, signal, go, remember};
+// the signal ends its requests and timers. One that sets `onaddress` stays while only `rest` and
+// `query` change.
+import { call, forgetKey, hasKey, isAdmin, queryText, session, setKey } from './api.js';
+import { clusterPage } from './cluster.js';
+import { fill, h, update } from './dom.js';
+import { groupPage, groupsPage } from './groups.js';
+import { keysPage } from './keys.js';
+import { overviewPage } from './overview.js';
+import { retryMs } from './panel.js';
+import { recordsPage } from './records.js';
+import { subjectPage, subjectsPage } from './schemas.js';
+import { settingsPage } from './settings.js';
+import { clock, setZone, zone, zones } from './time.js';
+import { partitionsPage, topicsPage } from './topics.js';
+import { button, field, heading, input, link, problem, select, soft } from './widgets.js';
+
+const ROUTES = [
+  [/^\/?$/, overviewPage],
+  [/^\/topics$/, topicsPage],
+  [/^\/topics\/([^/]+)(?:\/(\d+\/\d+))?$/, recordsPage],
+  [/^\/topics\/([^/]+)\/partitions$/, partitionsPage],
+  [/^\/topics\/([^/]+)\/config$/, settingsPage],
+  [/^\/groups$/, groupsPage],
+  [/^\/groups\/([^/]+)$/, groupPage],
+  [/^\/schemas$/, subjectsPage],
+  [/^\/schemas\/([^/]+)$/, subjectPage],
+  [/^\/keys$/, keysPage],
+  [/^\/cluster$/, clusterPage],
+];
+const SECTIONS = { '': 'Overview', topics: 'Topics', groups: 'Groups', schemas: 'Schemas' };
+const ADMIN_SECTIONS = { keys: 'Keys', cluster: 'Cluster' };
+
+const main = document.querySelector('main');
+const part = id => document.getElementById(id);
+const unknownPage = () => [heading('No such page'), h('p', link('/', 'Go to the overview'))];
+let current = null;
+
+function readAddress() {
+  const [, place, search] = /^#?([^?]*)(.*)/.exec(location.hash);
+  const query = Object.fromEntries(new URLSearchParams(search));
+  const [pattern, make] = ROUTES.find(([each]) => each.test(place)) ?? [/^/, unknownPage];
+  const [, name = '', rest] = pattern.exec(place);
+  try {
+    return { place, query, make, rest, name: decodeURIComponent(name) };
+  } catch {
+    return { place, query, make: unknownPage };
+  }
+}
+
+function leavePage() {
+  current?.life.abort();
+  current = null;
+  document.querySelectorAll('dialog').forEach(node => node.remove());
+}
+
+function showPage() {
+  const isFirst = !current;
+  leavePage();
+  const life = new AbortController();
+  const page = current = {
+    ...readAddress(),
+    life,
+    signal: life.signal,
+    go: (place, query) => location.hash = place + queryText(query),
+    /** Puts a filter into the address, without a step in the history. */
+    remember(changes) {
+      history.replaceState(null, '',
+        '#' + page.place + queryText(Object.assign(page.query, changes)));
+    },
+  };
+  const section = page.place.split('/')[1] ?? '';
+  update(part('sections'),
+    Object.entries({ ...SECTIONS, ...isAdmin() && ADMIN_SECTIONS }).map(([name, label]) =>
+      h('a', { href: `#/${name}`, 'aria-current': name === section && 'page' }, label)),
+    h('a', { href: 'kafka/' }, 'Wire atlas'));
+  fill(main, page.make(page));
+  const title = main.querySelector('h1');
+  document.title = `${title.textContent} · Esker`;
+  if (!isFirst) title.focus();
+  scrollTo(0, 0);
+}
+
+function followAddress() {
+  if (!session.identity) return;
+  const address = readAddress();
+  if (current?.onaddress && current.make === address.make && current.name === address.name) {
+    Object.assign(current, address).onaddress();
+  } else {
+    showPage();
+  }
+}
+
+// --- signing in ---
+
+function askForKey(wasRefused) {
+  leavePage();
+  forgetKey();
+  session.identity = null;
+  const key = input('key', { type: 'password', required: true, pattern: ' *[!-~]+ *' });
+  const onsubmit = event => {
+    event.preventDefault();
+    setKey(key.value.trim());
+    enter();
+  };
+  fill(part('sections'));
+  fill(part('session'));
+  fill(main, h('form.card.stack.gate', { onsubmit },
+    h('h1', 'Sign in'),
+    field('Key', key, 'It stays in this tab. The first is in bootstrap.key in the data folder.'),
+    wasRefused && problem(new Error('The broker does not know this key, or it was revoked.')),
+    h('div.row', h('button.primary', 'Sign in'))));
+  document.title = 'Sign in · Esker';
+  key.focus();
+}
+
+async function enter() {
+  try {
+    session.identity = await call({ path: '/whoami' });
+  } catch (error) {
+    if (error.status !== 401) fill(main, heading('Esker'), problem(error, enter));
+    return;
+  }
+  const { key } = session.identity;
+  const onchange = ({ target }) => {
+    setZone(target.value);
+    showPage();
+    target.focus();
+  };
+  fill(part('session'), select('zone', zones, { value: zone, 'aria-label': 'Time zone', onchange }),
+    key && [soft(key.name), button('Sign out', () => askForKey(false), 'small')]);
+  showPage();
+}
+
+// --- a broker that is away ---
+
+let knockTimer;
+
+async function knock(failures) {
+  await call({ path: '/healthz' }).catch(() => null); // the session notes how it went
+  knockLater(failures + 1);
+}
+
+function knockLater(failures) {
+  clearTimeout(knockTimer);
+  if (session.isAway) knockTimer = setTimeout(knock, retryMs(failures), failures);
+}
+
+function showConnection() {
+  fill(part('connection'), session.isAway && h('p.notice.warn',
+    h('span', `The broker has not answered since ${clock(Date.now())}. `,
+      'These are its last figures; changes are off.'),
+    button('Try now', () => knock(0))));
+  document.querySelectorAll('.writes').forEach(node => node.disabled = session.isAway);
+  knockLater(0);
+}
+
+session.addEventListener('away', showConnection);
+session.addEventListener('back', showConnection);
+session.addEventListener('unauthorised', () => askForKey(hasKey()));
+addEventListener('hashchange', followAddress);
+addEventListener('keydown', event => {
+  if (event.key === '/' && !event.target.closest('input, textarea, select, dialog')) {
+    event.preventDefault();
+    main.querySelector('[type=search]')?.focus();
+  }
+});
+enter();

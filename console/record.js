@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/topics/T/P/O: one record, in a drawer over the list.
+import { call, mayWrite, path, send } from './api.js';
+import { bytesOf, glimpse, hexDump, listing, partOf } from './bytes.js';
+import { fill, h } from './dom.js';
+import { counted, size } from './format.js';
+import { dialog } from './forms.js';
+import { indent, isJson } from './json.js';
+import { panel } from './panel.js';
+import { produceDialog } from './produce.js';
+import { moment, zone } from './time.js';
+import {
+  button, copyButton, curlBox, facts, link, problem, quickButton, writeButton,
+} from './widgets.js';
+
+const SHOWN_BYTES = 64 * 1024;
+const WHOLE_BYTES = 16 * 2 ** 20;
+
+/** Key or value, in the forms that fit it. `whole()` fetches the record uncut. */
+function partView(title, record, whole, ...actions) {
+  const name = title.toLowerCase();
+  const part = partOf(record, name);
+  if (!part.size) return h('section.row', h('h3', title), glimpse(part));
+  const isCut = part.size > SHOWN_BYTES;
+  const forms = Object.entries({
+    JSON: part.isText && isJson(part.data, isCut) &&
+      (() => listing(indent(part.data), { isJson: true })),
+    Text: part.isText && (() => listing(part.data)),
+    Hex: () => listing(hexDump(bytesOf(part), innerWidth < 760 ? 6 : 16)),
+  }).filter(([, make]) => make);
+  const body = h('div');
+  const switches = forms.map(([label], index) => button(label, () => choose(index), 'small'));
+
+  function choose(chosen) {
+    switches.forEach((node, index) => node.setAttribute('aria-pressed', index === chosen));
+    fill(body, forms[chosen][1]());
+  }
+
+  choose(0);
+  return h('section.stack',
+    h('div.heading',
+      h('div.row', h('h3', title), forms.length > 1 && h('div.switch', switches)),
+      h('div.row', copyButton(`Copy ${name}${part.isText ? '' : ' as base64'}`,
+        async () => (isCut ? await whole() : record)[name]), actions)),
+    isCut && h('small', `The first ${size(SHOWN_BYTES)} of ${size(part.size)}. Copy takes all.`),
+    body);
+}
+
+function headersView({ headers, header_count }) {
+  const cell = (header, name) => glimpse(partOf(header, name), { most: SHOWN_BYTES });
+  return header_count > 0 && h('section.stack', h('h3', 'Headers'),
+    h('dl.pairs', headers.map(header =>
+      [h('dt', cell(header, 'name')), h('dd', cell(header, 'value'))])),
+    header_count > headers.length && h('small',
+      `Beyond ${size(SHOWN_BYTES)}: ${counted(header_count - headers.length, 'more header')}.`));
+}
+
+/** A link cannot carry the key, so the bytes are fetched first. */
+async function download(request, name) {
+  const href = URL.createObjectURL(await (await send(request)).blob());
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
+
+export function recordDrawer(page, { closed, produced }) {
+  const [partition, offset] = page.rest.split('/').map(BigInt);
+  const topic = path`/topics/${page.name}`;
+  const requestFor = preview_bytes => ({ path: `${topic}/records`,
+    query: { partition, offset, order: 'oldest', max_records: 1, preview_bytes } });
+  const valueRequest = { path: `${topic}/records/${page.rest}/value`, flags: '-OJ' };
+  const isIt = record => record && BigInt(record.offset) === offset;
+  const body = h('div.stack');
+  const trouble = h('div');
+
+  async function whole() {
+    const [record] = (await call(requestFor(WHOLE_BYTES))).records;
+    if (!isIt(record)) throw new Error('The record was removed meanwhile.');
+    return record;
+  }
+
+  async function repeat() {
+    try {
+      produceDialog(page.name, () => {
+        node.close();
+        produced();
+      }, await whole());
+    } catch (error) {
+      fill(trouble, problem(error));
+    }
+  }
+
+  function missing(next) {
+    const text = h('p.empty');
+    const show = ({ partitions: [{ high_watermark: end }] }) => fill(text, offset < end
+      ? [`Offset ${offset} was removed by retention or compaction. `,
+        next && link(`${topic}/${partition}/${next.offset}`, `The next is at ${next.offset}.`)]
+      : `Offset ${offset} is not written yet: the partition ends before ${end}.`);
+    const request = { path: `${topic}/partitions`, query: { from: partition, count: 1 } };
+    return panel(page, { request, show }, text);
+  }
+
+  const show = ({ records: [record] }) => fill(body, !isIt(record) ? missing(record) : [
+    h('div.heading',
+      facts({ [`Time (${zone})`]: moment(record.timestamp_ms), Size: size(record.size_bytes) }),
+      h('div.row',
+        copyButton('Copy link', () => new URL(`#${topic}/${partition}/${offset}`, location).href),
+        mayWrite(page.name) && writeButton('Produce again…', repeat, 'small'))),
+    partView('Key', record, whole),
+    headersView(record),
+    partView('Value', record, whole, quickButton('Download', 'Downloaded',
+      () => download(valueRequest, `${page.name}-${partition}-${offset}.bin`))),
+    curlBox({}, requestFor(SHOWN_BYTES), valueRequest),
+  ]);
+
+  const node = dialog(`Partition ${partition}, offset ${offset}`,
+    panel(page, { request: requestFor(SHOWN_BYTES), show }, trouble, body));
+  node.classList.add('drawer');
+  node.onclose = closed;
+  node.onpointerdown = ({ clientX }) => {
+    if (clientX < node.offsetLeft) node.close();
+  };
+  return node;
+}

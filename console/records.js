@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/topics/T: the records. The address holds the question, in the words of the API.
+import { call, path, queryText } from './api.js';
+import { glimpse, partOf } from './bytes.js';
+import { h, update } from './dom.js';
+import { Feed, placeOf } from './feed.js';
+import { count, counted, rate, size } from './format.js';
+import { LOADING_MS, Trends } from './panel.js';
+import { recordDrawer } from './record.js';
+import { Table } from './table.js';
+import { moment, readMoment, zone } from './time.js';
+import { topicHead, topicSummary } from './topics.js';
+import { badge, button, curlBox, field, input, link, problem, select, soft } from './widgets.js';
+
+const DRAW_MS = 250; // while following
+
+/** The form above the table. `ask(query)` is called with what it says. */
+function questionForm(ask, ...buttons) {
+  const submit = () => form.requestSubmit();
+  const text = input('text', { type: 'search', placeholder: 'Text or key' });
+  const where = select('where', [['contains', 'anywhere'], ['key', 'as the key']],
+    { onchange: submit });
+  const partition = input('partition', { type: 'number', min: 0, placeholder: 'all' });
+  const order = select('order', [['', 'newest first'], ['oldest', 'oldest first']],
+    { onchange: submit });
+  const from = input('from', {
+    placeholder: '1200, 08:00, -15m',
+    oninput() {
+      from.setCustomValidity('');
+      order.value = from.value ? 'oldest' : ''; // who jumps wants to read on from there
+    },
+  });
+
+  function onsubmit(event) {
+    event.preventDefault();
+    const query = { [where.value]: text.value, partition: partition.value, order: order.value };
+    const start = from.value.trim();
+    try {
+      ask({ ...query, .../^\d*$/.test(start) ? { offset: start }
+        : { timestamp_ms: readMoment(start) } });
+    } catch (error) {
+      from.setCustomValidity(error.message);
+      from.reportValidity();
+    }
+  }
+
+  const form = h('form.question', { onsubmit, role: 'search' },
+    field('Find', text), field('Where', where), field(`From offset or time (${zone})`, from),
+    field('Partition', partition), field('Order', order),
+    h('div.row', h('button', 'Show'), buttons));
+  form.show = query => {
+    text.value = query.key ?? query.contains ?? '';
+    if (text.value) where.value = query.key ? 'key' : 'contains';
+    partition.value = query.partition ?? '';
+    order.value = query.order === 'oldest' ? 'oldest' : '';
+    from.value = /^\d+$/.test(query.timestamp_ms)
+      ? moment(Number(query.timestamp_ms)).replace(/\.000$/, '') : query.offset ?? '';
+  };
+  return form;
+}
+
+/** Puts a note wherever offsets are missing between two records of a partition. */
+function withGaps(records) {
+  const last = new Map();
+  return records.flatMap(record => {
+    const other = last.get(record.partition) ?? record.offset;
+    const [low, high] = [Math.min(other, record.offset) + 1, Math.max(other, record.offset) - 1];
+    last.set(record.partition, record.offset);
+    const which = low === high ? `offset ${low}` : `offsets ${low}–${high}`;
+    return low > high ? [record]
+      : [{ note: `partition ${record.partition}: ${which} removed` }, record];
+  });
+}
+
+function recordTable(page) {
+  const shown = name => record => glimpse(partOf(record, name), { found: page.query.contains });
+  const address = record => path`/topics/${page.name}/` + placeOf(record) + queryText(page.query);
+  const time = ms => {
+    const [, day, rest] = /^(\d+-\S+ )?(.*)/.exec(moment(ms));
+    return [h('span.minor', day), rest];
+  };
+  return new Table(page, {
+    label: 'Records',
+    keyOf: placeOf,
+    columns: [
+      { title: `Time (${zone})`, kind: 'bare', width: 13.5,
+        cell: record => link(address(record), time(record.timestamp_ms)) },
+      { title: 'Partition', kind: 'number bare slash', width: 6.2, cell: r => r.partition },
+      { title: 'Offset', kind: 'number bare', width: 7.5, cell: record => record.offset },
+      { title: 'Key', kind: 'bare', width: 12, cell: shown('key') },
+      { title: 'Value', kind: 'main', cell: shown('value') },
+      { title: 'Size', kind: 'number minor', width: 6, cell: record => size(record.size_bytes) },
+    ],
+  });
+}
+
+class RecordsView {
+  summary = h('span.soft.minor');
+  trouble = h('div');
+  progress = h('div.row.progress');
+  outcome = h('span.unseen', { role: 'status' });
+  more = h('div.row');
+  curl = curlBox();
+  follower = button('Follow', () => this.toggleFollow());
+  form = questionForm(query => this.ask(query), this.follower);
+
+  constructor(page) {
+    this.page = page;
+    this.place = path`/topics/${page.name}`;
+    this.table = recordTable(page);
+    // Rows hold still for whoever is about to open one.
+    for (const type of ['focusin', 'pointerdown']) {
+      this.table.node.addEventListener(type, () => this.table.total && this.pause(true));
+    }
+    const timer = setInterval(() => this.isFollowing && !document.hidden && this.draw(), DRAW_MS);
+    page.signal.addEventListener('abort', () => {
+      clearInterval(timer);
+      this.feed.stop();
+    });
+  }
+
+  get isFollowing() {
+    return Boolean(this.page.query.follow);
+  }
+
+  get isSearch() {
+    return Boolean(this.page.query.key || this.page.query.contains);
+  }
+
+  ask(query) {
+    if (this.isFollowing && !query.order && !query.offset && !query.timestamp_ms) query.follow = 1;
+    if (queryText(query) === this.question) this.load();
+    else this.page.go(this.place, query);
+  }
+
+  toggleFollow() {
+    const { key, contains, partition } = this.page.query;
+    this.page.go(this.place, { key, contains, partition, follow: this.isFollowing ? null : 1 });
+  }
+
+  pause(isPaused) {
+    this.pausedAt = isPaused && this.isFollowing ? this.pausedAt ?? this.feed.arrived : null;
+  }
+
+  produced() {
+    if (!this.isFollowing) this.load();
+  }
+
+  followAddress() {
+    const { page } = this;
+    if (queryText(page.query) !== this.question) this.load();
+    this.drawer?.remove();
+    if (this.opened && !page.rest) this.table.focus(this.opened);
+    this.opened = page.rest;
+    this.drawer = page.rest && recordDrawer(page, {
+      closed: () => page.go(this.place, page.query),
+      produced: () => this.produced(),
+    });
+  }
+
+  load() {
+    const { follow, ...query } = this.page.query;
+    this.question = queryText(this.page.query);
+    this.form.show(query);
+    this.follower.setAttribute('aria-pressed', this.isFollowing);
+    this.pausedAt = null;
+    this.arrivals = new Trends(5000 / DRAW_MS);
+    this.feed?.stop();
+    this.feed = new Feed(this.page.name, query, () => follow || this.draw());
+    this.curl.show(follow ? this.feed.tailRequest : this.feed.request);
+    if (follow) this.feed.follow();
+    else this.scan();
+    call({ path: `${this.place}/partitions`, query: { count: 0 } }, this.page.signal).then(
+      ({ topic }) => update(this.summary, topicSummary(topic)),
+      () => null); // the feed meets the same trouble and tells it
+  }
+
+  scan() {
+    this.isSlow = false;
+    clearTimeout(this.slowTimer);
+    this.slowTimer = setTimeout(() => {
+      this.isSlow = true;
+      this.draw();
+    }, LOADING_MS);
+    this.feed.scan();
+  }
+
+  draw() {
+    const { feed } = this;
+    const retry = () => this.isFollowing ? feed.follow() : this.scan();
+    update(this.trouble, feed.error && problem(feed.error, retry));
+    if (!feed.records && feed.isBusy && !this.isSlow) return;
+    this.table.node.classList.toggle('stale', !feed.records);
+    if (feed.records && feed.records !== this.drawn && this.pausedAt === null) {
+      this.drawn = feed.records;
+      const leavesOut = this.isSearch || this.page.query.timestamp_ms;
+      this.table.show(leavesOut ? feed.records : withGaps(feed.records), { empty: this.empty() });
+    }
+    update(this.progress, this.isFollowing ? this.followProgress() : this.scanProgress());
+    update(this.outcome, this.isFollowing ? 'Following' : !feed.isBusy && this.tally());
+    update(this.more, !this.isFollowing && !feed.isComplete && feed.records &&
+      button(this.isSearch ? 'Search on' : 'Show more', () => this.scan()));
+  }
+
+  empty() {
+    if (this.isFollowing) return 'Waiting for records.';
+    if (!this.feed.isComplete) return 'No match so far.';
+    return this.isSearch ? 'Nothing found. Capitals matter; a shorter text finds more.'
+      : this.question ? 'There are no records here. Try another place.'
+        : 'There are no records yet. Produce one, or press Follow to wait for them.';
+  }
+
+  tally() {
+    const { records, scanned, remaining, isComplete } = this.feed;
+    if (!records) return '';
+    const found = counted(records.length, 'record');
+    return this.isSearch
+      ? `${found} found · scanned ${count(scanned)} of ${counted(scanned + remaining, 'offset')}`
+      : isComplete ? found : `${found} · at most ${count(remaining)} more`;
+  }
+
+  scanProgress() {
+    const { feed } = this;
+    const stop = () => {
+      feed.stop();
+      this.draw();
+    };
+    return [soft(this.tally() || feed.isBusy && 'Loading…'), feed.isBusy && this.isSlow && [
+      h('progress', { max: feed.scanned + feed.remaining || 1, value: feed.scanned,
+        'aria-label': 'Scanned' }),
+      button('Stop', stop, 'small')]];
+  }
+
+  followProgress() {
+    const { arrived, dropped, error, records } = this.feed;
+    const isPaused = this.pausedAt !== null;
+    return [
+      button(isPaused ? 'Resume' : 'Pause', () => this.pause(!isPaused), 'small'),
+      error || !records ? badge('warn', 'Connecting')
+        : isPaused ? badge('warn', `Paused, ${count(arrived - this.pausedAt)} new`)
+          : badge('good', 'Live'),
+      soft(`${rate(this.arrivals.note('', arrived).perSecond)} · ${count(arrived)} arrived · ` +
+        `${count(dropped)} dropped from this list`),
+    ];
+  }
+}
+
+export function recordsPage(page) {
+  const view = new RecordsView(page);
+  page.onaddress = () => view.followAddress();
+  view.followAddress();
+  return [
+    topicHead(page, '', { summary: view.summary, produced: () => view.produced() }),
+    view.form, view.trouble, view.progress, view.outcome, view.table.node, view.more, view.curl,
+  ];
+}

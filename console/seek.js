@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+// Moving a group: choose, preview, confirm. What is confirmed is the list of the preview, not the
+// question, so the group lands there however the topic has grown since.
+import { path } from './api.js';
+import { fill, h } from './dom.js';
+import { count, counted } from './format.js';
+import { actionForm, dialog } from './forms.js';
+import { Table } from './table.js';
+import { readMoment, zone } from './time.js';
+import { announce, button, field, input, select, soft } from './widgets.js';
+
+const TARGETS = [['start', 'the start'], ['end', 'the end'], ['time', 'a time'],
+  ['offset', 'an offset']];
+
+function effectOf({ from, to }) {
+  if (from === null) return 'first commit';
+  const step = BigInt(to) - BigInt(from);
+  return step > 0 ? `skips ${count(step)}` : step < 0 ? `${count(-step)} back` : soft('stays');
+}
+
+const COLUMNS = [
+  { title: 'Partition', kind: 'main', cell: move => `${move.topic} / ${move.partition}` },
+  { title: 'Old', kind: 'number', cell: move => move.from ?? soft('none') },
+  { title: 'New', kind: 'number', cell: move => h('b', move.to) },
+  { title: 'Effect', kind: 'number bare', cell: effectOf },
+];
+
+function readNumber(text, what) {
+  if (!/^\s*\d+\s*$/.test(text)) throw new Error(`“${text}” is no ${what}.`);
+  return BigInt(text);
+}
+
+const questionOf = ({ to, time, offset, topic, partitions }) => ({
+  to,
+  timestamp_ms: to === 'time' ? readMoment(time.trim()) : undefined,
+  offset: to === 'offset' ? readNumber(offset, 'offset') : undefined,
+  topic: topic || undefined,
+  partitions: partitions.match(/[^\s,]+/g)?.map(each => readNumber(each, 'partition')),
+  dry_run: true,
+});
+
+export function seekDialog(page, group, moved) {
+  const requestOf = body => ({ method: 'POST', path: path`/groups/${group.group}/seek`, body });
+  const topics = [...new Set(group.partitions.map(row => row.topic))];
+  const time = field(`Time (${zone})`, input('time', { placeholder: '2026-12-24 08:00, -15m' }));
+  const offset = field('Offset', input('offset', { inputmode: 'numeric' }));
+  const to = select('to', TARGETS, { oninput: showTarget });
+
+  function showTarget() {
+    time.hidden = to.value !== 'time';
+    offset.hidden = to.value !== 'offset';
+  }
+
+  function chooseAgain() {
+    fill(step, choice);
+    to.focus();
+  }
+
+  function preview({ moves }) {
+    const table = new Table(page, { label: 'Moves', columns: COLUMNS, keyOf: COLUMNS[0].cell });
+    const list = h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Moves' }, table.node);
+    fill(step, actionForm({
+      fields: [h('div.heading', 'Nothing has moved yet.', button('Back', chooseAgain, 'small')),
+        list],
+      label: `Move ${counted(moves.length, 'partition')}`,
+      request: () => requestOf({ moves }),
+      done() {
+        node.close();
+        announce(`${group.group} is moved.`);
+        moved();
+      },
+    }));
+    table.show(moves);
+    list.focus();
+  }
+
+  const choice = actionForm({
+    fields: [
+      group.members.length > 0 &&
+        h('p.notice.warn', 'The group has members. Stop them first: they would commit over it.'),
+      h('div.fields', field('Move to', to), time, offset),
+      h('div.fields',
+        field('Topic', select('topic', topics.length === 1 ? topics : [['', 'all'], ...topics])),
+        field('Partitions', input('partitions', { placeholder: 'all, or 0, 2' }))),
+    ],
+    label: 'Preview',
+    request: values => requestOf(questionOf(values)),
+    done: preview,
+  });
+  const step = h('div', choice);
+  showTarget();
+  const node = dialog(`Move ${group.group}`, step);
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// #/topics/T/config: the settings. Only those that were changed are sent.
+import { isAdmin, path } from './api.js';
+import { fill, h, update } from './dom.js';
+import { duration, readDuration, readSize, size } from './format.js';
+import { actionForm, removalDialog } from './forms.js';
+import { panel } from './panel.js';
+import { SETTINGS } from './setting_table.js'; // made by the build
+import { POLICIES, topicHead } from './topics.js';
+import { announce, badge, field, input, select, writeButton } from './widgets.js';
+
+const UNITS = {
+  duration: { read: readDuration, format: duration, example: '7d' },
+  size: { read: readSize, format: size, example: '1 GiB' },
+};
+
+function setting({ name, type, unlimited, fixed, about, ...row }, config) {
+  const old = name in config ? String(config[name] ?? 'unlimited') : row.default;
+  const unit = UNITS[type];
+  const state = h('span');
+  const choices = { set: POLICIES, flag: ['true', 'false'] }[type] ?? row.choices;
+  const more = { value: old, disabled: !isAdmin() || fixed, oninput: explain };
+  const control = choices ? select(name, choices, more) : input(name, more);
+  const isChanged = () => control.value.trim() !== old;
+
+  function read() {
+    const text = control.value.trim();
+    if (!unit) return /^(\d+(\.\d+)?|true|false)$/.test(text) ? JSON.parse(text) : text;
+    const amount = unit.read(text);
+    if (amount !== null || unlimited && ['unlimited', '-1'].includes(text)) return amount;
+    throw new Error(`${name}: “${text}” is no ${type}. ` +
+      `Write ${unit.example}${unlimited ? ', unlimited' : ''} or a number.`);
+  }
+
+  function explain() {
+    const amount = unit?.read(control.value);
+    update(state, isChanged() && [badge('warn', `changed from ${old}`), ' '],
+      amount != null && h('b', amount > 2 ** 62 ? 'No bound. ' : `${unit.format(amount)}. `));
+  }
+
+  explain();
+  return { name, read, isChanged, node: field(h('code', name), control, [state, about]) };
+}
+
+export function settingsPage(page) {
+  const request = { path: path`/topics/${page.name}/config` };
+  const body = h('div.card');
+
+  function show(config) {
+    const settings = SETTINGS.map(row => setting(row, config));
+    const grid = isNamed => h('div.settings',
+      settings.filter(({ name }) => name in config === isNamed).map(each => each.node));
+    const fields = h('div.stack', grid(true),
+      h('details', h('summary', 'More settings, all at their defaults'), grid(false)));
+    fill(body, !isAdmin() ? fields : actionForm({
+      fields,
+      label: 'Save changes',
+      request() {
+        const changes = settings.filter(s => s.isChanged()).map(s => [s.name, s.read()]);
+        if (!changes.length) throw new Error('Nothing is changed.');
+        return { ...request, method: 'PUT', body: Object.fromEntries(changes) };
+      },
+      done(saved) {
+        show(saved);
+        body.querySelector('[type=submit]').focus();
+        announce('Saved.');
+      },
+    }));
+  }
+
+  const remove = () => removalDialog({
+    label: 'Delete topic',
+    name: page.name,
+    warning: 'Its records and all commits on it go for good.',
+    path: path`/topics/${page.name}`,
+    done() {
+      announce(`${page.name} is deleted.`);
+      page.go('/topics');
+    },
+  });
+  return [
+    topicHead(page, '/config', {}),
+    panel(page, { request, show }, body,
+      isAdmin() && h('div.row', writeButton('Delete topic…', remove, 'danger'))),
+  ];
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// The one time zone in which every table, field and plot shows and reads times.
+import { readDuration } from './format.js';
+
+const ZONE = 'esker-zone';
+const LOCAL = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+export const zones = [...new Set([LOCAL, 'UTC'])];
+export let zone = localStorage.getItem(ZONE) === 'UTC' ? 'UTC' : LOCAL;
+
+export function setZone(name) {
+  zone = name;
+  localStorage.setItem(ZONE, name);
+}
+
+/** "2026-12-24 08:00:00.000". Producers may send any number; what is no date stays a number. */
+export function moment(ms) {
+  if (ms < 0 || ms > 2.5e14) return ms === -1 ? 'no time' : `${ms} ms`;
+  const shift = zone === 'UTC' ? 0 : new Date(ms).getTimezoneOffset() * 60000;
+  return new Date(ms - shift).toISOString().replace('T', ' ').slice(0, -1);
+}
+
+export const second = ms => moment(ms).slice(0, 19);
+export const clock = ms => moment(ms).slice(11, 19);
+
+const MOMENT = /^(\d{4}-\d\d-\d\d)?[ T]?(\d\d?:\d\d(?::\d\d(?:\.\d+)?)?)? ?(Z|[+-]\d\d:\d\d)?$/;
+
+/** Milliseconds of "2026-12-24 08:00", "8:00" (today) or "-15m"; throws for anything else. */
+export function readMoment(text) {
+  const ago = /^-.*[a-z]$/.test(text) ? readDuration(text.slice(1)) : null;
+  if (ago !== null) return Math.max(0, Date.now() - Number(ago));
+  const [all, day = moment(Date.now()).slice(0, 10), time = '00:00', own] = MOMENT.exec(text) ?? [];
+  const ms = Date.parse(
+    `${day}T${time.replace(/^\d:/, '0$&')}${own ?? (zone === 'UTC' ? 'Z' : '')}`);
+  if (all && ms >= 0 && new Date(day).toISOString().startsWith(day)) return ms;
+  throw new Error(`“${text}” is no time. Write 2026-12-24 08:00, 08:00 or -15m.`);
+}

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /topics/:topic/tail over all partitions, or with previews or a filter: a browse that goes on
+ * for ever.
+ *
+ * The answer goes round: a browse, its events as the client takes them, and a pause if it reached
+ * the end. Looking again costs no memory while nothing comes, as a waiting read for each of 10,000
+ * partitions would. The events' `id` is the cursor. While a browse or a pause is out (is_waiting)
+ * the request must stay. */
+#include "server/http/calls/records_private.h"
+
+#include "model/limits.h"
+
+#define PAUSE_NS UINT64_C(50000000)
+#define PAUSE_NS_PER_CURSOR_BYTE 20000   /* a look at many partitions is made less often */
+#define COMMENT_NS UINT64_C(15000000000) /* keeps proxies from giving up */
+#define ID_BYTES_MAX 8000                /* a longer one could not come back in a header */
+#define RECORDS_PER_BROWSE 1000
+
+struct tail_call {
+    struct esk_request *request;
+    struct eski_look look; /* its records are the events; request->position is in them */
+    struct esk_timer timer;
+    uint64_t pause_ns; /* before the next browse */
+    uint64_t spoke_ns;
+    uint64_t charged_bytes;
+    enum esk_err err; /* with request->error: the last event */
+};
+
+static struct esk_loop *loop_of(const struct tail_call *call) {
+    return esk_broker_shard_loop(call->request->broker);
+}
+
+static bool is_plain_partition(struct esk_request *request) {
+    struct esk_query_parameter given[] = {{.name = "partition", .is_text = true},
+                                          {.name = "preview_bytes", .is_text = true},
+                                          {.name = "key", .is_text = true},
+                                          {.name = "contains", .is_text = true}};
+    struct esk_error ignored; /* either kind finds it again */
+    return esk_query_read(request, given, 4, &ignored) == ESK_OK && given[0].is_given &&
+           !given[1].is_given && !given[2].is_given && !given[3].is_given;
+}
+
+enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_value *body,
+                            struct esk_error *error) {
+    (void)body;
+    if (is_plain_partition(request)) {
+        return eski_partition_tail_read(request, error);
+    }
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    struct esk_browse *browse = &call->look.browse;
+    browse->records_max = RECORDS_PER_BROWSE;
+    call->look.preview_bytes = ESK_ENTRY_BYTES_MAX;
+    enum esk_err err = eski_look_read(request, &call->look, error);
+    if (err == ESK_OK && browse->newest_first) {
+        err = esk_fail(error, ESK_ERR_INVALID, "a tail's order is oldest first");
+    }
+    if (browse->offset < 0 && browse->timestamp_ms < 0) {
+        browse->offset = INT64_MAX;
+    }
+    if (request->last_event_id.size > 0) {
+        browse->cursor = request->last_event_id;
+    }
+    return err;
+}
+
+/* --- a round --- */
+
+static void render_event(const struct esk_browse *browse, const struct esk_consume_walk *walk,
+                         struct esk_buffer *out) {
+    esk_buffer_append_text(out, "data: ");
+    eski_look_render(browse, walk, out);
+    esk_buffer_append_text(out, "\n\n");
+}
+
+static void drop_events(struct tail_call *call) {
+    esk_buffer_fini(&call->look.browse.records);
+    esk_buffer_init(&call->look.browse.records);
+    esk_broker_memory_give(call->request->broker, call->charged_bytes);
+    call->charged_bytes = 0;
+    call->request->position = 0;
+}
+
+static void keep_events(struct tail_call *call) {
+    struct esk_browse *browse = &call->look.browse;
+    struct esk_request *request = call->request;
+    uint64_t now_ns = esk_loop_now_ns(loop_of(call));
+    browse->cursor = esk_buffer_slice(&browse->next);
+    call->pause_ns =
+        browse->remaining > 0 ? 0 : PAUSE_NS + browse->next.size * PAUSE_NS_PER_CURSOR_BYTE;
+    if (browse->record_count > 0) {
+        browse->records.size--; /* the id belongs to the last event */
+    } else if (!request->is_head_sent || now_ns - call->spoke_ns >= COMMENT_NS) {
+        esk_buffer_append_text(&browse->records,
+                               request->is_head_sent ? ": nothing new\n" : ": tail\n");
+    } else {
+        return;
+    }
+    if (browse->next.size <= ID_BYTES_MAX) {
+        esk_buffer_format(&browse->records, "id: %.*s\n", (int)browse->next.size,
+                          (const char *)browse->next.data);
+    }
+    esk_buffer_u8(&browse->records, '\n');
+    call->spoke_ns = now_ns;
+    if (esk_request_take(request, browse->records.size)) {
+        call->charged_bytes = browse->records.size;
+        request->charged_bytes -= call->charged_bytes; /* given back with the events */
+    } else {
+        drop_events(call);
+        call->err = esk_request_out_of_memory(&request->error);
+    }
+}
+
+static void come_back(struct esk_request *request) {
+    request->is_waiting = false;
+    request->cancel = NULL;
+    if (esk_connection_is_open(request->connection)) {
+        esk_connection_wake(request->connection);
+    } else {
+        esk_request_destroy(request);
+    }
+}
+
+static void browsed(struct esk_browse *browse, enum esk_err err) {
+    struct tail_call *call = ESK_CONTAINER(browse, struct tail_call, look.browse);
+    if (err == ESK_OK) {
+        keep_events(call);
+    } else if (err == ESK_ERR_THROTTLED) {
+        call->pause_ns = browse->retry_after_s * UINT64_C(1000000000);
+    } else {
+        call->err = err;
+        call->request->error = browse->error;
+    }
+    come_back(call->request);
+}
+
+static void pause_over(struct esk_timer *timer) {
+    come_back(ESK_CONTAINER(timer, struct tail_call, timer)->request);
+}
+
+static void cancel_pause(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    esk_timer_start(loop_of(call), &call->timer, 0);
+}
+
+static void go_on(struct tail_call *call) {
+    call->request->is_waiting = true;
+    if (call->pause_ns == 0) {
+        esk_broker_browse(call->request->broker, &call->look.browse);
+        return;
+    }
+    call->request->cancel = cancel_pause;
+    esk_timer_start(loop_of(call), &call->timer, esk_loop_now_ns(loop_of(call)) + call->pause_ns);
+    call->pause_ns = 0;
+}
+
+/* --- the answer --- */
+
+static bool fill_events(struct esk_request *request, struct esk_buffer *out) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_buffer *events = &call->look.browse.records;
+    if (esk_connection_stopping(request->connection) ||
+        esk_connection_input_ending(request->connection)) {
+        request->keep_alive = false;
+        return true;
+    }
+    size_t left = events->size - request->position;
+    if (left > 0) {
+        size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+        esk_buffer_append(out, events->data + request->position, size);
+        request->position += size;
+        return false;
+    }
+    drop_events(call);
+    if (call->err) {
+        eski_tail_write_error(request, call->err, out);
+        return true;
+    }
+    go_on(call);
+    return false;
+}
+
+/* Within the events of a round no other can follow: then the connection is cut. */
+static bool cut_off(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    if (request->position > 0 && request->position < call->look.browse.records.size) {
+        return false;
+    }
+    drop_events(call);
+    call->err = esk_caller_revoked_error(&request->error);
+    return true;
+}
+
+static void clean(struct esk_request *request) {
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    ESK_ASSERT(!request->is_waiting);
+    drop_events(call);
+    eski_look_fini(&call->look);
+}
+
+static void first_browsed(struct esk_browse *browse, enum esk_err err) {
+    struct tail_call *call = ESK_CONTAINER(browse, struct tail_call, look.browse);
+    struct esk_request *request = call->request;
+    if (err) {
+        eski_look_refuse(request, &call->look, err);
+        return;
+    }
+    keep_events(call);
+    browse->done = browsed;
+    request->cut_off = cut_off;
+    esk_request_watch_key(request);
+    request->response.content_type = "text/event-stream";
+    esk_respond_fill(request, fill_events);
+}
+
+void eski_tail_run(struct esk_request *request) {
+    if (is_plain_partition(request)) {
+        eski_partition_tail_run(request);
+        return;
+    }
+    struct tail_call *call = esk_request_call(request, sizeof *call);
+    request->clean = clean;
+    call->timer.run = pause_over;
+    call->look.browse.render = render_event;
+    call->look.browse.done = first_browsed;
+    esk_broker_browse(request->broker, &call->look.browse);
+}

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The list of topics, with their totals on request, and a sorted slice of one topic's partitions.
+ */
+#include "broker/report/census.h"
+#include "server/http/calls/calls_private.h"
+
+#include <stdlib.h>
+
+#define PARTITIONS_DEFAULT 100
+
+/* What a partition shows, and may be sorted by. */
+enum column { PARTITION, LEADER, START, END, RECORDS, SIZE, SEGMENTS, RECORDS_IN, COLUMN_COUNT };
+static const char *const column_names[COLUMN_COUNT] = {
+    "partition",   "leader",     "start_offset", "high_watermark",
+    "records_max", "size_bytes", "segments",     "records_in"};
+
+struct totals_call {
+    struct esk_request *request;
+    struct esk_census census;
+    bool has_totals;
+    uint64_t from, count;
+    enum column sort;
+    bool is_descending;
+};
+
+static void clean(struct esk_request *request) {
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    esk_census_fini(&call->census);
+}
+
+static void count(struct totals_call *call, void (*done)(struct esk_census *census)) {
+    call->request->clean = clean;
+    call->census.caller = &call->request->caller;
+    call->census.done = done;
+    esk_broker_census(call->request->broker, &call->census);
+}
+
+static void write_totals(struct esk_json_writer *writer, const struct esk_census_topic *topic) {
+    esk_json_open_object(writer);
+    eski_write_text(writer, "name", topic->name);
+    eski_write_number(writer, "partitions", topic->totals.partitions);
+    struct esk_buffer policy = {0};
+    esk_setting_format(ESK_SETTING_CLEANUP_POLICY,
+                       esk_topic_config_get(&topic->config, ESK_SETTING_CLEANUP_POLICY), &policy);
+    esk_json_write_key(writer, "cleanup_policy");
+    esk_json_write_string(writer, esk_buffer_slice(&policy));
+    esk_buffer_fini(&policy);
+    eski_write_number(writer, "size_bytes", topic->totals.size_bytes);
+    eski_write_number(writer, "records_max", topic->totals.offsets);
+    eski_write_number(writer, "records_in", topic->totals.records_in);
+    eski_write_number(writer, "bytes_in", topic->totals.bytes_in);
+    eski_write_number(writer, "records_out", topic->totals.records_out);
+    eski_write_number(writer, "bytes_out", topic->totals.bytes_out);
+    esk_json_close_object(writer);
+}
+
+/* --- topics --- */
+
+enum esk_err eski_topic_list_read(struct esk_request *request, const struct esk_json_value *body,
+                                  struct esk_error *error) {
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter totals = {.name = "totals", .high = 1};
+    (void)body;
+    enum esk_err err = esk_query_read(request, &totals, 1, error);
+    call->has_totals = totals.number == 1;
+    return err;
+}
+
+static bool fill_topics(struct esk_request *request, struct esk_buffer *out) {
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    struct esk_json_writer writer = esk_json_writer(out);
+    writer.comma = request->position > 0;
+    if (request->position == 0) {
+        esk_buffer_append_text(out, "{\"topics\":[");
+    }
+    while (request->position < call->census.topic_count) {
+        if (out->size >= ESK_FILL_BYTES) {
+            return false;
+        }
+        write_totals(&writer, &call->census.topics[request->position++]);
+    }
+    esk_buffer_append_text(out, "]}");
+    return true;
+}
+
+static void topics_counted(struct esk_census *census) {
+    esk_respond_fill(ESK_CONTAINER(census, struct totals_call, census)->request, fill_topics);
+}
+
+void eski_topic_list_run(struct esk_request *request) {
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    if (call->has_totals) {
+        count(call, topics_counted);
+    } else {
+        eski_topic_names_respond(request);
+    }
+}
+
+/* --- partitions --- */
+
+static enum esk_err read_sort(struct totals_call *call, struct esk_slice text,
+                              struct esk_error *error) {
+    call->is_descending = text.size > 0 && text.data[0] == '-';
+    text = esk_slice(text.data + call->is_descending, text.size - call->is_descending);
+    for (call->sort = 0; call->sort < COLUMN_COUNT; call->sort++) {
+        if (esk_slice_equal(text, esk_slice_text(column_names[call->sort]))) {
+            return ESK_OK;
+        }
+    }
+    return esk_fail(error, ESK_ERR_INVALID,
+                    "sort must be a field of a partition, such as size_bytes, or -size_bytes for "
+                    "the largest first");
+}
+
+enum esk_err eski_partitions_read(struct esk_request *request, const struct esk_json_value *body,
+                                  struct esk_error *error) {
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter given[] = {
+        {.name = "from", .high = INT32_MAX},
+        {.name = "count", .high = INT32_MAX, .number = PARTITIONS_DEFAULT},
+        {.name = "sort", .is_text = true, .text = esk_slice_text("partition")},
+    };
+    (void)body;
+    enum esk_err err = esk_request_topic(request, error);
+    if (err == ESK_OK) {
+        err = esk_query_read(request, given, 3, error);
+    }
+    call->census.topic = request->parameters[0];
+    call->from = (uint64_t)given[0].number;
+    call->count = (uint64_t)given[1].number;
+    return err ? err : read_sort(call, given[2].text, error);
+}
+
+static uint64_t cell(const struct esk_census_partition *row, enum column column) {
+    const struct esk_partition_figures *figures = &row->figures;
+    const uint64_t cells[COLUMN_COUNT] = {
+        [PARTITION] = row->partition,
+        [LEADER] = row->leader,
+        [START] = figures->start_offset,
+        [END] = figures->high_watermark,
+        [RECORDS] = figures->high_watermark - figures->start_offset,
+        [SIZE] = figures->size_bytes,
+        [SEGMENTS] = figures->segments,
+        [RECORDS_IN] = figures->records_in,
+    };
+    return cells[column];
+}
+
+static int compare(const void *one, const void *other, void *context) {
+    const struct totals_call *call = context;
+    uint64_t a = cell(one, call->sort);
+    uint64_t b = cell(other, call->sort);
+    if (a == b) {
+        return (int)cell(one, PARTITION) - (int)cell(other, PARTITION);
+    }
+    return (a < b) == call->is_descending ? 1 : -1;
+}
+
+static void slice_written(struct esk_mail *mail) {
+    struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
+    if (esk_request_charge(request, request->text.size)) {
+        esk_respond(request, 200);
+    }
+}
+
+/* On the door's helper: sorting and writing 10,000 takes milliseconds. */
+static void write_slice(struct esk_mail *mail) {
+    struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
+    struct totals_call *call = esk_request_call(request, sizeof *call);
+    const struct esk_census_topic *topic = call->census.topics;
+    qsort_r(topic->partitions, topic->totals.partitions, sizeof *topic->partitions, compare, call);
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "topic");
+    write_totals(&writer, topic);
+    esk_json_write_key(&writer, "partitions");
+    esk_json_open_array(&writer);
+    for (uint64_t i = call->from; i < call->from + call->count && i < topic->totals.partitions;
+         i++) {
+        esk_json_open_object(&writer);
+        for (enum column column = 0; column < COLUMN_COUNT; column++) {
+            eski_write_number(&writer, column_names[column], cell(&topic->partitions[i], column));
+        }
+        esk_json_close_object(&writer);
+    }
+    esk_json_close_array(&writer);
+    esk_json_close_object(&writer);
+    mail->run = slice_written;
+    esk_post(&esk_broker_shard_loop(request->broker)->executor, mail);
+}
+
+static void partitions_counted(struct esk_census *census) {
+    struct esk_request *request = ESK_CONTAINER(census, struct totals_call, census)->request;
+    if (census->topic_count == 0) {
+        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
+                               (int)census->topic.size, (const char *)census->topic.data);
+        return;
+    }
+    request->mail.run = write_slice;
+    esk_request_to_helper(request, &request->mail);
+}
+
+void eski_partitions_run(struct esk_request *request) {
+    count(esk_request_call(request, sizeof(struct totals_call)), partitions_counted);
+}

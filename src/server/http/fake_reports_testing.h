@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The fake broker's reports: there is room on its disk, and nothing to count or look through. */
+#ifndef ESK_SERVER_HTTP_FAKE_REPORTS_TESTING_H
+#define ESK_SERVER_HTTP_FAKE_REPORTS_TESTING_H
+
+#include "broker/browse/browse.h"
+#include "broker/report/census.h"
+#include "broker/report/history.h"
+#include "broker/report/vitals.h"
+#include "server/http/fake_broker_testing.h"
+
+static inline void vitals_done(void *context, enum esk_err err) {
+    struct esk_vitals *vitals = context;
+    vitals->accepts_produces = err == ESK_OK;
+    vitals->done(vitals);
+}
+void esk_broker_vitals(struct esk_broker_shard *shard, struct esk_vitals *vitals) {
+    answer_later(shard, vitals, ESK_OK, vitals_done);
+}
+
+static inline void census_done(void *context, enum esk_err err) {
+    (void)err;
+    ((struct esk_census *)context)->done(context);
+}
+void esk_broker_census(struct esk_broker_shard *shard, struct esk_census *census) {
+    answer_later(shard, census, ESK_OK, census_done);
+}
+void esk_census_fini(struct esk_census *census) {
+    (void)census;
+}
+
+static inline void history_done(void *context, enum esk_err err) {
+    (void)err;
+    ((struct esk_history *)context)->done(context);
+}
+void esk_broker_history(struct esk_broker_shard *shard, struct esk_history *history) {
+    answer_later(shard, history, ESK_OK, history_done);
+}
+
+static inline void browse_done(void *context, enum esk_err err) {
+    ((struct esk_browse *)context)->done(context, err);
+}
+void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse) {
+    answer_later(shard, browse, ESK_ERR_NOT_FOUND, browse_done);
+}
+
+#endif

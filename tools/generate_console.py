@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes the rows of the table of files in server/http/calls/console.c from console/.
+
+One more module, setting_table.js, is made of definitions/topic_settings.toml.
+"""
+import argparse
+import json
+import pathlib
+import tomllib
+
+TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
+SETTING_FIELDS = ("name", "type", "choices", "unlimited", "fixed", "about")
+
+
+def literal(line: bytes) -> str:
+    plain = set(range(32, 127)) - set(b'"\\?')
+    return '"' + "".join(chr(byte) if byte in plain else f"\\{byte:03o}" for byte in line) + '"\n'
+
+
+def row(name: str, content: bytes) -> str:
+    text = "".join(map(literal, content.splitlines(keepends=True)))
+    return f'{{"{name}", "{TYPES[pathlib.Path(name).suffix]}; charset=utf-8",\n{text}}},\n'
+
+
+def setting_table(definitions: str) -> bytes:
+    """The settings that have an effect. Defaults are texts, since some pass 2^53."""
+    lines = ""
+    for setting in tomllib.loads(definitions)["setting"]:
+        if not setting.get("kept"):
+            fields = {name: setting[name] for name in SETTING_FIELDS if name in setting}
+            fields["default"] = json.dumps(setting["default"]).strip('"')
+            lines += f"  {json.dumps(fields)},\n"
+    return f"export const SETTINGS = [\n{lines}];\n".encode()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--out", required=True, type=pathlib.Path)
+    parser.add_argument("settings", type=pathlib.Path)
+    parser.add_argument("files", nargs="+", type=pathlib.Path)
+    arguments = parser.parse_args()
+    target = arguments.out / "server/http/calls/console_files.inc"
+    target.parent.mkdir(parents=True, exist_ok=True)
+    files = {path.name: path.read_bytes() for path in arguments.files}
+    files["setting_table.js"] = setting_table(arguments.settings.read_text(encoding="utf-8"))
+    target.write_text("".join(row(*file) for file in files.items()), encoding="ascii")
+
+
+if __name__ == "__main__":
+    main()
