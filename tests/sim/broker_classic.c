@@ -203,22 +203,22 @@ static void looked(struct esk_group_request *request, enum esk_err err) {
     free(look);
 }
 
-static void start_look(struct bc_client *client) {
+void bk_look(struct bs *bs, struct esk_broker_shard *shard) {
     struct look *look = esk_alloc_zeroed(1, sizeof(*look));
-    look->bs = client->bs;
-    look->before = client->bs->classic;
+    look->bs = bs;
+    look->before = bs->classic;
     look->description.request.group = esk_slice_text(GROUP);
     look->description.request.done = looked;
     look->description.scope.members = true;
-    client->bs->in_flight++;
-    esk_broker_group_describe(client->shard, &look->description);
+    bs->in_flight++;
+    esk_broker_group_describe(shard, &look->description);
 }
 
 void bk_act(struct bc_client *client) {
     struct bs *bs = client->bs;
     struct sim_random *random = &bs->run->random;
     struct bk_member *member = &bs->classic.members[sim_below(random, BK_MEMBERS)];
-    start_look(client);
+    bk_look(bs, client->shard);
     if (member->waiting != NULL) {
         if (member->canceller == client && sim_one_in(random, 20)) {
             member->canceller = NULL;

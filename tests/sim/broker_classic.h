@@ -32,6 +32,8 @@ struct bk_model {
 
 /* One action of a client. */
 void bk_act(struct bc_client *client);
+/* In the shard's loop: checks the group against what its members were told. */
+void bk_look(struct bs *bs, struct esk_broker_shard *shard);
 /* A life of the broker is over. */
 void bk_over(struct bs *bs);
 

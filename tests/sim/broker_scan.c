@@ -325,7 +325,9 @@ static void scan_step(struct bs *bs) {
 }
 
 static void scan_start(struct esk_mail *mail) {
-    scan_step(ESK_CONTAINER(mail, struct bs, scan_mail));
+    struct bs *bs = ESK_CONTAINER(mail, struct bs, scan_mail);
+    bk_look(bs, esk_broker_shard(bs->broker, 0)); /* before time-outs move the group on */
+    scan_step(bs);
 }
 
 void bc_scan(struct bs *bs) {

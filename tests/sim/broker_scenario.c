@@ -199,7 +199,8 @@ static void draw_options(struct life *life) {
     if (bs->options.flush_every_records != 1 && sim_one_in(random, 2)) {
         bs->options.flush_every_records = 0; /* the interval alone */
     }
-    if (ESK_MUTATED(SEGMENT_TAKES_UNDURABLE)) { /* which only a late sync brings to light */
+    if (ESK_MUTATED(SEGMENT_TAKES_UNDURABLE) || ESK_MUTATED(ROSTER_BEFORE_DURABLE)) {
+        /* which only a late sync brings to light */
         bs->options.flush_every_records = 0;
         bs->options.flush_interval_ms = 1000;
     }
