@@ -21,6 +21,7 @@ from peers.peers import Kafka
 TOPIC = "wide"
 PARTITIONS = 900
 MEMBERS = 10
+DELAY_MS = 250  # without one, who is overtaken within its first sync backs off for 1 to 2 s
 SESSION_MS = 2000
 HEARTBEAT_MS = 100
 LIMIT_S = 60.0  # for a group to settle at all
@@ -86,19 +87,19 @@ def compare(run: Run, esker: str, kafka: str) -> None:
 
 
 def main() -> int:
-    with Run("rebalances of classic groups beside Kafka", rounds=7) as run:
+    with Run("rebalances of classic groups beside Kafka", rounds=5) as run:
         tools = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
         if not Kafka.is_there(tools):
             subprocess.run([ROOT / "bench" / "peers" / "get.sh", tools], check=True)
         if not Kafka.is_there(tools) or not shutil.which("kcat"):
             run.note("skipped: it needs Kafka and kcat")
             return 0
-        broker = run.broker("--group-initial-delay", "0ms",
+        broker = run.broker("--group-initial-delay", f"{DELAY_MS}ms",
                             "--group-min-session-timeout", f"{SESSION_MS}ms")
         broker.client().create_topic(TOPIC, PARTITIONS)
         kafka = Kafka(tools, run.folder / "kafka", False)
         try:
-            kafka.start({"group.initial.rebalance.delay.ms": 0,
+            kafka.start({"group.initial.rebalance.delay.ms": DELAY_MS,
                          "group.min.session.timeout.ms": SESSION_MS})
             kafka.load_program("create", topic=TOPIC, parts=PARTITIONS)
             compare(run, broker.door("kafka"), f"127.0.0.1:{kafka.port}")
