@@ -167,6 +167,11 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
     if (change->starts.size % 8 != 0) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a reset of commits with half an offset");
     }
+    for (size_t at = 0; at < change->starts.size; at += 8) {
+        if (esk_load_u64(change->starts.data + at) == ESK_NO_COMMIT) {
+            return esk_fail(error, ESK_ERR_CORRUPT, "a reset of commits to no offset");
+        }
+    }
     size_t position = 0;
     void *value;
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
