@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+# mypy: allow-untyped-calls
 """Rebalances of a classic group, on Esker and on Kafka in turn, with the same settings.
 
 Ten kcat processes join a topic of 900 partitions; then one is killed. The clock stops when the

@@ -74,6 +74,15 @@ def test_members_of_either_kind_are_shown_with_their_partitions(broker, client):
         assert column(client.get(f"/groups/odd{i}").json["partitions"], "member_id") == [None] * 3
 
 
+def test_metrics_have_the_lag_of_what_a_classic_member_never_committed(broker, client):
+    one = Member(broker.kafka(), "g")
+    one.sync({one.join()["MemberId"]: assignment(orders=[1, 2, 2, 3])})
+    lines = client.get("/metrics").body.decode().splitlines()
+    series = 'esker_group_lag_records{group="g",topic="orders",partition="%d"} '
+    assert [[line.split()[1] for line in lines if line.startswith(series % p)]
+            for p in (1, 2, 3)] == [["6"], ["10"], []]
+
+
 def test_a_seek_lands_where_it_was_previewed(broker, client):
     for target, wanted in [
         ({"to": "start"}, [2, 0, 0]), ({"to": "end"}, [10, 10, 10]),

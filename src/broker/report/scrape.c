@@ -10,6 +10,7 @@
 #include "broker/access/refusals.h"
 #include "broker/report/census.h"
 #include "broker/report/vitals.h"
+#include "groups/consumer_protocol.h"
 #include "observe/exposition.h"
 
 #include <stdio.h>
@@ -347,6 +348,36 @@ static bool is_before(const struct esk_committed *one, const struct esk_committe
                                       : one->partition < other->partition;
 }
 
+/* What a classic member holds without a commit. seen: a leader may name a partition twice. */
+static void add_held(struct job *job, const struct esk_consumer_group *state,
+                     struct esk_consumer_topics held, struct esk_u64_map *seen) {
+    while (esk_consumer_topics_next(&held)) {
+        struct esk_topic *topic = eski_serving_topic(job->shard, held.name);
+        for (uint32_t i = 0; topic != NULL && i < held.partition_count; i++) {
+            uint32_t p = esk_consumer_partition(&held, i);
+            struct esk_committed read = {.topic = topic->first_group, .partition = p};
+            if (p < topic->partition_count &&
+                esk_commits_find(&state->commits, read.topic, p) == NULL &&
+                esk_u64_map_put(seen, esk_partition_group(&topic->groups, p), topic) == NULL) {
+                add_commit(job, esk_consumer_group_name(state), read, true);
+            }
+        }
+    }
+}
+
+static void add_roster(struct job *job, const struct esk_consumer_group *state) {
+    struct esk_reader roster = esk_reader(esk_consumer_group_roster(state));
+    struct esk_roster_head head = esk_roster_read_head(&roster);
+    struct esk_u64_map seen;
+    esk_u64_map_init(&seen);
+    for (uint32_t m = 0; m < head.member_count; m++) {
+        struct esk_roster_member member;
+        esk_roster_read_member(&roster, &member);
+        add_held(job, state, esk_consumer_assignment(head.protocol_type, member.assignment), &seen);
+    }
+    esk_u64_map_fini(&seen);
+}
+
 /* Commits, and what members read without one: both are in order of topic and partition. */
 static void add_group(void *context, const struct esk_consumer_group *state) {
     struct job *job = context;
@@ -354,6 +385,7 @@ static void add_group(void *context, const struct esk_consumer_group *state) {
     if (!sees_group(job, group)) {
         return;
     }
+    add_roster(job, state);
     size_t next = 0;
     for (uint32_t t = 0; t < state->membership.topic_count; t++) {
         const struct esk_group_topic *topic = &state->membership.topics[t];
