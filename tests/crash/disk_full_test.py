@@ -288,6 +288,8 @@ def test_esk_produce_waits_for_room(small_disk, make_broker):
     with subprocess.Popen([esk_binary(), "--server", broker.url, "produce", "t", file],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         assert b"trying again" in process.stderr.readline()
+        status = broker.esk("status", check=False)
+        assert status.returncode == 1 and re.search("produces +refused", status.stdout)
         assert client.delete("/topics/large").status == 200
         assert process.communicate()[0] == b"300 records written\n"
     assert client.values("t") == lines

@@ -106,7 +106,6 @@ def test_nothing_after_the_instant_changes_it(broker, restored):
     before = {name: records(client, name) for name in topics}
     backup = begin(broker.client())
     assert client.post("/admin/backup").status == 409
-    assert client.delete("/topics/deleted").status == 200
     client.put("/topics/expires/config", {"retention_bytes": 0})
     client.create_topic("later")
     for letter in "bc":
@@ -114,6 +113,10 @@ def test_nothing_after_the_instant_changes_it(broker, restored):
         assert client.post("/admin/run-compaction").json["records_removed"] > 0
         write("expires", letter)
         write("compacted", letter)
+    segments = list(broker.data_dir.glob("groups/*/*.segment"))
+    assert client.delete("/topics/deleted").status == 200
+    while max(segments).exists():
+        assert client.get("/healthz").status == 200
     assert list(broker.data_dir.glob("backup.tmp/*.old"))
     copy = restored(backup.read()).client()
     assert all(records(copy, name) == before[name] for name in topics)

@@ -110,3 +110,17 @@ def test_ping(broker):
     assert [json.loads(line)["round_trip_ms"] > 0 for line in lines] == [True, True]
     broker.stop()
     assert broker.esk("ping", check=False).returncode == 1
+
+
+def test_status_and_version(broker):
+    text = broker.esk("status").stdout
+    assert re.search(r"(?s)produces +accepted\ntopics +1\npartitions +2\n.*disk +\d+% full, .* free"
+                     r".*records .*journal +[1-9].*reuse pool ", text) and "\x1b" not in text
+    version = json.loads(broker.esk("status", "--json").stdout)["version"]
+    assert broker.esk("version").stdout == f"esk {version}\nesker {version} at {broker.address}\n"
+    broker.restart("--auth", "required")
+    key = broker.admin().post("/admin/keys", {
+        "name": "r", "acls": [{"action": "read", "topic_prefix": "*"}]}).json["secret"]
+    assert "An admin key" in broker.esk("status", "--key", key).stdout
+    broker.stop()
+    assert json.loads(broker.esk("version", "--json").stdout) == {"esk": version, "esker": None}

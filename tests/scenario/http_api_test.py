@@ -22,13 +22,13 @@ def test_the_first_session_word_for_word(broker):
     assert curl(
         broker, "-X", "POST", "localhost:9000/topics/orders/produce",
         data='{"records":[{"key":"user-1","value":"checkout"},{"key":"user-2","value":"signup"}]}',
-    ) == '{"results":[{"partition":0,"offset":0},{"partition":1,"offset":0}]}'
+    ) == '{"results":[{"partition":0,"offset":0},{"partition":1,"offset":0}]}\n'
     assert '"value":"checkout"' in curl(
         broker, "localhost:9000/topics/orders/consume?partition=0&offset=0")
     assert curl(broker, "-X", "POST", "localhost:9000/groups/analytics/commit",
-                data='{"topic":"orders","partition":0,"offset":1}') == "{}"
+                data='{"topic":"orders","partition":0,"offset":1}') == "{}\n"
     assert curl(broker, "localhost:9000/groups/analytics/offsets") == (
-        '{"offsets":{"orders":{"0":1}}}')
+        '{"offsets":{"orders":{"0":1}}}\n')
 
 
 def test_a_topic_s_life(client):

@@ -44,7 +44,7 @@ def run(program, *arguments):
 ESK_CASES = [
     (["pro"], {"produce", "producer"}),
     (["help", "gro"], {"group"}),
-    (["help", "group", ""], {"list", "offsets", "commit", "delete"}),
+    (["help", "group", ""], {"list", "describe", "offsets", "commit", "seek", "delete"}),
     (["topic", "d"], {"describe", "delete"}),
     (["kafka", ""], {"list", "show", "decode", "encode", "export"}),
     (["topic", "create", "--part"], {"--partitions"}),
