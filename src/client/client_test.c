@@ -218,6 +218,27 @@ static void a_lost_produce_is_not_sent_again(void **state) {
     fake_broker_stop(&broker);
 }
 
+static void serve_loss_then_refusal(struct fake_broker *broker, int fd, unsigned number) {
+    (number == 0 ? serve_after_one_loss : serve_refusal)(broker, fd, number);
+}
+
+static void a_key_refused_after_a_loss_leaves_the_produce_in_doubt(void **state) {
+    (void)state;
+    struct fake_broker broker;
+    fake_broker_start(&broker, serve_loss_then_refusal, NULL);
+    struct esk_client_options options = fake_options(&broker);
+    options.key = "key";
+    options.idempotent = true;
+    struct esk_client *client = open_client(&options);
+    struct esk_client_record record = record_of(NULL, "v");
+    record.partition = 0;
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL), ESK_CLIENT_LOST);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL),
+                     ESK_CLIENT_UNAUTHENTICATED);
+    esk_client_close(client);
+    fake_broker_stop(&broker);
+}
+
 static bool take_error(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
                        const struct esk_buffer *frame) {
     (void)frame;
@@ -369,6 +390,7 @@ int main(void) {
         cmocka_unit_test(a_time_out_ends_the_call_and_not_the_client),
         cmocka_unit_test(a_lost_consume_is_asked_again),
         cmocka_unit_test(a_lost_produce_is_not_sent_again),
+        cmocka_unit_test(a_key_refused_after_a_loss_leaves_the_produce_in_doubt),
         cmocka_unit_test(errors_are_told_apart_by_their_phrase),
         cmocka_unit_test(wrong_options_and_requests_are_refused_here),
         cmocka_unit_test(the_next_server_is_taken_when_one_is_silent_or_gone),

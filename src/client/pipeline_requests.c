@@ -63,7 +63,10 @@ void eski_requests_fail_all(struct esk_pipeline *pipeline, enum esk_client_code 
             pipeline->is_settling = true;
             pipeline->needs_new_id |= slot->is_sent || slot->is_uncertain;
         }
-        eski_request_fail(pipeline, slot, code, kept);
+        /* That code would promise that nothing was written. */
+        bool is_in_doubt =
+            code == ESK_CLIENT_UNAUTHENTICATED && slot->is_sequenced && slot->is_uncertain;
+        eski_request_fail(pipeline, slot, is_in_doubt ? ESK_CLIENT_LOST : code, kept);
     }
 }
 

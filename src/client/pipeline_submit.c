@@ -280,7 +280,8 @@ enum esk_client_code eski_pipeline_query(struct esk_pipeline *pipeline,
     }
     if (!fits) {
         return eski_client_fail(error, ESK_CLIENT_INVALID,
-                                "names of topics and groups have at most 200 bytes");
+                                "a topic has at most %d bytes, a group %d",
+                                ESK_TOPIC_NAME_BYTES_MAX, ESK_ID_BYTES_MAX);
     }
     enum esk_client_code code = ESK_CLIENT_OK;
     struct eski_slot *slot = take_slot(pipeline, &code, error);

@@ -175,6 +175,21 @@ def test_a_member_follows_its_broker_to_the_next_address(start, broker, client):
     worker.end()
 
 
+def test_a_member_gets_past_trims_stray_commits_and_new_partitions(start, broker, client):
+    client.create_topic("t", 2)
+    client.produce("t", *[{"value": "old", "partition": partition} for partition in (0, 0, 1)])
+    assert client.post("/topics/t/trim", {"partition": 0, "all": True}).status == 200
+    client.post("/groups/crew/commit", {"topic": "t", "partition": 1, "offset": 99})
+    worker = start("worker", broker.door("binary"), "crew", "t")
+    await_commits(client, {"t": {"0": 2, "1": 1}})
+    assert client.put("/topics/t/partitions", {"partitions": 3}).status == 200
+    assert worker.lines(2) == ["partitions: 2", "partitions: 3"]
+    client.produce("t", *[{"value": "new", "partition": partition} for partition in range(3)])
+    assert sorted(worker.lines(3)) == ["t/0 2 new", "t/1 1 new", "t/2 0 new"]
+    worker.end()
+    assert requests(client, "fetch") == 5
+
+
 def test_a_topic_that_is_missing_or_goes_is_told(examples, start, broker, client):
     refused = run(examples["worker"], broker.door("binary"), "crew", "t", check=False)
     assert refused.returncode == 1 and "topic 't' does not exist" in refused.stderr

@@ -39,6 +39,10 @@ static enum esk_err check(const struct esk_es01_consume *asked, uint32_t wait_ms
 
 static void waited(struct eski_es01_wait *wait, enum esk_err err) {
     struct eski_es01_request *request = wait->request;
+    if (err == ESK_OK) { /* the grant may have gone meanwhile */
+        err = eski_es01_authorise(request->client, request->opcode, eski_es01_topic(request),
+                                  &request->error);
+    }
     if (err != ESK_OK) {
         eski_es01_fail(request, err, request->error.text);
     } else if (request->client->is_closed) {

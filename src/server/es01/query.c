@@ -6,8 +6,11 @@
 
 #include <stdlib.h>
 
-static enum esk_err check(const struct eski_es01_client *client, const struct esk_es01_query *asked,
-                          struct esk_error *error) {
+_Static_assert(ESK_ES01_QUERY_BYTES_MAX < ESKI_ES01_INFLATE_BYTES_MAX,
+               "no query goes to the helper to be inflated");
+
+static enum esk_err check_query(const struct eski_es01_client *client,
+                                const struct esk_es01_query *asked, struct esk_error *error) {
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < asked->topic_count && err == ESK_OK; i++) {
         err = eski_es01_authorise(client, asked->opcode, asked->topics[i], error);
@@ -44,7 +47,7 @@ void eski_es01_query(struct eski_es01_client *client, uint32_t id, uint8_t opcod
     enum esk_err err =
         esk_es01_query_parse(opcode, esk_buffer_slice(&request->body), &query->asked, error);
     client->is_ending |= err == ESK_ERR_INVALID; /* a length lied */
-    err = err ? err : check(client, &query->asked, error);
+    err = err ? err : check_query(client, &query->asked, error);
     if (err == ESK_OK && !eski_es01_request_charge(request, sizeof *query + payload.size)) {
         err = eski_es01_out_of_memory(error);
     }

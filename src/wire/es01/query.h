@@ -8,8 +8,10 @@
 #include "base/memory.h"
 #include "wire/es01/protocol.h"
 
-/* With the longest names a watch then has 27 KiB, which a broker's loop inflates itself. */
 #define ESK_ES01_WATCHED_MAX 512
+/* The longest query: a watch of that many rows, with the most and longest topics. */
+#define ESK_ES01_QUERY_BYTES_MAX                                                                   \
+    (ESK_MEMBER_TOPICS_MAX * (2 + ESK_TOPIC_NAME_BYTES_MAX) + 10 + ESK_ES01_WATCHED_MAX * 14)
 
 enum esk_es01_member_status {
     ESK_ES01_MEMBER_OK = 0,
