@@ -17,7 +17,7 @@ FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
 
 SKIPPED_FOLDERS = {
-    ".git", "build", "esker-data", "__pycache__", ".pytest_cache", "corpus", "golden",
+    ".git", "build", "esker-data", "__pycache__", ".pytest_cache", "corpus", "golden", "target",
 }
 CODE = {".c", ".h", ".cc", ".inc", ".py", ".sh", ".cmake", ".toml", ".js", ".mjs", ".css"}
 CODE_NAMES = {"do", "run", "CMakeLists.txt", ".clang-format", ".clang-tidy"}

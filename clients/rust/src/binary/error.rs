@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What can go wrong, and which kind a broker's error text stands for.
+use std::fmt;
+
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// What programs decide by. With the kinds up to `SequenceTooLow`, nothing was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// A field or option is wrong.
+    Invalid,
+    /// No key, or an unknown or revoked one.
+    Unauthenticated,
+    /// The key may not do this.
+    Forbidden,
+    /// No such topic or partition.
+    NotFound,
+    /// A record or frame is over the broker's limit.
+    TooLarge,
+    /// Over the key's quota.
+    Throttled,
+    /// A record's sequence skips ahead.
+    SequenceGap,
+    /// A record's sequence is older than the last 128.
+    SequenceTooLow,
+    /// The broker starts, stops, or has no memory for requests.
+    Unavailable,
+    /// Its disk is full.
+    NoSpace,
+    /// Another error of the broker; the text says which.
+    Broker,
+    /// No connection: refused, unknown name, or too slow.
+    Connect,
+    /// The TLS handshake failed, such as for a certificate that is not trusted.
+    Tls,
+    /// What answers is no ES01 broker, or breaks the protocol.
+    Protocol,
+    /// No answer in time; a produce may have been written or not.
+    Timeout,
+    /// The connection ended first; a produce may have been written or not.
+    Lost,
+    /// `in_flight_max` requests are out: take an answer, then submit again.
+    Full,
+}
+
+use ErrorKind::*;
+
+/// Those whose phrase a broker's text may begin with.
+const TOLD: [ErrorKind; 10] = [
+    Invalid,
+    Unauthenticated,
+    Forbidden,
+    NotFound,
+    TooLarge,
+    Throttled,
+    SequenceGap,
+    SequenceTooLow,
+    Unavailable,
+    NoSpace,
+];
+const TEXT_BYTES_MAX: usize = 1024;
+
+impl ErrorKind {
+    /// Whether the same call may succeed later without a change to it.
+    pub fn is_retriable(self) -> bool {
+        matches!(self, Throttled | Unavailable | NoSpace | Connect | Timeout | Lost | Full)
+    }
+
+    fn phrase(self) -> &'static str {
+        match self {
+            Invalid => "invalid request",
+            Unauthenticated => "unauthenticated",
+            Forbidden => "forbidden",
+            NotFound => "not found",
+            TooLarge => "too large",
+            Throttled => "throttled",
+            SequenceGap => "sequence gap",
+            SequenceTooLow => "sequence too low",
+            Unavailable => "unavailable",
+            NoSpace => "disk full",
+            Broker => "broker error",
+            Connect => "no connection",
+            Tls => "TLS failed",
+            Protocol => "protocol error",
+            Timeout => "timed out",
+            Lost => "connection lost",
+            Full => "pipeline full",
+        }
+    }
+
+    pub(super) fn with(self, text: impl fmt::Display) -> Error {
+        Error { kind: self, text: text.to_string() }
+    }
+}
+
+impl fmt::Display for ErrorKind {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.write_str(self.phrase())
+    }
+}
+
+/// A kind, and a text for people: the broker's own where it answered.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Error {
+    kind: ErrorKind,
+    text: String,
+}
+
+impl Error {
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    /// Of an error frame's payload.
+    pub(super) fn told(payload: &[u8]) -> Self {
+        let text = String::from_utf8_lossy(&payload[..payload.len().min(TEXT_BYTES_MAX)]);
+        let begins = |phrase: &str| {
+            text.strip_prefix(phrase)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ', ',']))
+        };
+        let other = if begins("try again") { Unavailable } else { Broker };
+        TOLD.into_iter().find(|kind| begins(kind.phrase())).unwrap_or(other).with(&text)
+    }
+
+    #[cold]
+    pub(super) fn odd_answer(what: impl fmt::Display) -> Self {
+        Protocol.with(format_args!("the broker's answer: {what}"))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
+        out.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for Error {}

@@ -1,0 +1,344 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What becomes of requests: sent, answered, failed, or sent again.
+//!
+//! Numbered produces must reach the broker in the order of their sequences. When one is refused,
+//! those sent behind it are refused for the gap; so sending pauses until all that is out is
+//! answered (*settling*), and what is to be sent again gets new numbers. Requests whose answer was
+//! lost keep theirs, so that the broker recognises them. A request that ends with its outcome
+//! unknown leaves the counts in doubt: the next numbers are given under another producer id.
+use super::ErrorKind::*;
+use super::connection::{Connection, Frame};
+use super::numbering::{Blanks, Numbering};
+use super::wire::{self, Reader};
+use super::{Answer, Batch, ClientOptions, Error, Result, Ticket, Written};
+use std::time::{Duration, Instant};
+use std::{collections::VecDeque, io::IoSlice};
+
+const FRAMES_PER_WRITE: usize = 64;
+/// Of one request for a gap, each after numbers were given anew.
+const REFUSALS_MAX: u32 = 8;
+
+/// A request as it is submitted.
+#[derive(Default)]
+pub struct Draft {
+    pub frame: Vec<u8>,
+    /// Those that a produce has, or the most that a read may bring.
+    pub record_count: usize,
+    /// A produce without sequences: sent twice, it would be written twice.
+    pub is_sent_once: bool,
+    pub blanks: Option<Blanks>,
+    /// How long the broker may hold it.
+    pub wait: Duration,
+}
+
+struct Request {
+    ticket: Ticket,
+    draft: Draft,
+    packed: Option<Vec<u8>>,
+    deadline: Instant,
+    is_sent: bool,
+    /// It may have been written: the answer to an earlier sending was lost.
+    is_uncertain: bool,
+    refusals: u32,
+}
+
+impl Request {
+    fn opcode(&self) -> u8 {
+        self.draft.frame[wire::HEAD_BYTES - 1]
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.packed.as_ref().unwrap_or(&self.draft.frame)
+    }
+
+    fn read_answer(&self, frame: &Frame) -> Result<Answer> {
+        let (count, payload) = (self.draft.record_count, frame.payload());
+        match self.opcode() {
+            opcode if opcode | wire::ANSWER_BIT != frame.opcode => {
+                Err(Error::odd_answer("its opcode is not that of its request"))
+            }
+            wire::PRODUCE | wire::APPEND => Reader::whole(payload, |reader| {
+                let written = reader.rows(|row| {
+                    Some(Written {
+                        partition: row.u32()?,
+                        offset: row.u64()?,
+                        duplicate: row.u8()? != 0,
+                    })
+                })?;
+                (written.len() == count).then_some(Answer::Produced(written))
+            }),
+            opcode @ (wire::CONSUME | wire::FETCH) => {
+                Batch::read(frame.payload_to_keep(), opcode == wire::FETCH, count)
+                    .map(Answer::Consumed)
+            }
+            wire::COMMIT => Reader::whole(payload, |_| Some(Answer::Committed)),
+            wire::PING if *payload != self.draft.frame[wire::HEAD_BYTES..] => {
+                Err(Error::odd_answer("a ping's echo is another"))
+            }
+            _ => Ok(Answer::Payload(payload.to_vec())),
+        }
+    }
+}
+
+pub struct Requests {
+    /// By ticket.
+    queue: VecDeque<Request>,
+    /// The place of the one to send next, and how many of its bytes are out.
+    unsent: usize,
+    unsent_position: usize,
+    /// Not taken by the program yet.
+    pub ended: VecDeque<(Ticket, Result<Answer>)>,
+    /// Frames of ended ones, for their memory.
+    pub spare: Vec<Vec<u8>>,
+    /// No deadline is earlier.
+    expiry: Option<Instant>,
+    pub numbering: Numbering,
+    is_settling: bool,
+    needs_new_id: bool,
+    /// After a passing error nothing is sent before then; and how many came in a row.
+    hold: Option<Instant>,
+    holds: u32,
+}
+
+impl Requests {
+    pub fn new() -> Self {
+        Self {
+            queue: VecDeque::new(),
+            unsent: 0,
+            unsent_position: 0,
+            ended: VecDeque::new(),
+            spare: Vec::new(),
+            expiry: None,
+            numbering: Numbering::new(),
+            is_settling: false,
+            needs_new_id: false,
+            hold: None,
+            holds: 0,
+        }
+    }
+
+    pub fn unanswered(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// When time alone brings something to do.
+    pub fn due(&self) -> Option<Instant> {
+        self.expiry.into_iter().chain(self.hold).min()
+    }
+
+    pub fn push(&mut self, ticket: Ticket, mut draft: Draft, deadline: Instant) {
+        if let Some(blanks) = &draft.blanks {
+            self.numbering.number(ticket, blanks, &mut draft.frame);
+        }
+        self.expiry = Some(self.expiry.map_or(deadline, |expiry| expiry.min(deadline)));
+        self.queue.push_back(Request {
+            ticket,
+            draft,
+            packed: None,
+            deadline,
+            is_sent: false,
+            is_uncertain: false,
+            refusals: 0,
+        });
+    }
+
+    fn end(&mut self, place: usize, outcome: Result<Answer>) {
+        let request = self.queue.remove(place).expect("it is in the queue");
+        self.unsent -= usize::from(place < self.unsent);
+        match (&request.draft.blanks, &outcome) {
+            (Some(blanks), Ok(_)) => {
+                self.numbering.acknowledge(blanks);
+                self.holds = 0;
+            }
+            (Some(_), Err(_)) => {
+                self.is_settling = true;
+                self.needs_new_id |= request.is_sent || request.is_uncertain;
+            }
+            (None, _) => {}
+        }
+        self.spare.push(request.draft.frame);
+        self.ended.push_back((request.ticket, outcome));
+    }
+
+    fn fail_where(&mut self, mut error_of: impl FnMut(&Request) -> Option<Error>) {
+        let mut place = 0;
+        while let Some(request) = self.queue.get(place) {
+            match error_of(request) {
+                Some(error) => self.end(place, Err(error)),
+                None => place += 1,
+            }
+        }
+    }
+
+    /// There will be no connection for them.
+    pub fn fail_all(&mut self, error: &Error) {
+        self.fail_where(|request| {
+            let writes = matches!(request.opcode(), wire::PRODUCE | wire::APPEND);
+            Some(if writes && request.is_uncertain { in_doubt(error) } else { error.clone() })
+        });
+    }
+
+    /// The connection is gone: those that may not be sent again end.
+    pub fn lose(&mut self, error: &Error) {
+        self.fail_where(|request| {
+            (request.is_sent && request.draft.is_sent_once).then(|| in_doubt(error))
+        });
+        (self.unsent, self.unsent_position) = (0, 0);
+        for request in &mut self.queue {
+            if request.is_sent && request.opcode() == wire::FETCH {
+                let size = request.draft.frame.len();
+                request.draft.frame[size - 4..].fill(0); // its time would not last for two waits
+            }
+            request.is_uncertain |= request.is_sent;
+            request.is_sent = false;
+            request.packed = None;
+        }
+    }
+
+    /// Ends those whose time is over; `trouble` is why there is no connection. An error: one of them
+    /// was out, so the connection is of no more use.
+    pub fn expire(&mut self, options: &ClientOptions, trouble: Option<&Error>) -> Result<()> {
+        let now = Instant::now();
+        self.hold.take_if(|hold| *hold <= now);
+        if self.expiry.is_none_or(|expiry| now < expiry) {
+            return Ok(());
+        }
+        let begun = self.unsent + usize::from(self.unsent_position > 0);
+        let is_stuck = self.queue.iter().take(begun).any(|request| request.deadline <= now);
+        self.fail_where(|request| {
+            let ms = options.request_timeout.saturating_add(request.draft.wait).as_millis();
+            (request.deadline <= now).then(|| match trouble {
+                Some(why) if !request.is_uncertain => {
+                    Connect.with(format_args!("no connection within {ms} ms: {why}"))
+                }
+                _ => Timeout.with(format_args!("no answer within {ms} ms")),
+            })
+        });
+        self.expiry = self.queue.iter().map(|request| request.deadline).min();
+        if is_stuck { Err(Timeout.with("the broker did not answer in time")) } else { Ok(()) }
+    }
+
+    /// The place of the one that is out under this id: the low half of its ticket.
+    pub fn find(&self, id: u32) -> Option<usize> {
+        let first = self.queue.front()?.ticket.0;
+        let place = match id.wrapping_sub(first as u32) {
+            0 => 0,
+            ahead => self
+                .queue
+                .binary_search_by_key(&u64::from(ahead), |request| request.ticket.0 - first)
+                .ok()?,
+        };
+        self.queue[place].is_sent.then_some(place)
+    }
+
+    pub fn take_answer(&mut self, place: usize, frame: &Frame) -> Result<()> {
+        let answer = self.queue[place].read_answer(frame)?;
+        self.end(place, Ok(answer));
+        Ok(())
+    }
+
+    /// The request ends, or is sent again later.
+    pub fn take_refusal(&mut self, place: usize, error: Error, options: &ClientOptions) {
+        let request = &mut self.queue[place];
+        request.is_sent = false;
+        let Some(Blanks { records, .. }) = &request.draft.blanks else {
+            return self.end(place, Err(error));
+        };
+        let partition = records[0].0;
+        match error.kind() {
+            Throttled | Unavailable | NoSpace => {
+                self.hold = Some(Instant::now() + options.pause(self.holds));
+                self.holds = self.holds.saturating_add(1);
+                self.is_settling = true;
+            }
+            SequenceGap if self.holds > 0 || request.refusals < REFUSALS_MAX => {
+                request.refusals += u32::from(self.holds == 0);
+                request.is_uncertain = false;
+                self.is_settling = true;
+            }
+            // Later ones were taken, and a batch of one partition is written whole or not at all.
+            SequenceTooLow
+                if request.is_uncertain && records.iter().all(|record| record.0 == partition) =>
+            {
+                let written =
+                    Written { partition, offset: Written::OFFSET_UNKNOWN, duplicate: true };
+                let answer = Answer::Produced(vec![written; records.len()]);
+                self.end(place, Ok(answer));
+            }
+            kind => {
+                self.needs_new_id |= matches!(kind, Broker | SequenceGap | SequenceTooLow);
+                let error = if request.is_uncertain { in_doubt(&error) } else { error };
+                self.end(place, Err(error));
+            }
+        }
+    }
+
+    fn settle(&mut self) {
+        if self.unsent_position > 0 || self.queue.iter().any(|request| request.is_sent) {
+            return;
+        }
+        self.unsent = 0;
+        self.is_settling = false;
+        if self.queue.iter().any(|request| request.draft.blanks.is_some() && request.is_uncertain) {
+            return; // they go first, as they are; a refusal settles again
+        }
+        if std::mem::take(&mut self.needs_new_id) {
+            self.numbering.renew();
+        } else {
+            self.numbering.rewind();
+        }
+        for request in &mut self.queue {
+            if let Some(blanks) = &request.draft.blanks {
+                self.numbering.number(request.ticket, blanks, &mut request.draft.frame);
+                request.packed = None;
+            }
+        }
+    }
+
+    /// Writes until all that may leave is out, or the socket is full.
+    pub fn transmit(&mut self, connection: &mut Connection) -> Result<()> {
+        if self.is_settling {
+            self.settle();
+        }
+        connection.channel.flush()?;
+        let is_held = self.is_settling || self.hold.is_some();
+        while self.unsent < self.queue.len() {
+            let mut parts = [IoSlice::new(&[]); FRAMES_PER_WRITE];
+            let mut count = 0;
+            for request in self.queue.range_mut(self.unsent..).take(FRAMES_PER_WRITE) {
+                let position = if count == 0 { self.unsent_position } else { 0 };
+                let may_send = |blanks| self.numbering.may_send(request.ticket, blanks);
+                // A frame that has begun must end, whatever else holds.
+                if position == 0 && (is_held || !request.draft.blanks.as_ref().is_none_or(may_send))
+                {
+                    break;
+                }
+                if let Some(packer) = &mut connection.packer {
+                    request.packed.get_or_insert_with(|| packer.pack(&request.draft.frame));
+                }
+                parts[count] = IoSlice::new(&request.bytes()[position..]);
+                count += 1;
+            }
+            let size = if count == 0 { 0 } else { connection.channel.write(&parts[..count])? };
+            if size == 0 {
+                break;
+            }
+            self.mark_sent(size);
+        }
+        Ok(())
+    }
+
+    fn mark_sent(&mut self, size: usize) {
+        self.unsent_position += size;
+        for request in self.queue.range_mut(self.unsent..) {
+            let Some(rest) = self.unsent_position.checked_sub(request.bytes().len()) else { break };
+            request.is_sent = true;
+            self.unsent += 1;
+            self.unsent_position = rest;
+        }
+    }
+}
+
+fn in_doubt(cause: &Error) -> Error {
+    Lost.with(format_args!("{cause}; whether it was written is not known"))
+}

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The crate es_broker: its own tests, libesker's scenarios on its examples, and a new project."""
+import importlib
+import os
+import pathlib
+import re
+import shutil
+import sys
+import types
+
+import pytest
+from as_a_user import attempt, need, repository_url, run, run_or_skip
+
+from harness.broker import ROOT
+from harness.certificates import Authority, Pair
+
+CRATE = ROOT / "clients" / "rust"
+TARGET = ROOT / "build" / "rust"
+# Pure Rust: a dependency that calls a C compiler fails.
+CARGO = {"CARGO_TARGET_DIR": str(TARGET), "CARGO_PROFILE_DEV_DEBUG": "false", "CC": "false"}
+
+sys.path.append(str(ROOT / "tests" / "scenario"))
+library = importlib.import_module("client_library_test")
+groups = importlib.import_module("client_groups_test")
+globals().update({name: test for name, test in vars(groups).items() if name.startswith("test_")})
+start, broker = groups.start, groups.broker
+test_the_pipeline_survives_the_broker = library.test_the_pipelined_example_survives_the_broker
+test_keys_and_certificates = library.test_a_key_and_a_certificate_are_needed_where_they_are
+
+
+@pytest.fixture(scope="module")
+def examples():
+    need("cargo")
+    if int(re.search(r"cargo 1\.(\d+)", run("cargo", "--version"))[1]) < 89:
+        pytest.skip("the crate needs Rust 1.89")
+    run("cargo", "metadata", "--no-deps", cwd=CRATE)
+    run_or_skip("the registry of crates does not answer", "cargo", "fetch", cwd=CRATE)
+    run("cargo", "build", "--examples", cwd=CRATE, env=CARGO)
+    return {path.stem: TARGET / "debug/examples" / path.stem
+            for path in CRATE.glob("examples/*.rs")}
+
+
+@pytest.fixture
+def installed(examples):
+    return types.SimpleNamespace(compile=lambda name, static=False: examples[name])
+
+
+def test_the_blocking_example_writes_and_reads(installed, broker):
+    library.test_the_blocking_example_writes_and_reads(installed, broker, static=False)
+
+
+def test_the_crate_has_and_passes_the_tests_of_libesker(examples):
+    shown = run("cargo", "test", cwd=CRATE, env=CARGO)
+    of_c = {name for path in ROOT.glob("src/client/*_test.c")
+            for name in re.findall(r"cmocka_unit_test\((\w+)\)", path.read_text())}
+    assert of_c - set(re.findall(r"::(\w+) \.\.\. ok", shown)) == {"callbacks_may_submit"}
+
+
+def restart_with_tls(broker, pair, *more):
+    broker.restart("--tls-cert", str(pair.certificate), "--tls-key", str(pair.key), *more,
+                   ready=False)
+    broker.wait_for_event("ready")
+    return broker.door("binary").replace("127.0.0.1", "localhost")
+
+
+def test_mutual_tls_carries_much_both_ways(examples, broker, client, data_root):
+    client.create_topic("t")
+    authority = Authority(data_root / "certificates")
+    address = restart_with_tls(broker, authority.server(key_type="rsa"), "--tls-client-ca",
+                               str(authority.certificate))
+    saved = data_root / "saved on Windows.pem"
+    saved.write_text(authority.certificate.read_text(), encoding="utf-8-sig", newline="\r\n")
+    own = authority.client()
+    settings = {"ESK_CA": str(saved)}
+    assert attempt(examples["produce_consume"], address, "t", env=settings).returncode == 1
+    settings |= {"ESK_CERT": str(own.certificate), "ESK_CERT_KEY": str(own.key)}
+    for mode in ("produce", "consume"):
+        assert float(run(examples["load"], address, "t", mode, 3000, 300, env=settings)) > 0
+
+
+def test_a_self_signed_certificate_must_be_trusted_and_name_the_host(examples, broker, data_root):
+    need("openssl")
+    own, other = (Pair(data_root / f"{name}.pem", data_root / f"{name}.key") for name in "ab")
+    for pair in (own, other):
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
+            "-addext", "subjectAltName=DNS:localhost", "-out", pair.certificate,
+            "-keyout", pair.key)
+    named = restart_with_tls(broker, own)
+    for address, trusted, outcome in [(named, own, "(not found)"), (named, other, "(TLS failed)"),
+                                      (broker.door("binary"), own, "(TLS failed)")]:
+        assert outcome in attempt(examples["produce_consume"], address, "t",
+                                  env={"ESK_CA": str(trusted.certificate)}).stdout
+
+
+@pytest.fixture
+def url(examples, data_root):
+    """Of a repository whose copies cargo does not keep beyond the test."""
+    yield repository_url(data_root / data_root.name)
+    home = pathlib.Path(os.environ.get("CARGO_HOME", "~/.cargo")).expanduser()
+    for copy in list(home.glob(f"git/*/{data_root.name}-*")):
+        shutil.rmtree(copy)
+
+
+def test_a_new_project_adds_the_crate_and_runs_the_manual(url, broker, client, data_root):
+    client.create_topic("orders")
+    project = data_root / "shop"
+    run("cargo", "new", "--vcs", "none", project)
+    run("cargo", "add", "es_broker", "--git", url, cwd=project)
+    authority = Authority(data_root / "certificates")
+    (project / "ca.pem").write_bytes(authority.certificate.read_bytes())
+    address = restart_with_tls(broker, authority.server())
+    (program,) = re.findall(r"```rust\n(.*?)```", (ROOT / "docs/rust.md").read_text(), re.DOTALL)
+    (project / "src/main.rs").write_text(program.replace("localhost:9001", address))
+    assert run("cargo", "run", "--quiet", cwd=project, env=CARGO) == "0 checkout\n"
