@@ -17,6 +17,8 @@ usage: ./do COMMAND
   format             format all C sources
   bare [SUITE...]    try run and test in bare systems: bookworm and trixie by default; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
+  uninstall [PREFIX] remove what install put there; data and configuration stay
+  package [FOLDER]   make a .deb, a tarball and an OCI image; in build/packages by default
 TEXT
 }
 
@@ -85,6 +87,21 @@ TEXT
 
 step() {
     echo "== $*"
+}
+
+# at_most_a_folder ARGUMENT...: for commands that take one, and no option.
+at_most_a_folder() {
+    case $#:${1:-} in
+    0: | 1:[!-]*) ;;
+    1:-h | 1:--help)
+        usage
+        exit 0
+        ;;
+    *)
+        usage >&2
+        exit 2
+        ;;
+    esac
 }
 
 # The major version of clang-format or clang-tidy.
@@ -244,16 +261,23 @@ bare)
     exec sh "$root/tools/try_bare.sh" "$@"
     ;;
 install)
-    case ${1:-} in
-    -*)
-        echo "usage: ./do install [PREFIX]   below /usr/local by default: the programs, their"
-        echo "manual pages, completion for bash, zsh and fish, and libesker with its headers"
-        exit 0
-        ;;
-    esac
+    at_most_a_folder "$@"
     packages build
     compile release esker esk libesker libesker_static
-    cmake --install "$root/build/release" --prefix "${1:-/usr/local}"
+    tree=$(mktemp -d)
+    trap 'rm -rf "$tree"' EXIT
+    DESTDIR='' cmake --install "$root/build/release" --prefix "$tree" >/dev/null
+    sh "$root/packaging/install.sh" "${1:-/usr/local}" "$tree"
+    ;;
+uninstall)
+    at_most_a_folder "$@"
+    exec sh "$root/packaging/install.sh" "${1:-/usr/local}"
+    ;;
+package)
+    at_most_a_folder "$@"
+    packages build package
+    compile release esker esk libesker libesker_static
+    exec python3 -B "$root/packaging/package.py" "$root/build/release" "${1:-$root/build/packages}"
     ;;
 help | --help | -h)
     usage

@@ -2,5 +2,6 @@
 # What is installed beside programs, library and manual pages. The documents keep their places, so
 # that the links between them hold.
 install(FILES README.md CHANGELOG.md CONTRIBUTING.md LICENSE DESTINATION share/doc/esker)
-install(DIRECTORY docs examples DESTINATION share/doc/esker USE_SOURCE_PERMISSIONS
+install(DIRECTORY docs examples monitoring DESTINATION share/doc/esker USE_SOURCE_PERMISSIONS
     PATTERN __pycache__ EXCLUDE)
+install(FILES packaging/esker.conf packaging/esker.service DESTINATION share/doc/esker/packaging)

@@ -3,6 +3,7 @@
 # Installs the distribution packages that Esker needs: install-packages.sh GROUP...
 #   build   the compilers and libraries of `./do run` and `./do build`
 #   test    what `./do test` needs besides
+#   package what `./do package` needs besides
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
 # Quiet, and at once done when all is there. Debian 12, Debian 13 and Ubuntu 24.04, as root or with
 # sudo. On another system, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
@@ -45,11 +46,15 @@ for group in "$@"; do
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux
             gnutls-bin"
         ;;
+    package)
+        wanted="$wanted dpkg-dev patchelf"
+        ;;
     check)
+        wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 git openssl" # packages, clients
         wanted="$wanted clang clang-format clang-tidy llvm ccache python3-venv $fuzzer"
         ;;
     *)
-        echo "usage: $0 build|test|check..." >&2
+        echo "usage: $0 build|test|package|check..." >&2
         exit 2
         ;;
     esac
