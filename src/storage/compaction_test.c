@@ -407,6 +407,16 @@ static void a_second_pass_at_the_same_time_changes_nothing(void **state) {
                          ESK_OK);
         assert_false(result.rewritten);
     }
+    struct esk_compaction_result result; /* but a horizon of no tombstone is put right */
+    int64_t horizon_ms = log->inputs[0].horizon_ms;
+    log->inputs[0].horizon_ms = 1;
+    assert_int_equal(esk_compaction_rewrite(&log->fixture->storage, GROUP, log->inputs, 1, &filter,
+                                            &pace, &result, NULL),
+                     ESK_OK);
+    assert_true(result.rewritten);
+    assert_int_equal(result.summary.horizon_ms, horizon_ms);
+    esk_segment_release(result.file);
+    esk_index_fini(&result.index);
     esk_compaction_filter_fini(&filter);
     esk_key_map_fini(&map);
     log_destroy(log);
