@@ -244,5 +244,6 @@ def test_each_api_asks_for_its_grant(make_broker):
                 one(producers)["ErrorCode"], delete(kafka, 0)[0],
                 kafka.call("InitProducerId", 5, TransactionalId=None)["ErrorCode"],
                 kafka.call("AllocateProducerIds", 0)["ErrorCode"]] == codes
+    broker.wait_for_event("audit", operation="DeleteRecords", key=key["key_id"])
     write(kafka, 1, producer_id=1, epoch=0, sequence=0)
     assert admin.get("/admin/producers").json["producers"][0]["key_id"] == key["key_id"]

@@ -15,12 +15,24 @@ static partition_answer new_start(struct esk_kafka_call *call,
     };
 }
 
+/* One line a topic; it counts as done when any partition was trimmed. */
+static void audit_topic(struct esk_kafka_call *call, const struct esk_offset_query *results,
+                        int32_t count) {
+    for (int32_t p = 0; p < count; p++) {
+        if (results[p].err == ESK_OK || p == count - 1) {
+            esk_kafka_audit(call, results[p].topic, results[p].err);
+            return;
+        }
+    }
+}
+
 static void answer_delete_records(struct esk_kafka_call *call, struct esk_offset_query *results) {
     const struct esk_kafka_delete_records_request *request = call->request;
     topic_answer *topics;
     ESK_KAFKA_NEW(call, topics, request->topics.count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         int32_t count = request->topics.items[t].partitions.count;
+        audit_topic(call, results, count);
         partition_answer *partitions;
         ESK_KAFKA_NEW(call, partitions, count);
         for (int32_t p = 0; p < count; p++) {
