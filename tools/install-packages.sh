@@ -44,7 +44,7 @@ for group in "$@"; do
         ;;
     test)
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux
-            gnutls-bin"
+            gnutls-bin kcat python3-pip"
         ;;
     package)
         wanted="$wanted dpkg-dev patchelf"

@@ -2,16 +2,15 @@
 """The schema registry: the page's routes, and those that Confluent's clients call."""
 import base64
 import concurrent.futures
-import contextlib
 import json
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
-import tempfile
 
 import pytest
+
+from harness.registries import NPM, PIP, installed
 
 HERE = pathlib.Path(__file__).parent
 ID_SCHEMA = {"type": "object", "properties": {"id": {"type": "integer"}}, "required": ["id"]}
@@ -598,28 +597,6 @@ def test_unknown_paths_of_the_registry(broker):
 
 # --- Confluent's clients, from their registries; skipped where those do not answer ---
 
-def installed(name, command):
-    """A folder in which the command was run; kept from one run of the tests to the next."""
-    target = pathlib.Path(tempfile.gettempdir()) / f"esker-{name}-{os.getuid()}"
-    if target.is_dir():
-        return target
-    if not shutil.which(command[0]):
-        pytest.skip(f"there is no {command[0]}")
-    with tempfile.TemporaryDirectory(prefix=target.name) as folder:
-        work = pathlib.Path(folder) / "work"
-        work.mkdir()
-        try:
-            subprocess.run(command, cwd=work, capture_output=True, text=True, check=True,
-                           timeout=600)
-        except subprocess.CalledProcessError as error:
-            pytest.skip(f"{name} is not to be had: {error.stderr[-300:]}")
-        except subprocess.TimeoutExpired:
-            pytest.skip(f"{name} is not to be had: it took over 10 minutes")
-        with contextlib.suppress(OSError):  # another run of the tests was faster
-            work.rename(target)
-    return target
-
-
 def run_client(*command, **environment):
     done = subprocess.run([str(part) for part in command], capture_output=True, text=True,
                           check=False, env={"PATH": os.environ["PATH"], **environment}, timeout=120)
@@ -628,15 +605,11 @@ def run_client(*command, **environment):
 
 def test_confluents_python_serializers(broker):
     folder = installed("confluent-python", [
-        sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-        "--retries", "0", "--timeout", "20", "--target", ".",
-        "confluent-kafka[avro,json,protobuf,schemaregistry]"])
+        *PIP, "confluent-kafka[avro,json,protobuf,schemaregistry]"])
     run_client(sys.executable, HERE / "confluent_serializers.py", broker.url,
                PYTHONPATH=str(folder))
 
 
 def test_confluents_javascript_serializers(broker):
-    folder = installed("confluent-javascript", [
-        "npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries", "0",
-        "@confluentinc/schemaregistry"])
+    folder = installed("confluent-javascript", [*NPM, "@confluentinc/schemaregistry"])
     run_client("node", HERE / "confluent_serializers.js", folder, broker.url)

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The drivers for franz-go and sarama: the client's name, then the command line of ../../clients.py.
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"slices"
+	"strings"
+)
+
+type job struct {
+	address, action, topic, argument string
+	tls                              *tls.Config
+	mechanism, user, secret          string
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+// Each is a key and a value.
+func readPairs() [][]string {
+	return slices.Collect(slices.Chunk(strings.Fields(string(must(io.ReadAll(os.Stdin)))), 2))
+}
+
+func printRecord(fields ...any) {
+	fmt.Printf("%d %d %d %s %s %s=%s\n", fields...)
+}
+
+func main() {
+	words := os.Args[2:]
+	j := job{address: words[0], action: words[1], topic: words[2], argument: words[3]}
+	if len(words) > 4 {
+		j.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+		j.tls.RootCAs.AppendCertsFromPEM(must(os.ReadFile(words[4])))
+		j.mechanism, j.user, j.secret = words[5], words[6], words[7]
+	}
+	map[string]func(job){"franz-go": runFranz, "sarama": runSarama}[os.Args[1]](j)
+}

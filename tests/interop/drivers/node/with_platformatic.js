@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// The driver for @platformatic/kafka; ../../clients.py has the command line.
+const { readFileSync } = require('node:fs')
+const { Consumer, Producer, stringDeserializers, stringSerializers } =
+  require('@platformatic/kafka')
+
+const [address, action, topic, argument, authority, mechanism, username, password] =
+  process.argv.slice(2)
+const options = {
+  clientId: 'platformatic',
+  bootstrapBrokers: [address],
+  ...(authority && {
+    tls: { ca: readFileSync(authority) },
+    sasl: { mechanism, username, password, token: password }
+  })
+}
+
+async function produce (codec) {
+  const messages = readFileSync(0, 'utf8').trim().split('\n').map(line => line.split(' '))
+    .map(([key, value]) => ({ topic, key, value, headers: { codec } }))
+  const producer = new Producer({
+    ...options, serializers: stringSerializers, idempotent: true, compression: codec
+  })
+  while (messages.length > 0) {
+    await producer.send({ messages: messages.splice(0, 50) })
+  }
+  await producer.close()
+}
+
+async function consume (groupId) {
+  const consumer = new Consumer({
+    ...options, groupId, deserializers: stringDeserializers,
+    sessionTimeout: 3000, heartbeatInterval: 300, maxWaitTime: 300
+  })
+  const stream = await consumer.consume({
+    topics: [topic], mode: 'committed', fallbackMode: 'earliest'
+  })
+  for await (const { partition, offset, timestamp, key, value, headers } of stream) {
+    console.log(`${partition} ${offset} ${timestamp} ${key} ${value} codec=${headers.get('codec')}`)
+  }
+}
+
+({ produce, consume })[action](argument)

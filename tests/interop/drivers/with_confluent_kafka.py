@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The driver for confluent-kafka; ../clients.py has the command line."""
+import sys
+import time
+
+from confluent_kafka import Consumer, Producer
+
+address, action, topic, argument, *security = sys.argv[1:]
+options = {"bootstrap.servers": address}
+if security:
+    authority, mechanism, user, secret = security
+    options |= {"security.protocol": "SASL_SSL", "ssl.ca.location": authority,
+                "sasl.mechanism": mechanism}
+    if mechanism == "OAUTHBEARER":
+        options["oauth_cb"] = lambda _: (secret, time.time() + 3600)
+    else:
+        options |= {"sasl.username": user, "sasl.password": secret}
+
+if action == "produce":
+    producer = Producer(options | {"enable.idempotence": True, "compression.type": argument})
+    results = []
+    for key, value in map(bytes.split, sys.stdin.buffer):
+        producer.produce(topic, value, key, headers={"codec": argument},
+                         on_delivery=lambda error, _: results.append(error))
+    producer.flush()
+    assert not any(results), results
+else:
+    consumer = Consumer(options | {"group.id": argument, "auto.offset.reset": "earliest",
+                                   "session.timeout.ms": 3000, "heartbeat.interval.ms": 300,
+                                   "auto.commit.interval.ms": 200, "check.crcs": True})
+    consumer.subscribe([topic])
+    for record in iter(consumer.poll, None):
+        assert record.error() is None, record.error()
+        ((name, value),) = record.headers()
+        print(record.partition(), record.offset(), record.timestamp()[1], record.key().decode(),
+              record.value().decode(), f"{name}={value.decode()}", flush=True)
