@@ -117,7 +117,7 @@ struct esk_read {
     /* Whose loop copies what it can from the page cache, when it is much, so that it is in the
      * cache of the processor that sends it; NULL: the partition's. */
     struct esk_shard *reader;
-    /* Once, in the partition's loop, which may be at once, or in the reader's (`away`). */
+    /* Once, in the reader's loop; where that is the partition's, maybe at once. */
     void (*done)(struct esk_read *read, enum esk_err err);
     struct esk_read_part *parts; /* out; may be taken over (free()) together with the references */
     uint32_t part_count;
@@ -126,8 +126,9 @@ struct esk_read {
     uint64_t start_offset;
     uint64_t high_watermark;
     struct esk_error error;
-    bool away; /* out: it is in the reader's loop, which is not the partition's */
     /* internal */
+    bool away; /* it is in the reader's loop, which is not the partition's */
+    enum esk_err result;
     struct esk_partition *partition;
     struct eski_fetch *fetch; /* while a loop copies from the page cache; else NULL */
     struct esk_link link;
@@ -140,7 +141,7 @@ struct esk_read {
 };
 
 void esk_partition_read(struct esk_partition *partition, struct esk_read *read);
-/* Ends the wait of a read that has not called done yet, or not in this loop. */
+/* Ends the read's wait, in the partition's loop; nothing when it has ended. */
 void esk_partition_read_cancel(struct esk_read *read);
 void esk_read_release(struct esk_read *read); /* its parts and their array; any thread */
 

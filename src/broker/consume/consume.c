@@ -19,8 +19,8 @@ struct job {
     uint64_t group_id;
     struct esk_read read;
     enum esk_err err;
-    bool read_done; /* the owner's */
-    bool is_near;   /* home is the owner, and starts the read: nothing is posted */
+    bool is_starting; /* home is the owner, and inside esk_partition_read */
+    bool is_read;     /* it ended in there */
     bool cancelling;
 };
 
@@ -57,18 +57,18 @@ static void job_back(struct esk_mail *mail) {
     consume->done(consume, err);
 }
 
+/* At home. The door is never called from inside the partition's own work. */
 static void read_done(struct esk_read *read, enum esk_err err) {
     struct job *job = ESK_CONTAINER(read, struct job, read);
     job->err = err;
-    if (read->away) { /* it is at home, and read_done the owner's */
-        job_back(&job->mail);
-        return;
-    }
-    job->read_done = true;
     if (err != ESK_OK) {
         esk_read_release(read);
     }
-    if (!job->is_near) {
+    if (job->home != job->owner) {
+        job_back(&job->mail);
+    } else if (job->is_starting) {
+        job->is_read = true;
+    } else {
         eski_post(job->home, &job->mail, job_back);
     }
 }
@@ -77,18 +77,20 @@ static void job_run(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_partition *partition = esk_shard_find(job->owner->log, job->group_id);
     if (partition == NULL) {
-        read_done(&job->read, ESK_ERR_NOT_FOUND);
+        job->err = ESK_ERR_NOT_FOUND;
+        eski_post(job->home, mail, job_back);
         return;
     }
     job->read.done = read_done;
-    bool is_near = job->home == job->owner;
-    job->is_near = is_near;
+    if (job->home != job->owner) {
+        esk_partition_read(partition, &job->read); /* the job may be gone behind it */
+        return;
+    }
+    job->is_starting = true;
     esk_partition_read(partition, &job->read);
-    if (is_near) { /* else the job may be gone */
-        job->is_near = false;
-        if (job->read_done) {
-            job_back(mail);
-        }
+    job->is_starting = false;
+    if (job->is_read) {
+        job_back(mail);
     }
 }
 
@@ -101,9 +103,7 @@ static void cancel_back(struct esk_mail *mail) {
 
 static void cancel_run(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, cancel_mail);
-    if (!job->read_done) {
-        esk_partition_read_cancel(&job->read);
-    }
+    esk_partition_read_cancel(&job->read);
     eski_post(job->home, mail, cancel_back);
 }
 
@@ -137,7 +137,6 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     }
     if (err != ESK_OK) {
         job->owner = shard;
-        job->read_done = true;
         eski_post(shard, &job->mail, job_refuse);
         return;
     }

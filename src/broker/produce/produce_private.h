@@ -9,7 +9,7 @@
 #include "model/record_batch.h"
 
 struct eski_produce_job;
-struct eski_sequenced;
+struct eski_sequenced_produce;
 
 /* One partition's batch. It has its place, and these fields their values, from the seal on; while
  * records are put there are only partition, bytes and builder. */
@@ -57,12 +57,12 @@ struct eski_produce_job {
     uint32_t place_capacity;
     int64_t *sequences; /* by record; NULL without a producer_id */
     uint32_t sequence_capacity;
-    uint32_t waiting;                 /* parts that are being written */
-    uint32_t shown_waiting;           /* the same when `advanced` ran last; all at the start */
-    struct esk_mail show;             /* to oneself: runs it, or the end */
-    bool is_show_posted;              /* `show` is on its way */
-    uint32_t told_count;              /* records that the answer has told of */
-    struct eski_sequenced *sequenced; /* with a producer_id, when sealed; else NULL */
+    uint32_t waiting;       /* parts that are being written */
+    uint32_t shown_waiting; /* the same when `advanced` ran last; all at the start */
+    struct esk_mail show;   /* to oneself: runs it, or the end */
+    bool is_show_posted;    /* `show` is on its way */
+    uint32_t told_count;    /* records that the answer has told of */
+    struct eski_sequenced_produce *sequenced; /* with a producer_id, when sealed; else NULL */
 };
 
 static inline uint32_t eski_produce_place(const struct eski_produce_job *job, uint32_t record) {
@@ -72,7 +72,7 @@ static inline uint32_t eski_produce_place(const struct eski_produce_job *job, ui
 /* The records of one part of a request with a producer_id. */
 struct eski_sequenced_part {
     struct esk_mail mail;
-    struct eski_sequenced *sequenced;
+    struct eski_sequenced_produce *sequenced;
     struct eski_produce_part *part;
     bool held; /* it has its turn */
     struct esk_sequences sequences;
@@ -80,7 +80,7 @@ struct eski_sequenced_part {
 
 /* What a request with a producer_id has besides. Parts are in ascending order of shard and
  * partition. */
-struct eski_sequenced {
+struct eski_sequenced_produce {
     struct esk_mail mail;
     struct eski_produce_job *job;
     uint64_t producer_id; /* numeric */

@@ -24,10 +24,10 @@ static int compare_parts(const void *a, const void *b) {
 }
 
 void eski_sequenced_init(struct eski_produce_job *job) {
-    size_t bytes = sizeof(struct eski_sequenced) +
+    size_t bytes = sizeof(struct eski_sequenced_produce) +
                    job->part_count * sizeof(struct eski_sequenced_part) +
                    job->record_count * sizeof(struct esk_sequence);
-    struct eski_sequenced *made = esk_alloc_zeroed(1, bytes);
+    struct eski_sequenced_produce *made = esk_alloc_zeroed(1, bytes);
     job->sequenced = made;
     made->job = job;
     made->parts = (struct eski_sequenced_part *)(made + 1);
@@ -63,7 +63,8 @@ void eski_sequenced_tell(struct eski_produce_part *part, struct esk_produce_run 
 /* --- what does not fit --- */
 
 static void refused(struct esk_mail *mail) {
-    struct eski_sequenced *sequenced = ESK_CONTAINER(mail, struct eski_sequenced, mail);
+    struct eski_sequenced_produce *sequenced =
+        ESK_CONTAINER(mail, struct eski_sequenced_produce, mail);
     enum esk_err err = sequenced->err;
     if (!sequenced->told) {
         eski_explain(err, &sequenced->job->produce->error);
@@ -71,14 +72,14 @@ static void refused(struct esk_mail *mail) {
     eski_produce_refuse(sequenced->job, err);
 }
 
-static void one_back(struct eski_sequenced *sequenced) {
+static void one_back(struct eski_sequenced_produce *sequenced) {
     if (--sequenced->waiting == 0) {
         refused(&sequenced->mail);
     }
 }
 
 static void last_back(struct esk_mail *mail) {
-    one_back(ESK_CONTAINER(mail, struct eski_sequenced, mail));
+    one_back(ESK_CONTAINER(mail, struct eski_sequenced_produce, mail));
 }
 
 static void part_back(struct esk_mail *mail) {
@@ -92,7 +93,7 @@ static void release_run(struct esk_mail *mail) {
 }
 
 /* In the shard of the part that does not fit. */
-static void give_turns_back(struct eski_sequenced *sequenced) {
+static void give_turns_back(struct eski_sequenced_produce *sequenced) {
     const struct esk_broker_shard *here = sequenced->here;
     uint32_t count = sequenced->end;
     sequenced->waiting = 1;
@@ -187,7 +188,7 @@ static void commit_run(struct esk_mail *mail) {
 }
 
 /* Every part fits; in the shard of the last one. */
-static void commit(struct eski_sequenced *sequenced) {
+static void commit(struct eski_sequenced_produce *sequenced) {
     struct eski_produce_job *job = sequenced->job;
     const struct esk_broker_shard *here = sequenced->here;
     uint32_t count = job->part_count;
@@ -204,14 +205,14 @@ static void commit(struct eski_sequenced *sequenced) {
 
 /* --- the turns --- */
 
-static void walk(struct eski_sequenced *sequenced);
+static void walk(struct eski_sequenced_produce *sequenced);
 
 static void walk_run(struct esk_mail *mail) {
-    walk(ESK_CONTAINER(mail, struct eski_sequenced, mail));
+    walk(ESK_CONTAINER(mail, struct eski_sequenced_produce, mail));
 }
 
 /* This shard's parts have their turns, or there is an error. */
-static void judge(struct eski_sequenced *sequenced) {
+static void judge(struct eski_sequenced_produce *sequenced) {
     for (uint32_t i = sequenced->at; i < sequenced->end && sequenced->err == ESK_OK; i++) {
         struct eski_sequenced_part *part = &sequenced->parts[i];
         sequenced->err = explain(part, esk_sequences_judge(&part->sequences));
@@ -225,7 +226,7 @@ static void judge(struct eski_sequenced *sequenced) {
     walk(sequenced);
 }
 
-static void one_taken(struct eski_sequenced *sequenced) {
+static void one_taken(struct eski_sequenced_produce *sequenced) {
     if (--sequenced->waiting == 0) {
         judge(sequenced);
     }
@@ -242,7 +243,7 @@ static void taken(struct esk_sequences *sequences, enum esk_err err) {
 }
 
 /* In all lines of this shard at once, so that no later request is before it in some of them. */
-static void take(struct eski_sequenced *sequenced, uint32_t i) {
+static void take(struct eski_sequenced_produce *sequenced, uint32_t i) {
     struct eski_sequenced_part *part = &sequenced->parts[i];
     struct esk_partition *partition = esk_shard_find(
         sequenced->here->log, esk_partition_group(&sequenced->job->groups, part->part->partition));
@@ -257,7 +258,7 @@ static void take(struct eski_sequenced *sequenced, uint32_t i) {
 }
 
 /* True: the producer was forgotten since its id was looked up, and the request is refused. */
-static bool refuse_forgotten(struct eski_sequenced *sequenced) {
+static bool refuse_forgotten(struct eski_sequenced_produce *sequenced) {
     struct esk_produce *produce = sequenced->job->produce;
     if (esk_producer_by_id(&sequenced->here->catalogue.producers, sequenced->producer_id) != NULL) {
         return false;
@@ -271,7 +272,7 @@ static bool refuse_forgotten(struct eski_sequenced *sequenced) {
 }
 
 /* Takes the turns of the next shard's parts, in its loop. */
-static void walk(struct eski_sequenced *sequenced) {
+static void walk(struct eski_sequenced_produce *sequenced) {
     struct eski_produce_job *job = sequenced->job;
     if (sequenced->at == job->part_count) {
         commit(sequenced);
@@ -298,7 +299,7 @@ static void walk(struct eski_sequenced *sequenced) {
 /* --- start --- */
 
 /* A later request could overtake one that goes through several shards. */
-static void start_walk(struct eski_sequenced *sequenced) {
+static void start_walk(struct eski_sequenced_produce *sequenced) {
     struct eski_produce_job *job = sequenced->job;
     bool several =
         sequenced->parts[0].part->owner != sequenced->parts[job->part_count - 1].part->owner;
@@ -310,12 +311,12 @@ static void start_walk(struct eski_sequenced *sequenced) {
 /* The first use of a name. */
 struct first_use {
     struct eski_producer_use use;
-    struct eski_sequenced *sequenced;
+    struct eski_sequenced_produce *sequenced;
 };
 
 static void resolved(struct eski_producer_use *use, enum esk_err err) {
     struct first_use *first = ESK_CONTAINER(use, struct first_use, use);
-    struct eski_sequenced *sequenced = first->sequenced;
+    struct eski_sequenced_produce *sequenced = first->sequenced;
     sequenced->producer_id = use->id;
     if (err != ESK_OK) {
         sequenced->job->produce->error = use->change.error;
@@ -329,7 +330,7 @@ static void resolved(struct eski_producer_use *use, enum esk_err err) {
 }
 
 void eski_sequenced_start(struct eski_produce_job *job) {
-    struct eski_sequenced *sequenced = job->sequenced;
+    struct eski_sequenced_produce *sequenced = job->sequenced;
     struct esk_produce *produce = job->produce;
     enum esk_err err =
         eski_producer_resolve(job->home, produce->producer_id, produce->owner,

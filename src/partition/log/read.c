@@ -21,6 +21,11 @@ void esk_read_release(struct esk_read *read) {
     read->part_count = read->part_capacity = 0;
 }
 
+static void tell_reader(struct esk_mail *mail) {
+    struct esk_read *read = ESK_CONTAINER(mail, struct esk_read, mail);
+    read->done(read, read->result);
+}
+
 void eski_read_finish(struct esk_read *read, enum esk_err err) {
     struct esk_partition *partition = read->partition;
     if (err != ESK_OK && read->part_count > 0) {
@@ -30,7 +35,13 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
     read->high_watermark = partition->next_offset;
     partition->records_out += read->records;
     partition->bytes_out += read->bytes;
-    read->done(read, err);
+    if (read->reader == NULL || read->reader == partition->shard) {
+        read->done(read, err);
+    } else {
+        read->result = err;
+        read->mail.run = tell_reader;
+        esk_post(&read->reader->loop->executor, &read->mail);
+    }
     eski_partition_release(partition);
 }
 
@@ -188,8 +199,8 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
 }
 
 void esk_partition_read_cancel(struct esk_read *read) {
-    eski_assert_in_loop(read->partition->shard);
     if (read->waiting) {
+        eski_assert_in_loop(read->partition->shard);
         stop_waiting(read);
         eski_read_finish(read, ESK_OK);
     } else {
