@@ -55,6 +55,13 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     return ESK_OK;
 }
 
+struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
+                                              const struct esk_catalogue_change *change) {
+    return change->kind == ESK_CATALOGUE_TOPIC_DEFINED
+               ? esk_catalogue_topic(catalogue, change->topic_defined.first_group)->cursor
+               : NULL;
+}
+
 enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_slice payload,
                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
     struct esk_catalogue_change change;

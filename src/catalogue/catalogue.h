@@ -72,6 +72,9 @@ struct esk_catalogue {
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group);
 void esk_catalogue_fini(struct esk_catalogue *catalogue);
 
+/* What copies are to share with this catalogue, which has applied the change; mostly NULL. */
+struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
+                                              const struct esk_catalogue_change *change);
 /* Applies one payload. cursor: shared with the copy that it came from (NULL: a new one).
  * ESK_ERR_VERSION, ESK_ERR_CORRUPT (also: it does not fit the state). */
 enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_slice payload,

@@ -55,14 +55,10 @@ static void copy_payload(void *context, struct esk_slice payload) {
     struct esk_broker *broker = context;
     struct esk_catalogue_change change;
     ESK_ASSERT(esk_catalogue_decode(payload, &change, NULL) == ESK_OK);
-    const struct esk_topic *topic =
-        change.kind == ESK_CATALOGUE_TOPIC_DEFINED
-            ? esk_catalogue_topic(&broker->shards[0].catalogue, change.topic_defined.first_group)
-            : NULL;
+    struct esk_topic_cursor *shared = esk_catalogue_shared(&broker->shards[0].catalogue, &change);
     for (uint32_t i = 1; i < broker->shard_count; i++) {
         struct esk_catalogue *copy = &broker->shards[i].catalogue;
-        ESK_ASSERT(esk_catalogue_apply(copy, payload, topic ? topic->cursor : NULL, NULL) ==
-                   ESK_OK);
+        ESK_ASSERT(esk_catalogue_apply(copy, payload, shared, NULL) == ESK_OK);
     }
 }
 

@@ -23,7 +23,7 @@ struct esk_applied_change {
     struct esk_submit submit;
     struct esk_block *payload;
     struct esk_catalogue_change entry; /* as the payload has it */
-    struct esk_topic_cursor *cursor;   /* of a created topic: the copies share it */
+    struct esk_topic_cursor *shared;   /* from shard 0's catalogue to the copies */
     struct eski_visits copies;         /* home: set when they begin */
 };
 
@@ -98,7 +98,7 @@ static enum eski_visited copy_change(struct eski_visits *visits, struct esk_brok
         ESK_CONTAINER(visits, struct esk_applied_change, copies);
     if (shard != applied->zero) {
         struct esk_slice payload = esk_slice(applied->payload->data, applied->payload->size);
-        ESK_ASSERT(esk_catalogue_apply(&shard->catalogue, payload, applied->cursor, NULL) ==
+        ESK_ASSERT(esk_catalogue_apply(&shard->catalogue, payload, applied->shared, NULL) ==
                    ESK_OK);
         tell_copy(applied, shard);
     }
@@ -115,10 +115,7 @@ static void copies_done(struct eski_visits *visits) {
 }
 
 static void copy_to_all(struct esk_applied_change *applied) {
-    if (applied->entry.kind == ESK_CATALOGUE_TOPIC_DEFINED) {
-        uint64_t id = applied->entry.topic_defined.first_group;
-        applied->cursor = esk_catalogue_topic(&applied->zero->catalogue, id)->cursor;
-    }
+    applied->shared = esk_catalogue_shared(&applied->zero->catalogue, &applied->entry);
     tell_copy(applied, applied->zero);
     applied->copies.home = applied->zero;
     applied->copies.visit = copy_change;
