@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The tokens of the SASL mechanisms, one a line, in front of a broker with one key whose password
+ * nobody knows: no SCRAM exchange may succeed. The broker's nonce is all zeroes. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "broker/access/keys.h"
+#include "server/kafka/access/sasl_private.h"
+#include "server/kafka/protocol/door.h"
+
+#include <stdlib.h>
+
+static struct esk_buffer allocations; /* each on its own, so that a sanitizer sees its end */
+
+void *esk_kafka_alloc(struct esk_kafka_call *call, size_t count, size_t size) {
+    (void)call;
+    void *room = esk_alloc_zeroed(count, size);
+    esk_buffer_append(&allocations, &room, sizeof room);
+    return room;
+}
+
+struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *format, ...) {
+    (void)call;
+    return esk_slice_text(format);
+}
+
+enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_slice token,
+                                     struct esk_caller *caller, struct esk_error *error) {
+    (void)shard;
+    (void)caller;
+    uint8_t hash[ESK_SECRET_HASH_BYTES];
+    esk_secret_hash(token, hash);
+    return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "unknown");
+}
+
+enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
+                                 struct esk_key **key, struct esk_error *error) {
+    static struct esk_key only = {
+        .about = {.id = 1, .verifiers = {{.iterations = ESK_SCRAM_ITERATIONS_MIN}}}};
+    (void)shard;
+    *key = &only;
+    return user.size > 0 ? ESK_OK : esk_fail(error, ESK_ERR_NOT_FOUND, "unknown");
+}
+
+struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, struct esk_key *key) {
+    (void)shard;
+    return (struct esk_caller){.key = key};
+}
+
+static void zero_bytes(struct esk_platform *platform, void *bytes, size_t size) {
+    (void)platform;
+    memset(bytes, 0, size);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static const struct esk_platform_ops ops = {.random_bytes = zero_bytes};
+    struct esk_platform platform = {.ops = &ops};
+    const struct esk_kafka_options options = {.platform = &platform};
+    struct esk_kafka_call call = {.options = &options};
+    struct eski_scram scram = {0};
+    for (struct esk_slice rest = esk_slice(data, size); rest.size > 0;) {
+        struct eski_sasl_step step = {
+            .call = &call, .token = eski_sasl_take_field(&rest, '\n'), .scram = &scram};
+        (void)eski_sasl_scram(&step);
+        ESK_ASSERT(!step.is_last);
+        ESK_ASSERT(eski_sasl_plain(&step) != ESK_OK);
+        ESK_ASSERT(eski_sasl_bearer(&step) != ESK_OK);
+    }
+    void **rooms = (void *)allocations.data;
+    for (size_t i = 0; i < allocations.size / sizeof *rooms; i++) {
+        free(rooms[i]);
+    }
+    allocations.size = 0;
+    return 0;
+}
