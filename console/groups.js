@@ -24,7 +24,7 @@ const lagOf = ({ lag }) =>
 
 function trendOf({ lag, trend }) {
   if (lag === null) return soft('no commit');
-  if (lag === 0) return badge('good', 'caught up');
+  if (lag === 0) return badge('good', 'no lag');
   if (trend.perSecond === null) return soft('measuring…');
   return [sparkline(trend.values), ' ', trend.perSecond > 0 ? badge('warn', 'growing')
     : trend.perSecond < 0 ? badge('good', 'shrinking') : badge('plain', 'steady')];

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/keys. A key never changes: it is replaced by one that takes over its groups, then revoked.
+// #/keys. To change a key, it is replaced by one that takes over its groups, then revoked.
 import { isAdmin, path, session } from './api.js';
 import { h } from './dom.js';
 import { readSize, size } from './format.js';

@@ -12,8 +12,9 @@ const line = points =>
   'M' + points.map(([x, y]) => `${(x * 100).toFixed(2)},${(100 - y * 100).toFixed(1)}`).join('L');
 
 export function sparkline(values) {
-  const top = Math.max(...values, 1);
-  const points = values.map((value, index) => [index / (values.length - 1), value / top]);
+  const [low, high] = [Math.min(...values) - 1, Math.max(...values) + 1];
+  const points = values.map((value, index) =>
+    [index / (values.length - 1), (value - low) / (high - low)]);
   return drawing('spark', h('path.line', { d: line(points) }));
 }
 

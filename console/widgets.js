@@ -3,7 +3,7 @@
 import { curlOf, session } from './api.js';
 import { fill, h, update } from './dom.js';
 
-const COMMAND_SHOWN_MAX = 2000; // characters; Copy takes all
+const COMMAND_SHOWN_MAX = 600; // characters; Copy takes all
 
 export const button = (label, onclick, kind = '') =>
   h('button', { type: 'button', class: kind, onclick }, label);

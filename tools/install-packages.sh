@@ -52,6 +52,7 @@ for group in "$@"; do
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 git openssl" # packages, clients
         wanted="$wanted clang clang-format clang-tidy llvm ccache python3-venv $fuzzer"
+        case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
         ;;
     *)
         echo "usage: $0 build|test|package|check..." >&2

@@ -2,6 +2,7 @@
 """A full disk: produces get 507, reads, health and deletes go on, nothing that was acknowledged is
 lost, and service is back when there is room. On a small file system of its own, and by injected
 errors for the journal, the segments and the catalogue one by one."""
+import contextlib
 import http.client
 import re
 import subprocess
@@ -120,6 +121,25 @@ def test_a_full_disk_refuses_produces_and_a_deleted_topic_brings_them_back(make_
     assert broker.stop() == 0
 
 
+def test_a_full_disk_is_told_before_any_produce_has_met_it(make_broker, small_disk):
+    broker = make_broker("--shards", "1", data_dir=small_disk / "data")
+    client = broker.client()
+    filler = small_disk / "filler"
+    for _ in range(10):  # the broker gives back a journal file that it could not finish
+        with filler.open("ab", buffering=0) as file, contextlib.suppress(OSError):
+            while file.write(bytes(1 << 20)) > 0:
+                pass
+        told = [client.get("/readyz").status == 503,
+                not client.get("/status").json["accepts_produces"],
+                b"\nesker_accepts_produces 0\n" in client.get("/metrics").body]
+        if all(told):
+            break
+    assert all(told), told
+    filler.unlink()
+    assert client.get("/readyz").status == 200
+    assert broker.stop() == 0
+
+
 def test_room_that_somebody_else_took_and_gave_back(make_broker, small_disk):
     broker = make_broker("--shards", "1", data_dir=small_disk / "data")
     client = broker.client()
@@ -133,10 +153,6 @@ def test_room_that_somebody_else_took_and_gave_back(make_broker, small_disk):
                 pass
         except OSError:
             pass
-    assert client.get("/readyz").status == 503, "before any produce has met it"
-    status = client.get("/status").json
-    assert not status["accepts_produces"] and status["disk"]["total_bytes"] == 200 << 20
-    assert b"\nesker_accepts_produces 0\n" in client.get("/metrics").body
     writer.until(client, 507)
     expect_refusals_to_be_seen(client)
     expect_life(client, writer)

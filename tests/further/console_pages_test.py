@@ -1,0 +1,279 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The console in Chromium: topics, groups, schemas, keys, trouble, and how every page looks.
+
+With ESKER_SCREENSHOTS=FOLDER the last test leaves a picture of each page there."""
+import json
+import os
+import pathlib
+import random
+
+from harness.registries import NPM, installed
+
+pytest_plugins = ["console_fixtures"]
+
+
+def commit(client, group, offset, partition=0, topic="t"):
+    answer = client.post(f"/groups/{group}/commit",
+                         {"topic": topic, "partition": partition, "offset": offset})
+    assert answer.status == 200, answer
+
+
+def register(client, subject, *properties):
+    schema = {"type": "object", "properties": {name: {"type": "string"} for name in properties}}
+    assert client.post("/schemas", {"subject": subject, "type": "json_schema",
+                                    "schema": json.dumps(schema)}).status == 200
+
+
+def test_saving_one_setting_leaves_the_others_and_deleting_asks_for_the_name(broker, client, visit):
+    tab = visit(broker, "/")
+    tab.click("Create the first")
+    tab.submit(name="a b")
+    tab.see("(status 400)")
+    tab.submit(name="t", retention=str(2**63 - 1))
+    tab.click("Partitions")
+    tab.click("Add partitions…")
+    tab.submit(partitions="3")
+    tab.rows("Partitions", 3)
+    tab.click("Settings")
+    before = client.get("/topics/t/config").json
+    assert before["retention_ms"] == 2**63 - 1
+    tab.fill(segment_bytes="1.5 MiB")
+    assert """-d '{"segment_bytes":1572864}'""" in tab.text and "changed from" in tab.text
+    tab.press("Enter")
+    tab.see("Saved.")
+    assert client.get("/topics/t/config").json == before | {"segment_bytes": 1572864}
+    assert tab.run("all('[name=retention_ms]')[0].value") == str(2**63 - 1)
+    tab.click("More settings, all at their defaults")
+    tab.submit(min_cleanable_dirty_ratio="0.25", retention_ms="unlimited")
+    tab.wait("!front().innerText.includes('changed from')")
+    after = client.get("/topics/t/config").json
+    assert (after["min_cleanable_dirty_ratio"], after["retention_ms"]) == (0.25, None)
+    tab.click("Delete topic…")
+    tab.submit(name="T")
+    tab.see("That is not its name")
+    assert client.get("/topics/t").status == 200
+    tab.submit(name="t")
+    tab.see("There are no topics yet")
+
+
+def test_of_ten_thousand_partitions_only_visible_rows_are_in_the_page(broker, client, visit):
+    client.create_topic("t", 10000)
+    client.produce("t", *["v"] * 10000)
+    client.produce("t", {"value": "the largest", "partition": 7777})
+    tab = visit(broker, "/topics/t/partitions")
+    tab.see("Partition 0")
+    assert tab.run("all('table')[0].ariaRowCount") == "10001"
+    tab.run("scrollTo(0, 1e7)")
+    tab.wait("named('Partition 9999')?.getBoundingClientRect().bottom < innerHeight")
+    assert tab.run("rows('Partitions').length") <= 100
+    tab.run("scrollTo(0, 0)")
+    tab.see("Partition 0")
+    tab.click("Size")
+    tab.wait("rows('Partitions')[0][0] === 'Partition 7777'")
+    tab.click("Records")
+    assert tab.rows("Records", 50)[0][4] == "the largest"
+
+
+def test_the_worst_group_is_first_and_polls_move_neither_focus_nor_scroll(broker, client, visit):
+    client.create_topic("t")
+    client.produce("t", *["v"] * 100)
+    for number in range(40):
+        commit(client, f"g{number}", 10 + number)
+    tab = visit(broker, "/groups", hurry=True)
+    assert [row[1] for row in tab.rows("Groups", 40)] == [str(90 - n) for n in range(40)]
+    top = tab.run("named('g30').focus(); scrollY")
+    commit(client, "g30", 0)
+    tab.wait("rows('Groups')[0].slice(0, 3).join() === 'g30,100,growing'")
+    assert top > 0 and tab.run("[document.activeElement.textContent, scrollY]") == ["g30", top]
+
+
+def test_no_commit_is_none_and_a_seek_lands_where_it_was_previewed(make_broker, visit):
+    broker = make_broker("--coord-member-timeout", "5m")
+    client = broker.client()
+    client.create_topic("t", 3)
+    client.produce("t", *["v"] * 30)
+    group = "a%2Fb%3F%20%23%25"
+    commit(client, group, 4)
+    commit(client, group, 2**53 + 1, partition=1)
+    member = client.post(f"/groups/{group}/join", {"topics": ["t"]}).json["member_id"]
+    tab = visit(broker, "/groups")
+    tab.click("a/b? #%")
+    assert [row[1:4] for row in tab.rows("Partitions", 3)] == [
+        ["4", "10", "6"], [str(2**53 + 1), "10", "beyond the end"], ["none", "10", "none"]]
+    assert tab.rows("Members", 1)[0][::3] == [member, "t 0–2"]
+    tab.click("Move offsets…")
+    tab.click("Preview")
+    tab.see("(status 409)")
+    client.post(f"/groups/{group}/leave", {"member_id": member})
+    for fields, wanted in [({"to": "end"}, 10), ({"to": "start"}, 0),
+                           ({"to": "offset", "offset": "7"}, 7),
+                           ({"to": "time", "time": "-1h"}, 0)]:
+        tab.fill(**fields)
+        tab.click("Preview")
+        assert [row[2] for row in tab.rows("Moves", 3)] == [str(wanted)] * 3
+        client.produce("t", *["later"] * 3)
+        tab.click("Move 3 partitions")
+        tab.click("Move offsets…")
+        offsets = client.get(f"/groups/{group}/offsets").json["offsets"]["t"]
+        assert list(offsets.values()) == [wanted] * 3
+    tab.click("Preview")
+    tab.rows("Moves", 3)
+    commit(client, group, 5)
+    tab.click("Move 3 partitions")
+    tab.see("(status 409)")
+
+
+def test_no_group_gets_a_name_that_browsers_take_out_of_a_path(client):
+    client.create_topic("t")
+    for name in ("%2E", "%2E%2E"):
+        body = {"topic": "t", "partition": 0, "offset": 0}
+        assert client.post(f"/groups/{name}/commit", body).status == 400
+
+
+def test_a_new_version_of_a_schema_shows_its_difference(broker, client, visit):
+    register(client, "a/b", "id", "name")
+    tab = visit(broker, "/schemas")
+    tab.click("a/b")
+    tab.click("New version…")
+    text = tab.run("all('textarea')[0].value")
+    tab.fill(schema=text.replace("name", "title"))
+    tab.click("Register")
+    tab.see("backward-incompatible")
+    tab.fill(schema=text.replace('"id"', '"age":{},"id"').replace('"name"', '"tag":{},"name"'))
+    tab.click("Register")
+    tab.see("2 lines added, 0 removed")
+    assert tab.run("all('ins').map(n => n.textContent.split('\"')[1])") == ["age", "tag"]
+    tab.fill(version="1", against="2")
+    tab.see("0 lines added, 2 removed")
+
+
+def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_broker, visit):
+    broker = make_broker("--auth", "required")
+    admin = broker.admin()
+    for name in ("orders", "orders.eu", "secret"):
+        admin.create_topic(name)
+    keys = visit(broker, "/keys", key=admin.key)
+    keys.click("New key")
+    keys.fill(name="shop", prefix="orders")
+    keys.click("Add grant")
+    keys.submit(action="write", prefix="orders.")
+    tab = visit(broker, "/topics", key=keys.copied("Copy secret"), hurry=True)
+    assert [row[0] for row in tab.rows("Topics", 2)] == ["orders", "orders.eu"]
+    assert "New topic" not in tab.text and "Keys" not in tab.text
+    for topic, buttons in [("orders", []), ("orders.eu", ["Produce"])]:
+        tab.go(f"/topics/{topic}/config")
+        tab.see("retention_ms")
+        assert tab.run("all('main button').map(node => node.textContent)") == buttons
+    for address in ("/topics/secret", "/keys", "/cluster"):
+        tab.go(address)
+        tab.see("(status 403)")
+    tab.go("/")
+    tab.see("Healthy")
+    keys.call("Page.bringToFront")
+    for label in ("Close", "shop", "Revoke…"):
+        keys.click(label)
+    keys.submit(name="shop")
+    keys.rows("Keys", 1)
+    tab.call("Page.bringToFront")
+    tab.see("or it was revoked")
+
+
+def test_a_lost_broker_never_empties_a_list(broker, client, visit):
+    client.create_topic("t")
+    client.produce("t", "kept")
+    records = visit(broker, "/topics/t")
+    records.see("kept")
+    tab = visit(broker, "/topics", hurry=True)
+    tab.rows("Topics", 1)
+    address = broker.address
+    broker.kill9()
+    tab.see("as of")
+    assert tab.rows("Topics", 1) and tab.run("named('New topic').disabled")
+    records.call("Page.bringToFront")
+    records.click("Show")
+    records.see("has not answered since")
+    assert "kept" in records.text
+    tab.call("Page.bringToFront")
+    broker.start("--bind", address)
+    broker.client().create_topic("u")
+    tab.rows("Topics", 2)
+    assert "as of" not in tab.text and not tab.run("named('New topic').disabled")
+
+
+def stock(client):
+    """A small shop."""
+    chance = random.Random(1)
+    for name, count in [("orders", 6), ("payments", 3), ("page-views", 12), ("stock.changes", 2)]:
+        client.create_topic(name, count)
+        for _ in range(40):
+            client.produce(name, *({
+                "key": f"customer-{chance.randrange(900)}", "headers": {"source": "checkout"},
+                "value": json.dumps({"order": chance.randrange(10**6), "state": "paid", "lines": [
+                    {"article": chance.choice(["kettle", "lamp"]), "price": 24.5}]}),
+            } for _ in range(count)))
+    client.produce("orders", {"value": None}, "iVBORw0KGgoAAAANSUhEUg==", encoding="base64")
+    for partition in range(5):
+        commit(client, "billing", chance.randrange(30), partition, "orders")
+    commit(client, "analytics", 3, topic="page-views")
+    client.post("/groups/billing/join", {"topics": ["orders"]})
+    register(client, "orders-value", "order")
+    register(client, "orders-value", "order", "state")
+
+
+# name, address, what is clicked there, what it shows in the end
+PAGES = [
+    ("topics", "/topics", [], "payments"),
+    ("record", "/topics/orders/1/3", ["The same with curl"], "Copy command"),
+    ("records", "/topics/orders", [], "Show more"),
+    ("follow", "/topics/orders?follow=1&contains=lamp", [], "Live"),
+    ("produce", "/topics/payments", ["Produce", "Add header"], "Remove"),
+    ("partitions", "/topics/orders/partitions", [], "Partition 5"),
+    ("settings", "/topics/orders/config", [], "retention_ms"),
+    ("groups", "/groups", [], "billing"),
+    ("group", "/groups/billing", [], "orders / 5"),
+    ("seek", "/groups/analytics", ["Move offsets…", "Preview"], "Nothing has moved"),
+    ("schemas", "/schemas", [], "orders-value"),
+    ("schema", "/schemas/orders-value", [], "added"),
+    ("keys", "/keys", [], "admin *"),
+    ("cluster", "/cluster", [], "catalogue"),
+    ("new-key", "/keys", ["New key"], "Create key"),
+    ("cold", "/cluster", ["Segments"], "No segment"),
+    ("error", "/topics/none", [], "does not exist"),
+    ("overview", "/", [], "Journal latency"),
+    ("sign-in", "/topics", ["Sign out"], "Sign in"),
+]
+
+
+def test_every_page_is_accessible_light_dark_and_on_a_phone(make_broker, visit):
+    folder = installed("axe-core", [*NPM, "--prefix", ".", "axe-core@4.14.1"])
+    broker = make_broker("--auth", "required", "--coord-member-timeout", "5m")
+    admin = broker.admin()
+    stock(admin)
+    tab = visit(broker, "/", key=admin.key)
+    tab.run((folder / "node_modules/axe-core/axe.min.js").read_text() + ";0")
+    problems = []
+    for name, address, clicks, text in PAGES:
+        tab.go(address)
+        for label in clicks:
+            tab.click(label)
+        tab.see(text)
+        for look in ("phone", "dark", "light"):
+            tab.look("dark" if look == "dark" else "light", phone=look == "phone")
+            found = tab.run("axe.run({preload: false, resultTypes: ['violations']}).then(result =>"
+                            "result.violations.map(each => each.id + ' ' + each.nodes[0].html))")
+            if tab.run("front().scrollWidth > screen.width") and look == "phone":
+                found.append("wider than the screen")
+            problems += [f"{name}, {look}: {each}" for each in found]
+            if pictures := os.environ.get("ESKER_SCREENSHOTS"):
+                pathlib.Path(pictures, f"{name}-{look}.png").write_bytes(tab.screenshot())
+    assert not problems, "\n".join(problems)
+
+    # By now the history has points of the shop's records, or will within ten seconds.
+    tab.submit(key=admin.key)
+    tab.click("Overview")
+    tab.see("Healthy")
+    tab.click("As a table")
+    tab.wait("rows('Records').length > 1")
+    points = broker.admin().get("/history").json["points"]
+    assert sum(point["records_in"] for point in points) == 922
+    assert points[1]["span_ms"] >= 9990 and points[1]["flushes"] and points[1]["flush_p99_us"]
