@@ -38,6 +38,7 @@ inside() {
             mount -t proc proc "$1/proc"
             mount -t devtmpfs dev "$1/dev" 2>/dev/null || mount --rbind /dev "$1/dev"
             mount -t tmpfs shm "$1/dev/shm" 2>/dev/null || :
+            mount -t devpts -o newinstance,ptmxmode=666 pts "$1/dev/pts"
             exec chroot "$1" sh -c "cd /esker; $2"' sh "$work/system" "$1"
 }
 
