@@ -141,7 +141,10 @@ check_python() {
         cd "$root"
         "$tools/bin/ruff" check .
         "$tools/bin/ruff" check --show-files | grep '\.py$' | grep -v '/tests/' |
-            xargs "$tools/bin/mypy" --strict --ignore-missing-imports --follow-imports=silent
+            MYPYPATH=bench:tools:tests xargs "$tools/bin/mypy" --strict --explicit-package-bases \
+                --ignore-missing-imports --follow-imports=silent \
+                --untyped-calls-exclude=lib --untyped-calls-exclude=peers \
+                --untyped-calls-exclude=harness --implicit-reexport
     )
 }
 

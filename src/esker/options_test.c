@@ -157,7 +157,7 @@ static void unknown_options_name_the_nearest(void **state) {
     assert_refused(PARSE("-he"), "-he: unknown option, perhaps help is meant");
     assert_refused(PARSE("data"), "'data': esker takes options only");
     assert_refused(PARSE("--"), "--: unknown option");
-    assert_refused(PARSE("--bind-kafka=none"), "unknown option");
+    assert_refused(PARSE("--bind=none"), "not an address");
 }
 
 static void the_command_line_goes_before_environment_file_and_default(void **state) {

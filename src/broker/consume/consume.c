@@ -38,7 +38,9 @@ static void job_back(struct esk_mail *mail) {
     enum esk_err err = job->err;
     consume->parts = NULL;
     consume->part_count = 0;
-    consume->offset = read->offset;
+    /* A log that an older release compacted may end in a gap: the reader is behind it now. */
+    bool is_past_gap = read->part_count == 0 && read->next_offset > read->offset;
+    consume->offset = is_past_gap ? read->next_offset : read->offset;
     consume->start_offset = read->start_offset;
     consume->high_watermark = read->high_watermark;
     if (err == ESK_OK) {
