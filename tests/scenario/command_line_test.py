@@ -42,7 +42,7 @@ def test_version_is_the_project_s():
     (["--bind", "9000"], "--bind '9000': not an address"),
     (["--log-format=xml"], "--log-format 'xml': unknown; allowed is text|json"),
     (["--bnd", "127.0.0.1:0"], "--bnd: unknown option, perhaps bind is meant"),
-    (["--bind-kafka", "none"], "--bind-kafka: unknown option"),
+    (["--bind-amqp", "none"], "--bind-amqp: unknown option"),
     (["--config", "/nonexistent"], "--config /nonexistent: No such file"),
     (["serve"], "'serve': esker takes options only"),
 ])
