@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cases of tests/compare against Kafka 4.4 and Esker, field by field.
+
+With ESKER_AGREE=1, Esker's answers in each case that passes become the agreed ones, which
+tests/scenario/kafka_agreed_test.py holds it to without Kafka."""
+import contextlib
+import os
+
+import pytest
+
+from compare import cases
+from compare.deliberate import reason_for
+from compare.sides import Esker, Kafka
+from interop.clients import jars
+
+
+@pytest.fixture(scope="module")
+def kafka(tmp_path_factory):
+    with contextlib.closing(Kafka(jars(), tmp_path_factory.mktemp("kafka"))) as side:
+        side.start()
+        yield side
+
+
+@pytest.mark.parametrize("name", cases.CASES)
+def test_esker_answers_as_kafka_does(name, kafka, make_broker):
+    ours = cases.run(name, Esker(make_broker))
+    found = cases.differences(cases.run(name, kafka), ours, name)
+    mistakes = [f"{path}: Kafka {one}, Esker {other}" for path, one, other in found
+                if reason_for(path) is None]
+    assert not mistakes, "\n".join(mistakes)
+    if os.environ.get("ESKER_AGREE"):
+        cases.agree(name, ours)
