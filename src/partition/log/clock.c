@@ -70,14 +70,9 @@ bool eski_clock_was_set(const struct esk_partition *partition, const struct esk_
 int64_t eski_clock_of_record_ms(const struct esk_partition *partition, int64_t record_ms) {
     const struct esk_group_clock *mark = &partition->recovered.clock;
     int64_t now_ms = esk_partition_time_ms(partition);
-    int64_t since_ms = 0;
-    int64_t time_ms = record_ms;
-    if (mark->time_ms > 0 && (__builtin_sub_overflow(record_ms, mark->wall_ms, &since_ms) ||
-                              __builtin_add_overflow(mark->time_ms, since_ms, &time_ms))) {
-        return now_ms;
-    }
-    int64_t oldest_ms = partition->newest_ms > mark->time_ms ? partition->newest_ms : mark->time_ms;
-    return time_ms < oldest_ms || time_ms > now_ms ? now_ms : time_ms;
+    bool is_brokers = mark->time_ms == 0; /* versions without marks let no producer choose it */
+    return is_brokers && record_ms >= partition->newest_ms && record_ms <= now_ms ? record_ms
+                                                                                  : now_ms;
 }
 
 void eski_clock_bound_segments(struct esk_partition *partition) {

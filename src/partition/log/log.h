@@ -62,8 +62,8 @@ struct esk_group_clock eski_clock_mark(const struct esk_partition *partition,
                                        const struct esk_checkpoint *checkpoint);
 /* Whether the machine's clock was set since the mark was made. */
 bool eski_clock_was_set(const struct esk_partition *partition, const struct esk_group_clock *mark);
-/* Recovery: when a record was written that is replayed, as far as its own time can tell. One before
- * an older record's or the mark's, or in the future, may be wrong: it counts as written now. */
+/* Recovery: when a record was written that is replayed. Its own time may be a producer's choice, or
+ * wrong: then it counts as written now, so that it never expires early. */
 int64_t eski_clock_of_record_ms(const struct esk_partition *partition, int64_t record_ms);
 /* Recovery: times that older versions took from records. One in the future becomes that of the next
  * segment, and none is below that of the segment before. */

@@ -130,8 +130,23 @@ static void records_without_timestamps_age_from_their_writing(void **state) {
     assert_int_equal(removed_after(world, 1), 1);
 }
 
+static void a_replayed_record_is_not_as_old_as_its_timestamp(void **state) {
+    struct world *world = *state;
+    world->retention_ms = 60 * MINUTE_MS;
+    assert_int_equal(removed_after(world, 0), 0);
+    assert_int_equal(removed_after(world, 200), 0);
+    world->wall_ahead_ms -= 100 * MINUTE_MS; /* for the record's timestamp alone */
+    assert_int_equal(write_number(world, 0, 0, 10), ESK_OK);
+    world->wall_ahead_ms += 100 * MINUTE_MS;
+    assert_int_equal(world_crash(world), ESK_OK);
+    assert_int_equal(removed_after(world, 59), 0);
+    assert_int_equal(removed_after(world, 1), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_replayed_record_is_not_as_old_as_its_timestamp, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(segment_ms_seals_when_set_and_else_a_week_does, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_least_lag_keeps_young_records, setup, teardown),
