@@ -14,7 +14,7 @@
 
 void esk_gather_item_release(struct esk_gather_item *item) {
     size_t count;
-    const struct esk_gathered *parts = esk_gather_parts(item, &count);
+    const struct esk_gather_part *parts = esk_gather_parts(item, &count);
     for (size_t i = 0; i < count; i++) {
         esk_block_release(parts[i].memory.block);
         if (parts[i].span.segment != NULL) {

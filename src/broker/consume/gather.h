@@ -9,7 +9,7 @@
 struct esk_broker_shard;
 
 /* Batches in memory, or in a file. Whoever takes one over zeroes it. */
-struct esk_gathered {
+struct esk_gather_part {
     struct esk_read_part memory; /* block NULL: it is the span */
     struct esk_span span;
 };
@@ -26,7 +26,7 @@ struct esk_gather_item {
     uint64_t start_offset;
     uint64_t high_watermark;
     uint32_t bytes;
-    struct esk_buffer parts; /* of struct esk_gathered */
+    struct esk_buffer parts; /* of struct esk_gather_part */
     /* internal */
     struct eski_gather_leg *leg;
     struct esk_gather_item *next; /* of the leg */
@@ -55,9 +55,9 @@ void esk_gather_hurry(struct esk_gather *gather);
 /* After done, of each item; any thread. */
 void esk_gather_item_release(struct esk_gather_item *item);
 
-static inline struct esk_gathered *esk_gather_parts(const struct esk_gather_item *item,
-                                                    size_t *count) {
-    *count = item->parts.size / sizeof(struct esk_gathered);
+static inline struct esk_gather_part *esk_gather_parts(const struct esk_gather_item *item,
+                                                       size_t *count) {
+    *count = item->parts.size / sizeof(struct esk_gather_part);
     return (void *)item->parts.data;
 }
 

@@ -38,14 +38,14 @@ static void count_bytes(struct esk_gather_item *item, uint32_t bytes) {
     item->leg->bytes += bytes;
 }
 
-static void add_part(struct esk_gather_item *item, const struct esk_gathered *part) {
+static void add_part(struct esk_gather_item *item, const struct esk_gather_part *part) {
     esk_buffer_append(&item->parts, part, sizeof *part);
     atomic_fetch_add(&item->leg->gather->found_bytes, part->memory.size + part->span.size);
 }
 
 /* Takes the batches of a part that fit; false: not all did. */
 static bool take_batches(struct esk_gather_item *item, const struct esk_read_part *part) {
-    struct esk_gathered taken = {.memory = {.position = part->position}};
+    struct esk_gather_part taken = {.memory = {.position = part->position}};
     const uint8_t *bytes = part->block->data + part->position;
     struct esk_batch_header header;
     while (taken.memory.size < part->size &&
@@ -160,7 +160,7 @@ static void look_at(struct esk_gather_item *item) {
     item->err = check_place(item, partition);
     if (item->err == ESK_OK && item->offset < item->high_watermark &&
         (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0)) {
-        struct esk_gathered part = {0};
+        struct esk_gather_part part = {0};
         if (!leg->gather->takes_spans ||
             !esk_partition_span(partition, item->offset, room_of(item), &part.span)) {
             start_read(item, partition);

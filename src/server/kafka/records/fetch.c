@@ -46,7 +46,7 @@ static void return_segment(void *segment) {
 /* `records` points at the item. */
 static void send_item(struct esk_connection *connection, struct esk_slice records) {
     size_t count;
-    struct esk_gathered *part = esk_gather_parts((const void *)records.data, &count);
+    struct esk_gather_part *part = esk_gather_parts((const void *)records.data, &count);
     for (; count > 0; count--, part++) {
         struct esk_read_part *memory = &part->memory;
         if (memory->block == NULL) {
@@ -64,7 +64,7 @@ static void send_item(struct esk_connection *connection, struct esk_slice record
 
 static uint64_t bytes_in_memory(const struct esk_gather_item *item) {
     size_t count;
-    const struct esk_gathered *parts = esk_gather_parts(item, &count);
+    const struct esk_gather_part *parts = esk_gather_parts(item, &count);
     uint64_t bytes = 0;
     for (size_t i = 0; i < count; i++) {
         bytes += parts[i].memory.size;
@@ -160,7 +160,7 @@ static void convert_items(struct esk_kafka_call *call) {
             .bytes_max = room < item->bytes_max ? room : item->bytes_max,
         };
         size_t count;
-        const struct esk_gathered *part = esk_gather_parts(item, &count);
+        const struct esk_gather_part *part = esk_gather_parts(item, &count);
         for (; count > 0 && item->err == ESK_OK; count--, part++) {
             item->err = esk_message_set_add(
                 &writer,
@@ -170,7 +170,7 @@ static void convert_items(struct esk_kafka_call *call) {
         if (item->err == ESK_OK && writer.set.size > 0 &&
             (total == 0 || writer.set.size <= writer.bytes_max)) {
             item->bytes = (uint32_t)writer.set.size;
-            const struct esk_gathered set = {
+            const struct esk_gather_part set = {
                 .memory = {esk_block_copy(esk_buffer_slice(&writer.set)), 0, item->bytes}};
             esk_buffer_append(&item->parts, &set, sizeof set);
             total += item->bytes;
