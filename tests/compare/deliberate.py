@@ -16,7 +16,6 @@ DELIBERATE = {
         "*/DescribeConfigs all/*.ms/Synonyms", "*/DescribeConfigs of the broker/*/ConfigSource"],
     "Other configs": ["*/DescribeConfigs of the broker/*/ReadOnly",
                       "*/IncrementalAlterConfigs dynamic of */ErrorCode"],
-    "Too few replicas": ["*/Produce replicas/*", "*/Fetch replicas"],
     "Repeated batch": ["*/Produce repeat of the fifth last/*/LogAppendTimeMs"],
     "Gap in a batch": ["*/Produce gzip with a gap/*/ErrorCode"],
     "Hints in Fetch": ["*/Fetch diverged/*", "*/Fetch in old/*/CurrentLeader",

@@ -172,7 +172,7 @@ def stored(kafka, topic):
 
 def test_a_batch_is_corrected_as_its_topic_says(kafka):
     create(kafka, min_insync_replicas=2)
-    assert kafka.produce("t", batch("a"))["ErrorCode"] == 19
+    assert kafka.produce("t", batch("a"))["ErrorCode"] == 0
     kafka.call("Produce", 9, **produce_fields({0: batch("a", max_timestamp=7)}, acks=1))
     assert stored(kafka, "t")["max_timestamp"] == NOW
     create(kafka, "timed", message_timestamp_type="LogAppendTime")

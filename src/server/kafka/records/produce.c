@@ -7,7 +7,6 @@
 
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
-#include "broker/shards/place.h"
 #include "server/kafka/protocol/door.h"
 #include "server/kafka/records/intake_private.h"
 #include "server/kafka/records/topic_private.h"
@@ -113,14 +112,9 @@ static int16_t add_part(const struct eski_intake *intake, const struct esk_topic
     if (produce->acks < -1 || produce->acks > 1) {
         return ESK_KAFKA_ERR_INVALID_REQUIRED_ACKS;
     }
-    uint64_t group_id = esk_partition_group(&topic->groups, partition);
-    if (produce->acks == -1 &&
-        topic->config.min_insync_replicas > esk_broker_place(call->broker, group_id).voters.count) {
-        return ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS;
-    }
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->intake = *intake;
-    part->append.group_id = group_id;
+    part->append.group_id = esk_partition_group(&topic->groups, partition);
     *produce->end = part;
     produce->end = &part->next;
     return ESK_KAFKA_ERR_NONE;
