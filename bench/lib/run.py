@@ -53,13 +53,15 @@ def flags(options):
 class Run:
     """with Run("title", seconds=5, rounds=3) as run: ...; run.code is the exit code."""
 
-    def __init__(self, title, seconds=5, rounds=3, quick_seconds=1):
+    def __init__(self, title, seconds=5, rounds=3, quick_seconds=1, add_options=None):
         parser = argparse.ArgumentParser(description=title)
         parser.add_argument("--quick", action="store_true")
         parser.add_argument("--record", action="store_true")
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
-        arguments = parser.parse_args()
+        if add_options:
+            add_options(parser)
+        arguments = self.arguments = parser.parse_args()
         if arguments.quick and arguments.record:
             parser.error("a quick run's figures are not worth a record")
         self.title = title

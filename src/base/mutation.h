@@ -39,6 +39,17 @@
     X(LAST_BATCH_GOES, "compaction leaves no batch that reaches the log's end")                    \
     X(TRIM_BEFORE_DURABLE, "a trim is answered before it is durable")                              \
     X(RETENTION_BY_WALL_CLOCK, "the age of segments follows the machine's clock wherever it goes") \
+    X(RANGE_UNSYNCED, "the journal refers to a range that is not synced")                          \
+    X(RANGE_NAME_UNSYNCED, "the journal refers to a file whose name is not synced")                \
+    X(RANGE_LEAVES_HOLE, "a range leaves out the batches that the journal has before it")          \
+    X(RANGE_BEFORE_ROLL, "a range is written before its segment's first entry is durable")         \
+    X(RANGE_BESIDE_MOVE, "a range is written while the mover has the partition")                   \
+    X(RANGE_WITHOUT_ROOM_COUNTS, "a range that found no room is referred to")                      \
+    X(RANGE_CUT_TO_CHECKPOINT, "recovery cuts ranges above the checkpoint away")                   \
+    X(RANGE_EDGE_NOT_MENDED, "a block that a later write tore is taken as it is")                  \
+    X(RANGE_FILE_AS_VOID, "recovery removes a file that only references name")                     \
+    X(REPLAY_MOVES_OVER_RANGE, "a replay writes to a segment before it has met its last range")    \
+    X(REMOVAL_BESIDE_RANGE, "a deleted topic's files are removed while a range is out")            \
     X(LARGE_RETRY_UNKNOWN, "a large request is forgotten in part, and refused when it comes "      \
                            "again")
 
@@ -66,6 +77,13 @@
     X(SNAPSHOT_USED, "recovery loads a snapshot file")                                             \
     X(REPLAY, "recovery applies an entry above its group's checkpoint")                            \
     X(PARTITIONS_ADDED, "a topic serves with more partitions")                                     \
+    X(BATCH_PLACED, "the journal gets a reference in the place of a batch")                        \
+    X(RANGE_GIVEN_UP, "the batches of a range without room take the journal")                      \
+    X(RANGE_CHECKPOINT, "a range ends in a checkpoint")                                            \
+    X(REMOVAL_AWAITS_RANGE, "a deleted topic's files wait for a range")                            \
+    X(REPLAY_MOVES, "a replay that is short of memory moves a tail")                               \
+    X(SEGMENT_MENDED, "recovery puts the torn edge of a range back")                               \
+    X(REPLAY_REFERENCE, "recovery applies a reference")                                            \
     X(SEGMENT_ROLL, "a partition goes on in its next segment")                                     \
     X(SEGMENT_CUT, "recovery cuts a segment to its checkpoint")                                    \
     X(SEGMENT_CLOSED, "a segment file is closed because others are to be opened")                  \

@@ -35,6 +35,7 @@ static void write_done(struct esk_journal *journal, struct eski_write_slot *slot
         journal->stalled--;
     }
     slot->frame->written = true;
+    esk_counter_add(&journal->options.metrics->written_bytes, slot->size);
     if (slot->frame != &journal->frames[journal->frame_first]) {
         ESK_REACHED(LATER_WRITE_FIRST);
         if (ESK_MUTATED(LATER_BEFORE_EARLIER)) {

@@ -114,6 +114,7 @@ struct eski_journal_group {
     struct eski_file *state_file;
     struct eski_hold *first; /* by file and index */
     struct eski_hold *last;
+    uint64_t placed_index; /* recovery: see esk_journal_recovery_placed */
     bool has_state;
 };
 

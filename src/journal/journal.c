@@ -84,11 +84,14 @@ uint64_t esk_journal_no_room_count(const struct esk_journal *journal) {
     return journal->no_room_count;
 }
 
+bool esk_journal_is_erasing(const struct esk_journal *journal) {
+    const struct eski_file *oldest = ESK_CONTAINER(journal->files.next, struct eski_file, link);
+    return oldest->stale && oldest != journal->current && !journal->renewed;
+}
+
 double esk_journal_fullness(const struct esk_journal *journal) {
     double fullness = (double)journal->held_bytes / (double)journal->options.held_bytes_max;
-    const struct eski_file *oldest = ESK_CONTAINER(journal->files.next, struct eski_file, link);
-    if (oldest->stale && oldest != journal->current && !journal->renewed &&
-        fullness < ERASE_FULLNESS) {
+    if (esk_journal_is_erasing(journal) && fullness < ERASE_FULLNESS) {
         return ERASE_FULLNESS;
     }
     return fullness > 1 ? 1 : fullness;

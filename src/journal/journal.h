@@ -29,6 +29,7 @@ struct esk_journal;
 /* Written by the journal's loop, read by a scrape. */
 struct esk_journal_metrics {
     struct esk_counter flushes;
+    struct esk_counter written_bytes; /* of frames */
     struct esk_histogram flush_duration_ns;
     struct esk_histogram commit_records;
 };
@@ -78,6 +79,10 @@ const struct esk_group_state *
 esk_journal_recovery_state(const struct esk_journal_recovery *recovery, size_t index);
 const struct esk_group_state *esk_journal_recovery_find(const struct esk_journal_recovery *recovery,
                                                         uint64_t group_id); /* NULL: unknown */
+/* The index of the group's last ESK_ENTRY_PLACED, or of the last entry before it that no later one
+ * cut off; 0: none. */
+uint64_t esk_journal_recovery_placed(const struct esk_journal_recovery *recovery,
+                                     uint64_t group_id);
 
 /* Calls visit, in the order in which they were appended, for each entry above its group's
  * checkpoint that no later entry cut off (an entry with index i replaces all earlier ones of its
@@ -132,6 +137,8 @@ uint64_t esk_journal_no_room_count(const struct esk_journal *journal);
 
 /* From 0 (empty) to 1 (held_bytes_max): sets the pace of checkpoints. */
 double esk_journal_fullness(const struct esk_journal *journal);
+/* Whether it waits for checkpoints in order to leave files that may hold what was deleted. */
+bool esk_journal_is_erasing(const struct esk_journal *journal);
 
 /* The newest state stored of a group; NULL when it has none. */
 const struct esk_group_state *esk_journal_state(const struct esk_journal *journal,

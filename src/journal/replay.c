@@ -59,6 +59,11 @@ enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, str
                 cutoffs_add(recovery, record.group_id, header->sequence << ORDINAL_BITS | i,
                             record.entry.index);
             }
+            if (record.entry.kind == ESK_ENTRY_PLACED) {
+                group->placed_index = record.entry.index;
+            } else if (record.entry.index <= group->placed_index) {
+                group->placed_index = record.entry.index - 1;
+            }
             break;
         case ESKI_RECORD_STATE:
             group = eski_group_obtain(&recovery->groups, record.group_id);
@@ -115,6 +120,12 @@ const struct esk_group_state *esk_journal_recovery_find(const struct esk_journal
                                                         uint64_t group_id) {
     const struct eski_journal_group *group = eski_group_find(&recovery->groups, group_id);
     return group && group->has_state ? &group->state : NULL;
+}
+
+uint64_t esk_journal_recovery_placed(const struct esk_journal_recovery *recovery,
+                                     uint64_t group_id) {
+    const struct eski_journal_group *group = eski_group_find(&recovery->groups, group_id);
+    return group ? group->placed_index : 0;
 }
 
 struct replay {

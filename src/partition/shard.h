@@ -24,6 +24,7 @@ struct esk_shard_options {
     uint64_t tail_bytes_max;            /* of this shard: beyond it submits wait for the writer */
     uint64_t producer_bytes_max;        /* of windows of this shard's producers; 0: no bound */
     uint64_t move_bytes;                /* a tail of this size is moved to its segment */
+    uint64_t range_bytes_min;           /* of one partition at once: written once; 0: nothing is */
     unsigned open_files_max;            /* segment files held open between uses */
     uint64_t key_map_bytes;             /* for compaction, while a pass has work */
     atomic_uint_fast64_t *active_ns;    /* when any shard persisted an entry; shared; may be NULL */
@@ -127,6 +128,9 @@ struct esk_shard_metrics {
     struct esk_counter is_full; /* 1 while produces are refused for want of room on the disk */
     struct esk_counter tail_bytes;
     struct esk_counter producer_bytes;
+    struct esk_counter received_bytes; /* of batches, */
+    struct esk_counter placed_bytes;   /* of those that the journal only refers to, */
+    struct esk_counter segment_bytes;  /* and of the blocks that moves and ranges wrote */
     struct esk_counter checkpoints;
     struct esk_counter cleanup_passes;
     struct esk_counter cleanup_bytes;

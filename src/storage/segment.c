@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "storage/append_private.h"
 #include "storage/pool.h"
 #include "storage/room.h"
 #include "storage/segment_private.h"
@@ -211,18 +212,19 @@ struct cursor {
     size_t count;
     size_t next;
     size_t skip;
+    size_t part_bytes;
 };
 
-/* The next part of at most ESK_SEGMENT_WRITE_BYTES, with the end mark when it is the last one (room
+/* The next part of at most part_bytes, with the end mark when it is the last one (room
  * for one slice more). Returns its bytes without the mark. */
 static size_t next_part(struct cursor *cursor, struct esk_slice part[PART_SLICES + 1],
                         size_t *part_count) {
     size_t bytes = 0;
     size_t n = 0;
-    while (cursor->next < cursor->count && n < PART_SLICES && bytes < ESK_SEGMENT_WRITE_BYTES) {
+    while (cursor->next < cursor->count && n < PART_SLICES && bytes < cursor->part_bytes) {
         const struct esk_slice *slice = &cursor->slices[cursor->next];
         size_t left = slice->size - cursor->skip;
-        size_t room = ESK_SEGMENT_WRITE_BYTES - bytes;
+        size_t room = cursor->part_bytes - bytes;
         size_t size = left < room ? left : room;
         part[n++] = esk_slice(slice->data + cursor->skip, size);
         bytes += size;
@@ -262,7 +264,7 @@ static enum esk_err append(struct esk_segment *segment, struct esk_file *file, u
         size_t part_count;
         size_t bytes = next_part(cursor, part, &part_count);
         enum esk_err err = write_part(segment, file, part, part_count, at, error);
-        if (err == ESK_OK && bytes == ESK_SEGMENT_WRITE_BYTES) {
+        if (err == ESK_OK && bytes == cursor->part_bytes) {
             uint64_t lag = at >= first + QUEUED_BYTES_MAX ? QUEUED_BYTES_MAX : 0;
             err = eski_file_write_back(file, segment->path, at, bytes, lag, error);
         }
@@ -271,7 +273,7 @@ static enum esk_err append(struct esk_segment *segment, struct esk_file *file, u
         }
         at += bytes;
         since_pause += bytes;
-        if (pause_ns > 0 && since_pause >= ESK_SEGMENT_WRITE_BYTES) {
+        if (pause_ns > 0 && since_pause >= cursor->part_bytes) {
             esk_pause(segment->storage->platform, pause_ns);
             since_pause = 0;
         }
@@ -307,7 +309,14 @@ static enum esk_err cut_older_use(struct esk_segment *segment, struct esk_file *
 enum esk_err esk_segment_append(struct esk_segment *segment, uint64_t position,
                                 const struct esk_slice *slices, size_t count, uint64_t pause_ns,
                                 struct esk_error *error) {
-    struct cursor cursor = {slices, count, 0, 0};
+    const struct eski_append_pace pace = {ESK_SEGMENT_WRITE_BYTES, pause_ns, false};
+    return eski_segment_append(segment, position, slices, count, &pace, error);
+}
+
+enum esk_err eski_segment_append(struct esk_segment *segment, uint64_t position,
+                                 const struct esk_slice *slices, size_t count,
+                                 const struct eski_append_pace *pace, struct esk_error *error) {
+    struct cursor cursor = {slices, count, 0, 0, pace->part_bytes};
     struct esk_file *file;
     enum esk_err err = eski_segment_use(segment, 0, &file, error);
     if (err != ESK_OK) {
@@ -318,8 +327,9 @@ enum esk_err esk_segment_append(struct esk_segment *segment, uint64_t position,
     for (size_t i = 0; i < count; i++) {
         segment->end_bytes += slices[i].size;
     }
-    err = append(segment, file, ESK_SEGMENT_HEADER_BYTES + position, &cursor, pause_ns, error);
-    if (err == ESK_OK && eski_segment_sync_is_due(segment)) {
+    err =
+        append(segment, file, ESK_SEGMENT_HEADER_BYTES + position, &cursor, pace->pause_ns, error);
+    if (err == ESK_OK && (pace->sync || eski_segment_sync_is_due(segment))) {
         err = sync_used(segment, file, error);
     }
     eski_segment_unuse(segment);

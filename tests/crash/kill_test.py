@@ -11,6 +11,8 @@ import os
 import random
 import threading
 
+import pytest
+
 ROUNDS = int(os.environ.get("ESKER_CRASH_ROUNDS", "50"))
 WRITERS = 4
 PARTITIONS = 3
@@ -99,7 +101,8 @@ class Log:
 
 
 class Model:
-    def __init__(self):
+    def __init__(self, sizes):
+        self.sizes = sizes
         self.logs = [Log() for _ in range(PARTITIONS)]
         self.next_number = [0] * WRITERS
         self.commits = {}  # group: (acknowledged, on its way or None)
@@ -112,7 +115,7 @@ def write(model, writer, client, trigger, rng):
         partition = rng.randrange(PARTITIONS)
         log = model.logs[partition]
         values = []
-        size = rng.choice([0, 10, 100, 100, 1000, 20000])
+        size = rng.choice(model.sizes)
         for _ in range(rng.choice([1, 1, 2, 10])):
             number = model.next_number[writer]
             model.next_number[writer] += 1
@@ -229,12 +232,16 @@ def check(model, client):
     assert names - {"log"} <= set(model.topics), "a topic that nobody made"
 
 
-def test_kill_9_loses_nothing_and_invents_nothing(make_broker):
+@pytest.mark.parametrize("sizes, segment_bytes, rounds", [
+    ([0, 10, 100, 100, 1000, 20000], 65536, ROUNDS),
+    ([100, 20000, 150000], 1 << 20, ROUNDS // 4 + 1),
+], ids=["through the journal", "written once"])
+def test_kill_9_loses_nothing_and_invents_nothing(make_broker, sizes, segment_bytes, rounds):
     rng = random.Random(SEED)
-    model = Model()
+    model = Model(sizes)
     broker = make_broker()
-    broker.client().create_topic("log", PARTITIONS, segment_bytes=65536)
-    for number in range(ROUNDS):
+    broker.client().create_topic("log", PARTITIONS, segment_bytes=segment_bytes)
+    for number in range(rounds):
         clean = number % 10 == 9
         run_round(model, broker, rng, clean)
         broker.start(*OPTIONS[rng.randrange(len(OPTIONS)) if number % 2 else 0])
@@ -242,4 +249,4 @@ def test_kill_9_loses_nothing_and_invents_nothing(make_broker):
     for partition, log in enumerate(model.logs):
         assert read_from(broker.client(), partition, 0) == log.known
         log.check_order()
-    assert min(len(log.known) for log in model.logs) > ROUNDS
+    assert min(len(log.known) for log in model.logs) > rounds

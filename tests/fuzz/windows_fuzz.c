@@ -17,9 +17,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     eski_producer_index_init(&index, 4000, &counter);
     eski_producers_init(&first, &index, 1);
     eski_producers_init(&second, &index, 2);
-    bool is_entry =
-        eski_numbered_entry_read(esk_slice(data, size), &header, &trailer, NULL) == ESK_OK &&
-        header.base_offset >= 0;
+    bool is_entry = esk_batch_parse(esk_slice(data, size), &header, NULL) == ESK_OK &&
+                    eski_numbered_entry_read(esk_slice(data, size), header.size_bytes, &header,
+                                             &trailer, NULL) == ESK_OK &&
+                    header.base_offset >= 0;
     if (is_entry) {
         eski_numbered_apply(&first, &header, &trailer, 1);
     }

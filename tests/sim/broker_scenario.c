@@ -33,6 +33,7 @@ struct life {
     char journal_folder[64];
     struct file_damage file; /* damage that must be noticed where it matters */
     bool untold;             /* a write-back failed in an earlier life, and no sync was told */
+    bool places; /* in some lives: then segments have bytes that the journal never heard of */
     bool started, stopped, ended;
     enum esk_err start_err;
     bool stop_early; /* with operations in flight */
@@ -205,7 +206,13 @@ static void draw_options(struct life *life) {
         bs->options.flush_interval_ms = 1000;
     }
     bs->options.memory_bytes = shards * sim_between(random, 100000, 400000);
+    if (sim_one_in(random,
+                   ESK_MUTATED(REPLAY_MOVES_OVER_RANGE) ? 2 : 6)) { /* less than is replayed */
+        bs->options.tail_bytes = shards * (64 + sim_scaled(random, 4000));
+    }
     bs->options.record_bytes_max = 16384;
+    bs->options.write_once_bytes =
+        life->places && !sim_one_in(random, 8) ? 64 + sim_scaled(random, 2000) : 0;
     bs->options.retention_interval_ms = sim_scaled(random, 1000);
     bs->options.compaction_interval_ms = sim_scaled(random, 1000);
     bs->options.key_map_bytes = shards * (sim_one_in(random, 2) ? 1 : sim_between(random, 1, 4000));
@@ -267,6 +274,24 @@ static void file_repair(struct file_damage *file) {
     file->done = false;
 }
 
+/* Picks a journal, when all that are there belong to one layout: then all of them count. */
+static bool pick_journal(struct life *life) {
+    struct sim_run *run = life->bs.run;
+    struct sim_inode *folder = sim_image_find(&run->world.image, JOURNALS, NULL, NULL);
+    size_t count = folder ? folder->entries.count : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (atoi(folder->entries.items[i].name) != atoi(folder->entries.items[0].name)) {
+            return false;
+        }
+    }
+    if (count == 0 || !sim_image_find(&run->world.image, META, NULL, NULL)) {
+        return false;
+    }
+    const char *name = folder->entries.items[sim_below(&run->random, count)].name;
+    snprintf(life->journal_folder, sizeof(life->journal_folder), JOURNALS "/%s", name);
+    return true;
+}
+
 static void live(struct life *life, bool calm) {
     struct bs *bs = &life->bs;
     struct sim_run *run = bs->run;
@@ -283,6 +308,7 @@ static void live(struct life *life, bool calm) {
     bs->delay_ns = 50 * SIM_US << sim_between(random, 0, 8);
     memcpy(bs->counts, run->world.counts + SIM_COUNT_FAULTS, sizeof(bs->counts));
     draw_options(life);
+    run->world.segments_short = !calm && life->places && sim_one_in(random, 8);
     if (!calm) {
         sim_run_plan_faults(run);
         uint64_t point = sim_between(random, 1, 4000);
@@ -316,28 +342,15 @@ static void live(struct life *life, bool calm) {
     bw_over(bs->writers);
     bs->numbered.sent = 0;
     sim_world_end(&run->world, power_loss);
-    bc_note_segments(bs, sim_image_find(&run->world.image, GROUPS, NULL, NULL));
+    if (power_loss && pick_journal(life)) {
+        jd_tear_edges(run, life->journal_folder, GROUPS);
+    }
+    if (!life->places) {
+        bc_note_segments(bs, sim_image_find(&run->world.image, GROUPS, NULL, NULL));
+    }
 }
 
 /* --- damage at rest --- */
-
-/* Damages a journal, when all that are there belong to one layout: then all of them count. */
-static void damage_journal(struct life *life) {
-    struct sim_run *run = life->bs.run;
-    struct sim_inode *folder = sim_image_find(&run->world.image, JOURNALS, NULL, NULL);
-    size_t count = folder ? folder->entries.count : 0;
-    for (size_t i = 0; i < count; i++) {
-        if (atoi(folder->entries.items[i].name) != atoi(folder->entries.items[0].name)) {
-            return;
-        }
-    }
-    if (count == 0 || !sim_image_find(&run->world.image, META, NULL, NULL)) {
-        return;
-    }
-    const char *name = folder->entries.items[sim_below(&run->random, count)].name;
-    snprintf(life->journal_folder, sizeof(life->journal_folder), JOURNALS "/%s", name);
-    jd_damage_do(run, life->journal_folder, true, &life->journal);
-}
 
 /* Every file below a folder, into paths; at most `most`. */
 static size_t list_files(const struct sim_inode *folder, const char *path, char (*paths)[160],
@@ -395,10 +408,11 @@ void sim_broker_scenario(struct sim_run *run) {
     run->world.direct_refused = sim_one_in(&run->random, 4);
     run->world.copies_on_write = sim_one_in(&run->random, 6);
     life->bs.forgetful = sim_one_in(&run->random, 6);
+    life->places = !sim_one_in(&run->random, 3) && !ESK_MUTATED(SEGMENT_TAKES_UNDURABLE);
     uint64_t lives = sim_between(&run->random, 2, 6);
     for (uint64_t i = 0; i < lives && !run->failed; i++) {
-        if (i > 0 && sim_one_in(&run->random, 6)) {
-            damage_journal(life);
+        if (i > 0 && sim_one_in(&run->random, 6) && pick_journal(life)) {
+            jd_damage_do(run, life->journal_folder, true, &life->journal);
         }
         if (i > 0 && !life->journal.done && sim_one_in(&run->random, 6)) {
             damage_file(life);

@@ -3,8 +3,11 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/map.h"
 #include "base/memory.h"
 #include "journal/format_private.h"
+#include "model/record_batch.h"
+#include "partition/log/reference.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -240,4 +243,70 @@ void jd_damage_repair(struct jd_damage *damage) {
     }
     sim_inode_drop(damage->inode);
     damage->done = false;
+}
+
+/* --- edges of ranges --- */
+
+/* Keeps each group's last reference in `last`, until a checkpoint passes it. */
+static void note_references(const struct found *found, const struct found_frame *frame,
+                            struct esk_u64_map *last) {
+    const uint8_t *bytes = found->files[frame->file].bytes + frame->header.position;
+    struct esk_reader reader = esk_reader(
+        esk_slice(bytes + ESKI_FRAME_HEADER_BYTES, frame->header.used - ESKI_FRAME_HEADER_BYTES));
+    for (uint32_t i = 0; i < frame->header.records; i++) {
+        struct eski_record record;
+        ESK_ASSERT(eski_record_decode(&reader, &record, NULL) == ESK_OK);
+        struct esk_entry *known = esk_u64_map_get(last, record.group_id);
+        if (record.entry.kind == ESK_ENTRY_PLACED) {
+            known = known != NULL ? known : esk_alloc(sizeof(*known));
+            *known = record.entry;
+            esk_u64_map_put(last, record.group_id, known);
+        } else if (known != NULL && record.state.checkpoint.applied_index >= known->index) {
+            esk_u64_map_remove(last, record.group_id);
+            free(known);
+        }
+    }
+}
+
+static void tear_edge(struct sim_run *run, const char *groups, uint64_t group_id,
+                      const struct esk_entry *entry) {
+    struct eski_reference reference;
+    struct esk_batch_header header;
+    uint8_t garbage[BLOCK];
+    char path[160];
+    ESK_ASSERT(eski_reference_decode(entry->payload, &reference, NULL) == ESK_OK);
+    ESK_ASSERT(esk_batch_frame(reference.head.data, UINT32_MAX, &header) == NULL);
+    snprintf(path, sizeof(path), "%s/%016llx/%020llu.segment", groups, (unsigned long long)group_id,
+             (unsigned long long)reference.segment_offset);
+    struct sim_inode *inode = sim_image_find(&run->world.image, path, NULL, NULL);
+    uint64_t end = BLOCK + reference.position + header.size_bytes;
+    if (inode != NULL && inode->size >= end) { /* else its topic is deleted */
+        memset(garbage, 0xee, sizeof(garbage));
+        sim_inode_damage(inode, end - reference.edge.size, garbage, reference.edge.size);
+        sim_trace(&run->world, "edge torn", path, end, reference.edge.size);
+    }
+}
+
+void jd_tear_edges(struct sim_run *run, const char *folder, const char *groups) {
+    struct found *found = esk_alloc_zeroed(1, sizeof(*found));
+    struct esk_u64_map last;
+    esk_u64_map_init(&last);
+    find_files(run, folder, found);
+    cut_files(found);
+    find_frames(found);
+    /* Behind a file that was given back too late there is a gap, and later frames are not found. */
+    bool whole = found->frame_count > 0 &&
+                 found->frames[found->frame_count - 1].header.sequence >= vouched(found);
+    for (size_t i = 0; whole && i < found->frame_count; i++) {
+        note_references(found, &found->frames[i], &last);
+    }
+    size_t position = 0;
+    uint64_t group_id;
+    void *entry;
+    while (esk_u64_map_next(&last, &position, &group_id, &entry)) {
+        tear_edge(run, groups, group_id, entry);
+        free(entry);
+    }
+    esk_u64_map_fini(&last);
+    found_free(found);
 }

@@ -24,4 +24,8 @@ struct jd_damage {
 void jd_damage_do(struct sim_run *run, const char *folder, bool below, struct jd_damage *damage);
 void jd_damage_repair(struct jd_damage *damage);
 
+/* What a power loss may do to a block that is written again: garbles, in the segments below
+ * `groups`, the edge of each group's last reference that is above its checkpoint. */
+void jd_tear_edges(struct sim_run *run, const char *folder, const char *groups);
+
 #endif

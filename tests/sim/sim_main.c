@@ -15,7 +15,7 @@ static const char *const usage =
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
     "  --twice N       runs N seeds twice and compares the hashes of all that happened\n"
-    "  --mutations N   with each broken rule some seed of N must fail\n"
+    "  --mutations N   with each broken rule, or the one named, some seed of N must fail\n"
     "  --mutation NAME breaks one rule in what is run\n";
 
 #define TEXT_OF(name, text) #name,
@@ -146,34 +146,16 @@ static int run_twice(const struct scenario *scenario, uint64_t first, uint64_t c
 
 /* Whether the journal alone can notice it. */
 static bool in_journal(unsigned mutation) {
-    switch (mutation) {
-    case ESK_MUTATION_CHECKPOINT_UNSYNCED_SNAPSHOT:
-    case ESK_MUTATION_SEGMENT_TAKES_UNDURABLE:
-    case ESK_MUTATION_CHECKPOINT_TAKES_UNDURABLE:
-    case ESK_MUTATION_SEGMENTS_NOT_CUT:
-    case ESK_MUTATION_PRODUCERS_NOT_IN_CHECKPOINT:
-    case ESK_MUTATION_RETRY_WRITTEN_TWICE:
-    case ESK_MUTATION_NUMBERED_NOT_IN_SNAPSHOT:
-    case ESK_MUTATION_REPEAT_WRITTEN_TWICE:
-    case ESK_MUTATION_REPEAT_BEFORE_DURABLE:
-    case ESK_MUTATION_TRIM_BEFORE_DURABLE:
-    case ESK_MUTATION_LAST_BATCH_GOES:
-    case ESK_MUTATION_COMMIT_BEFORE_DURABLE:
-    case ESK_MUTATION_ASSIGNMENT_BEFORE_DURABLE:
-    case ESK_MUTATION_RETENTION_BY_WALL_CLOCK:
-    case ESK_MUTATION_LARGE_RETRY_UNKNOWN:
-    case ESK_MUTATION_CLEANING_ABOVE_CHECKPOINT:
-    case ESK_MUTATION_COMPACTION_UNSYNCED:
-    case ESK_MUTATION_COMPACTION_TOMBSTONE_FIRST:
-        return false;
-    default:
-        return true;
-    }
+    return mutation <= ESK_MUTATION_NO_FOLDER_SYNC; /* they come first in the table */
 }
 
 static int run_mutations(uint64_t first, uint64_t count, unsigned jobs) {
     int survivors = 0;
+    unsigned only = esk_mutation_active;
     for (unsigned m = ESK_MUTATION_NONE + 1; m < ESK_MUTATION_COUNT; m++) {
+        if (only != ESK_MUTATION_NONE && m != only) {
+            continue;
+        }
         esk_mutation_active = (enum esk_mutation)m;
         bool found = false;
         for (size_t s = in_journal(m) ? 0 : 1; s < SCENARIO_COUNT && !found; s++) {

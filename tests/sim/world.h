@@ -63,6 +63,7 @@ struct sim_world {
     uint64_t now_ns;
     int64_t wall_ms;                  /* at now_ns 0 */
     bool direct_refused;              /* the file system knows no O_DIRECT */
+    bool segments_short;              /* every other write to a segment finds no room */
     bool copies_on_write;             /* it writes old blocks to new places too */
     uint64_t faults[SIM_FAULT_COUNT]; /* calls to go; 0: never */
     unsigned counts[SIM_COUNT_COUNT];

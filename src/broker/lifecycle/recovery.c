@@ -52,7 +52,8 @@ static bool make_room(void *context, unsigned *tries, enum esk_err *err, struct 
 static void shard_options(struct esk_broker *broker, uint32_t index, const char *journal,
                           struct esk_shard_options *options) {
     const struct esk_broker_options *given = &broker->options;
-    uint64_t share = given->memory_bytes / TAIL_SHARE / broker->shard_count;
+    uint64_t tails = given->tail_bytes > 0 ? given->tail_bytes : given->memory_bytes / TAIL_SHARE;
+    uint64_t share = tails / broker->shard_count;
     *options = (struct esk_shard_options){
         .platform = given->platform,
         .loop = given->loops[index % given->shard_count],
@@ -77,6 +78,8 @@ static void shard_options(struct esk_broker *broker, uint32_t index, const char 
         .tail_bytes_max = share,
         .producer_bytes_max = given->memory_bytes / PRODUCER_SHARE / broker->shard_count,
         .move_bytes = MOVE_BYTES < share / 8 ? MOVE_BYTES : share / 8,
+        /* A range waits for its flush, which relaxed answers must not. */
+        .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
         .open_files_max = OPEN_FILES_MAX,
         .active_ns = &broker->active_ns,
         .key_map_bytes = key_map_bytes(given) / broker->shard_count,

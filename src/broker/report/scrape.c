@@ -487,7 +487,17 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
     const struct esk_shard_metrics *metrics = esk_shard_metrics(shard->log);
     static const char *const policy[] = {"delete"};
     static const char *const compact[] = {"compact"};
+    static const char *const journal[] = {"journal"};
+    static const char *const segments[] = {"segments"};
     shard->metrics = esk_metrics_create(shard->index);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, NULL,
+                    &metrics->received_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, NULL,
+                    &metrics->placed_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, journal,
+                    &metrics->journal.written_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_BYTES_TOTAL, segments,
+                    &metrics->segment_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_JOURNAL_FLUSHES_TOTAL, NULL,
                     &metrics->journal.flushes);
     esk_metrics_add_histogram(shard->metrics, ESK_METRIC_JOURNAL_FLUSH_DURATION_SECONDS, NULL,

@@ -20,7 +20,8 @@ struct esk_broker_options {
 
     uint32_t flush_every_records;
     uint32_t flush_interval_ms;
-    uint64_t memory_bytes; /* the whole budget: requests, tails, caches */
+    uint64_t write_once_bytes; /* of one partition at once: not through the journal; 0: all are */
+    uint64_t memory_bytes;     /* the whole budget: requests, tails, caches */
     uint64_t record_bytes_max;
     uint32_t fetch_records_max;
     uint64_t fetch_bytes_max;
@@ -40,6 +41,7 @@ struct esk_broker_options {
     uint64_t journal_file_bytes;     /* 64 MiB */
     uint64_t journal_held_bytes_max; /* 512 MiB over all shards */
     uint32_t journal_frame_bytes_max;
+    uint64_t tail_bytes;                /* of all memory tails; 0: their share of memory_bytes */
     unsigned journal_writes_max;        /* 2 */
     uint32_t journal_erase_interval_ms; /* 30 s: see journal.h */
     uint64_t reserve_step_bytes;

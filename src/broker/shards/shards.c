@@ -26,6 +26,7 @@ void esk_broker_options_init(struct esk_broker_options *options) {
         .offsets_retention_ms = ESK_DEFAULT_OFFSETS_RETENTION,
         .journal_file_bytes = 64u << 20,
         .journal_held_bytes_max = 512u << 20,
+        .write_once_bytes = ESK_DEFAULT_WRITE_ONCE_BYTES,
         .journal_frame_bytes_max = 1u << 20,
         .journal_writes_max = 2,
         .journal_erase_interval_ms = 30000,

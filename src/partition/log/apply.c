@@ -20,16 +20,21 @@ static void apply_batch(struct esk_partition *partition, struct eski_entry *entr
         .timestamp_ms = entry->timestamp_ms,
         .record_count = entry->record_count,
     };
-    entry->block = NULL;
-    segment->bytes += batch.block->size;
+    uint32_t size = entry->placed_bytes > 0 ? entry->placed_bytes : entry->block->size;
+    segment->bytes += size;
     segment->end_offset = batch.end_offset;
     segment->timestamp_ms = partition->newest_ms = batch.timestamp_ms;
     int64_t largest_ms = esk_batch_largest_ms(batch.block->data);
     segment->largest_ms = largest_ms > segment->largest_ms ? largest_ms : segment->largest_ms;
-    esk_tail_append(&partition->tail, &batch);
+    if (entry->placed_bytes > 0) {
+        eski_batch_book(partition, segment, &batch, size);
+    } else {
+        esk_tail_append(&partition->tail, &batch);
+        entry->block = NULL;
+    }
     partition->next_offset = batch.end_offset;
     partition->records_in += batch.record_count;
-    partition->bytes_in += batch.block->size;
+    partition->bytes_in += size;
     eski_mover_note_tail(partition);
 }
 
@@ -62,7 +67,8 @@ static enum esk_err apply_numbered(struct esk_partition *partition, struct eski_
                                    struct esk_error *error) {
     struct esk_batch_header header;
     struct eski_numbered_trailer trailer = {0};
-    enum esk_err err = eski_numbered_entry_read(entry->entry.payload, &header, &trailer, error);
+    enum esk_err err = eski_numbered_entry_read(entry->entry.payload, entry->block->size, &header,
+                                                &trailer, error);
     if (err == ESK_OK) {
         eski_numbered_apply(&partition->producers, &header, &trailer, entry->entry.index);
         apply_batch(partition, entry);

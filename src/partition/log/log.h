@@ -30,6 +30,13 @@ void eski_mover_note(struct esk_partition *partition, uint64_t journal_position)
 void eski_mover_note_tail(struct esk_partition *partition);
 /* Bytes that were admitted are in a segment, or dropped: room for others. */
 void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes);
+/* A batch of `size` bytes that its segment's file has already counts as moved. */
+void eski_batch_book(struct esk_partition *partition, struct eski_segment *segment,
+                     const struct esk_tail_batch *batch, uint64_t size);
+/* Books the batches at the tail's head that ranges have written, unless a move is out. */
+void eski_tail_drop_placed(struct esk_partition *partition);
+/* Whether all segments that are not stored yet have their index; after a start one may not. */
+bool eski_partition_is_indexed(const struct esk_partition *partition);
 /* The segment that holds offset, or the open one. */
 struct eski_segment *eski_segment_at(const struct esk_partition *partition, uint64_t offset);
 /* Drops the first `count` segments from memory; their files are the caller's business. */
@@ -113,6 +120,14 @@ struct eski_move;
 /* A job that moves up to bytes_max of the tail, or a machine's snapshot; sync: so that a checkpoint
  * may follow. NULL: there is nothing to do. */
 struct eski_move *eski_move_create(struct esk_partition *partition, uint64_t bytes_max, bool sync);
+/* A job that writes the tail and the pending batches up to `last`, durably; of a very long tail
+ * only a part, and none of those. No move is out, and no pending entry up to `last` is without a
+ * batch. */
+struct eski_move *eski_move_create_range(struct esk_partition *partition,
+                                         const struct eski_pending *last);
+/* Has the worker execute it; `done` runs in the loop, with the move's mail. */
+void eski_move_start(struct eski_move *move, struct esk_executor *worker,
+                     void (*done)(struct esk_mail *mail));
 /* Encodes up to about bytes_max of the windows of producers that the move stores; false: there are
  * more. In the loop, before it is executed. */
 bool eski_move_encode(struct eski_move *move, size_t bytes_max);
@@ -123,7 +138,6 @@ enum esk_err eski_move_finish(struct eski_move *move, bool *checkpoint,
 void eski_move_destroy(struct eski_move *move);
 struct esk_partition *eski_move_partition(const struct eski_move *move);
 void eski_move_pace(struct eski_move *move, uint64_t pause_ns);
-struct esk_mail *eski_move_mail(struct eski_move *move);
 struct eski_move *eski_move_of_mail(struct esk_mail *mail);
 /* Whether the partition has a state that its newest checkpoint does not cover. */
 bool eski_partition_dirty(const struct esk_partition *partition);
@@ -132,6 +146,8 @@ bool eski_partition_dirty(const struct esk_partition *partition);
 
 void eski_mover_init(struct esk_shard *shard);
 void eski_mover_kick(struct esk_shard *shard);
+/* Finishes and destroys an executed move; stores its checkpoint, or deals with its error. */
+enum esk_err eski_mover_conclude(struct eski_move *move);
 /* Retention waits for what this partition has applied to be moved and checkpointed. */
 void eski_mover_settle(struct esk_partition *partition);
 bool eski_mover_idle(const struct esk_shard *shard); /* nothing left to checkpoint */

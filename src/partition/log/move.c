@@ -18,10 +18,6 @@ void eski_move_pace(struct eski_move *move, uint64_t pause_ns) {
     move->pause_ns = pause_ns;
 }
 
-struct esk_mail *eski_move_mail(struct eski_move *move) {
-    return &move->mail;
-}
-
 struct eski_move *eski_move_of_mail(struct esk_mail *mail) {
     return ESK_CONTAINER(mail, struct eski_move, mail);
 }
@@ -49,6 +45,7 @@ static struct eski_run *add_run(struct eski_move *move, struct eski_segment *seg
         .file = segment->file == NULL ? NULL : esk_segment_retain(segment->file),
         .create = !segment->on_disk,
         .position = segment->written,
+        .build_index = !segment->index_ready && move->partition->placing.streaming, /* for ranges */
         .first_slice = move->slice_count,
         .timestamp_ms = segment->written_timestamp_ms,
     };
@@ -117,9 +114,13 @@ static void add_runs(struct eski_move *move, size_t batch_count) {
     struct esk_partition *partition = move->partition;
     uint64_t limit = movable_index(partition);
     size_t taken = 0;
-    for (size_t i = 0; i < partition->segment_count; i++) {
+    size_t first = partition->segment_count - 1;
+    while (first > 0 && !partition->segments[first - 1]->stored) {
+        first--;
+    }
+    for (size_t i = first; i < partition->segment_count; i++) {
         struct eski_segment *segment = partition->segments[i];
-        if (segment->stored || segment->roll_index > limit) {
+        if (segment->roll_index > limit) {
             continue;
         }
         struct eski_run *run = add_run(move, segment);
@@ -228,6 +229,38 @@ bool eski_move_encode(struct eski_move *move, size_t bytes_max) {
     return eski_windows_encode(&move->partition->producers, &move->snapshot, end);
 }
 
+static struct eski_move *move_begin(struct esk_partition *partition, bool sync) {
+    struct eski_move *move = esk_alloc_zeroed(1, sizeof(*move));
+    move->partition = partition;
+    move->storage = partition->shard->options.storage;
+    move->group_id = partition->group_id;
+    move->sync = sync;
+    move->index = movable_index(partition);
+    move->term =
+        move->index == partition->applied_index ? partition->applied_term : partition->durable_term;
+    esk_buffer_init(&move->snapshot);
+    partition->moving = true;
+    eski_partition_retain(partition);
+    return move;
+}
+
+/* Takes `count` batches of the tail, with room for `more` behind them. */
+static void add_tail(struct eski_move *move, size_t count, size_t more) {
+    struct esk_partition *partition = move->partition;
+    move->slices = esk_alloc((count + more) * sizeof(struct esk_slice));
+    move->blocks = esk_alloc((count + more) * sizeof(struct esk_block *));
+    uint64_t index = move->index;
+    uint64_t term = move->term;
+    add_runs(move, count);
+    if (count == partition->tail.count || esk_tail_at(&partition->tail, count)->index > index) {
+        move->index = index; /* nothing movable is left: the entries behind count too */
+        move->term = term;
+    }
+    set_checkpoint(move);
+    set_windows(move);
+    move->sync_names = partition->names_dirty;
+}
+
 struct eski_move *eski_move_create(struct esk_partition *partition, uint64_t bytes_max, bool sync) {
     if (partition->moving || partition->checkpointing || partition->removed ||
         !eski_partition_dirty(partition)) {
@@ -236,38 +269,72 @@ struct eski_move *eski_move_create(struct esk_partition *partition, uint64_t byt
     if (partition->machine != NULL && movable_index(partition) < partition->applied_index) {
         return NULL; /* a snapshot is of now: it must not be named by an earlier index */
     }
-    bool many = false;
+    eski_tail_drop_placed(partition);
+    bool many = false; /* they are synced as it is, and a start would drop them */
     size_t count = partition->machine == NULL ? count_batches(partition, bytes_max, &many) : 0;
     if (!sync && count == 0) {
         return NULL;
     }
-    struct eski_move *move = esk_alloc_zeroed(1, sizeof(*move));
-    move->partition = partition;
-    move->storage = partition->shard->options.storage;
-    move->group_id = partition->group_id;
-    move->sync = sync || many; /* they are synced as it is, and a start would drop them */
-    move->index = movable_index(partition);
-    move->term =
-        move->index == partition->applied_index ? partition->applied_term : partition->durable_term;
-    esk_buffer_init(&move->snapshot);
+    struct eski_move *move = move_begin(partition, sync || many);
     if (partition->machine != NULL) {
         set_snapshot(move);
     } else {
-        move->slices = esk_alloc(count * sizeof(struct esk_slice));
-        move->blocks = esk_alloc(count * sizeof(struct esk_block *));
-        uint64_t index = move->index;
-        uint64_t term = move->term;
-        add_runs(move, count);
-        if (count == partition->tail.count || esk_tail_at(&partition->tail, count)->index > index) {
-            move->index = index; /* nothing movable is left: the entries behind count too */
-            move->term = term;
-        }
-        set_checkpoint(move);
-        set_windows(move);
-        move->sync_names = partition->names_dirty;
+        add_tail(move, count, 0);
     }
-    partition->moving = true;
-    eski_partition_retain(partition);
+    return move;
+}
+
+/* --- a range --- */
+
+/* The pending batches up to `last` that no range has yet. Those that took the journal go along, so
+ * that the file has no hole. */
+static void add_ahead(struct eski_move *move, const struct eski_pending *last) {
+    struct esk_partition *partition = move->partition;
+    struct eski_segment *segment = eski_segment_open_one(partition);
+    bool has_run = move->run_count > 0 && move->runs[move->run_count - 1].segment == segment;
+    struct eski_run *run = has_run ? &move->runs[move->run_count - 1] : add_run(move, segment);
+    struct esk_link *link = partition->unapplied;
+    run->ahead_position = segment->placed > segment->bytes ? segment->placed : segment->bytes;
+    if (ESK_MUTATED(RANGE_LEAVES_HOLE) && run->slice_count == 0) {
+        run->ahead_position =
+            ESK_CONTAINER(partition->placing.held, struct eski_pending, link)->position;
+    }
+    for (; link != last->link.next; link = link->next) {
+        const struct eski_pending *pending = ESK_CONTAINER(link, struct eski_pending, link);
+        if (pending->position >= run->ahead_position) {
+            size_t at = move->slice_count + run->ahead_count++;
+            ESK_ASSERT(pending->position == run->ahead_position + run->ahead_bytes);
+            move->blocks[at] = esk_block_retain(pending->entry.block);
+            move->slices[at] = esk_slice(pending->entry.block->data, pending->batch_bytes);
+            run->ahead_bytes += pending->batch_bytes;
+        }
+    }
+    ESK_ASSERT(run->slice_count == 0 || run->position + run->bytes == run->ahead_position);
+    move->ahead_count = run->ahead_count;
+    move->placed_index = last->entry.entry.index;
+}
+
+/* A range syncs anyway. So it ends in a checkpoint when that settles a segment, for cleaning, and
+ * when the mover asks for one. */
+static bool range_checkpoints(const struct esk_partition *partition) {
+    return !partition->checkpointing && eski_partition_dirty(partition) &&
+           (partition->placing.checkpoint_due ||
+            partition->checkpoint.segment_offset < eski_segment_open_one(partition)->base_offset);
+}
+
+struct eski_move *eski_move_create_range(struct esk_partition *partition,
+                                         const struct eski_pending *last) {
+    eski_tail_drop_placed(partition);
+    bool many = false;
+    size_t count = count_batches(partition, ESKI_MOVE_BYTES_MAX, &many);
+    struct eski_move *move = move_begin(partition, range_checkpoints(partition));
+    if (move->sync) {
+        ESK_REACHED(RANGE_CHECKPOINT);
+    }
+    add_tail(move, count, last->entry.entry.index - partition->applied_index);
+    if (count == partition->tail.count) {
+        add_ahead(move, last);
+    }
     return move;
 }
 
@@ -276,7 +343,7 @@ void eski_move_destroy(struct eski_move *move) {
         esk_segment_release(move->runs[i].file);
         esk_index_fini(&move->runs[i].index);
     }
-    for (size_t i = 0; i < move->slice_count; i++) {
+    for (size_t i = 0; i < move->slice_count + move->ahead_count; i++) {
         esk_block_release(move->blocks[i]);
     }
     free(move->runs);

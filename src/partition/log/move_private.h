@@ -11,6 +11,8 @@
 
 #include "partition/log/log.h"
 
+#define ESKI_MOVE_BYTES_MAX (16u << 20) /* of a tail: bounds how long another move waits: 50 ms */
+
 /* What happens to one segment. */
 struct eski_run {
     struct eski_segment *segment; /* not touched by the worker but for sealing, see below */
@@ -23,6 +25,9 @@ struct eski_run {
     size_t slice_count;
     uint64_t bytes;
     int64_t timestamp_ms;
+    /* A range: behind those of the tail come slices of batches that are not applied yet. */
+    size_t ahead_count;
+    uint64_t ahead_position, ahead_bytes;
     bool seal;
     bool build_index;
     struct esk_index index; /* built here */
@@ -33,6 +38,8 @@ struct eski_move {
     struct esk_mail mail;
     struct esk_partition *partition;
     const struct esk_storage *storage;
+    struct esk_executor *worker;
+    void (*done)(struct esk_mail *mail);
     uint64_t group_id;
     bool sync;
     bool sync_names;
@@ -42,8 +49,10 @@ struct eski_move {
     struct esk_slice *slices;
     struct esk_block **blocks; /* references that keep the slices */
     size_t slice_count;
-    uint64_t end_offset; /* of the last batch; 0 with no slices */
-    bool complete;       /* reaches the checkpoint: false when part of the tail is left */
+    size_t ahead_count;    /* more of them, of a range's last run */
+    uint64_t placed_index; /* of the entry of the last of those; 0: none */
+    uint64_t end_offset;   /* of the last batch; 0 with no slices */
+    bool complete;         /* reaches the checkpoint: false when part of the tail is left */
     uint64_t index, term;
     struct esk_checkpoint checkpoint;
     struct esk_buffer snapshot;

@@ -5,7 +5,11 @@
  * waits no longer. Any other error ends the broker. */
 #include "partition/log/move_private.h"
 
+#include "base/checked.h"
 #include "base/mutation.h"
+#include "storage/range.h"
+
+#define ENCODE_BYTES (256u << 10) /* of windows in a turn: about 0.2 ms */
 
 /* --- in the worker --- */
 
@@ -19,6 +23,11 @@ static enum esk_err execute_run(struct eski_move *move, struct eski_run *run) {
         run->opened = err == ESK_OK;
         move->sync_names |= run->create;
     }
+    if (err == ESK_OK && run->ahead_count > 0) {
+        return esk_range_write(run->file, run->ahead_position - run->bytes,
+                               move->slices + run->first_slice, run->slice_count + run->ahead_count,
+                               &move->error);
+    }
     if (err == ESK_OK && run->slice_count > 0) {
         err = esk_segment_append(run->file, run->position, move->slices + run->first_slice,
                                  run->slice_count, move->pause_ns, &move->error);
@@ -27,14 +36,11 @@ static enum esk_err execute_run(struct eski_move *move, struct eski_run *run) {
     if (err == ESK_OK && sync && !ESK_MUTATED(CHECKPOINT_TAKES_UNDURABLE)) {
         err = esk_segment_sync(run->file, &move->error);
     }
-    if (err != ESK_OK || !run->seal) {
-        return err;
-    }
-    if (run->build_index) {
-        err = esk_index_build(run->file, run->base_offset, run->summary.bytes, &run->index,
+    if (err == ESK_OK && run->build_index) {
+        err = esk_index_build(run->file, run->base_offset, run->position + run->bytes, &run->index,
                               &move->error);
     }
-    if (err == ESK_OK) {
+    if (err == ESK_OK && run->seal) {
         const struct esk_index *index = run->build_index ? &run->index : &run->segment->index;
         err = esk_segment_seal(move->storage, move->group_id, run->file, &run->summary, index,
                                &move->error);
@@ -55,19 +61,54 @@ static enum esk_err execute_snapshot(struct eski_move *move) {
                                     esk_buffer_slice(&move->snapshot), &move->error);
 }
 
+static bool makes_names_durable(const struct eski_move *move) {
+    return move->sync || (move->placed_index > 0 && !ESK_MUTATED(RANGE_NAME_UNSYNCED));
+}
+
 enum esk_err eski_move_execute(struct eski_move *move) {
     enum esk_err err = execute_snapshot(move);
     for (size_t i = 0; err == ESK_OK && i < move->run_count; i++) {
         err = execute_run(move, &move->runs[i]);
     }
-    if (err == ESK_OK && move->sync && move->sync_names) {
+    if (err == ESK_OK && makes_names_durable(move) && move->sync_names) {
         err = esk_segment_sync_names(move->storage, move->group_id, &move->error);
     }
     move->err = err;
     return err;
 }
 
+static void execute_in_worker(struct esk_mail *mail) {
+    struct eski_move *move = eski_move_of_mail(mail);
+    eski_move_execute(move);
+    mail->run = move->done;
+    esk_post(&move->partition->shard->loop->executor, mail);
+}
+
+/* In the loop, a turn at a time, until the windows of producers are encoded. */
+static void encode_in_turn(struct esk_mail *mail) {
+    struct eski_move *move = eski_move_of_mail(mail);
+    bool done = eski_move_encode(move, ENCODE_BYTES);
+    mail->run = done ? execute_in_worker : encode_in_turn;
+    esk_post(done ? move->worker : &move->partition->shard->loop->executor, mail);
+}
+
+void eski_move_start(struct eski_move *move, struct esk_executor *worker,
+                     void (*done)(struct esk_mail *mail)) {
+    move->worker = worker;
+    move->done = done;
+    encode_in_turn(&move->mail);
+}
+
 /* --- booking --- */
+
+/* Of the blocks that a run's batches lie in. */
+static uint64_t block_bytes(const struct eski_run *run) {
+    uint64_t from = run->ahead_count > 0 ? run->ahead_position - run->bytes : run->position;
+    uint64_t bytes = run->bytes + run->ahead_bytes;
+    return bytes == 0
+               ? 0
+               : ESK_ALIGN_UP(from % ESK_FILE_ALIGNMENT + bytes, (uint64_t)ESK_FILE_ALIGNMENT);
+}
 
 static void finish_run(struct eski_move *move, struct eski_run *run) {
     struct eski_segment *segment = run->segment;
@@ -75,6 +116,10 @@ static void finish_run(struct eski_move *move, struct eski_run *run) {
         segment->written += run->bytes;
         segment->written_timestamp_ms = run->timestamp_ms;
         segment->stored |= run->seal;
+        esk_counter_add(&move->partition->shard->metrics.segment_bytes, block_bytes(run));
+        if (run->ahead_count > 0) {
+            segment->placed = run->ahead_position + run->ahead_bytes;
+        }
         if (run->seal || move->sync) {
             segment->synced = segment->written;
         }
@@ -82,6 +127,7 @@ static void finish_run(struct eski_move *move, struct eski_run *run) {
             esk_index_fini(&segment->index);
             segment->index = run->index;
             segment->index_ready = true;
+            segment->indexed = segment->written;
             esk_index_init(&run->index);
         }
     }
@@ -116,8 +162,9 @@ enum esk_err eski_move_finish(struct eski_move *move, bool *checkpoint,
         return move->err;
     }
     finish_tail(move);
+    eski_tail_drop_placed(partition);
     eski_partition_check(partition);
-    partition->names_dirty = move->sync_names && !move->sync;
+    partition->names_dirty = move->sync_names && !makes_names_durable(move);
     if (move->sync && !partition->removed) {
         *checkpoint = true;
         *state = (struct esk_group_state){

@@ -9,19 +9,19 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/log/move_private.h"
 
 #include <stdlib.h>
 
-#define MOVE_BYTES_MAX (16u << 20) /* one move: bounds how long another one waits: 50 ms */
-#define CHECKPOINT_FULLNESS 0.25   /* of the journal: below it nothing is urgent */
-#define URGENT_FULLNESS 0.5        /* above it checkpoints follow without a pause */
+#define CHECKPOINT_FULLNESS 0.25               /* of the journal: below it nothing is urgent */
+#define URGENT_FULLNESS 0.5                    /* above it checkpoints follow without a pause */
 #define CHECKPOINT_PAUSE_NS UINT64_C(20000000) /* between two at CHECKPOINT_FULLNESS: 20 ms */
 #define IDLE_NS UINT64_C(2000000000)           /* without an entry: 2 s */
 #define IDLE_PAUSE_NS UINT64_C(1000000)        /* between two checkpoints then: 1 ms */
-#define SLICE_PAUSE_NS UINT64_C(300000) /* between two slices at CHECKPOINT_FULLNESS: 400 MB/s */
-#define ENCODE_BYTES (256u << 10)       /* of windows in a turn: about 0.2 ms */
-#define RETRY_NS UINT64_C(20000000)     /* after a full disk: 20 ms */
-#define TELL_NS UINT64_C(10000000000)   /* between two lines about it: 10 s */
+#define SLICE_PAUSE_NS UINT64_C(300000)  /* between two slices at CHECKPOINT_FULLNESS: 400 MB/s */
+#define RETRY_NS UINT64_C(20000000)      /* after a full disk: 20 ms */
+#define RANGE_SOON_NS UINT64_C(20000000) /* after a range, the next one is waited for: 20 ms */
+#define TELL_NS UINT64_C(10000000000)    /* between two lines about it: 10 s */
 
 /* A checkpoint on its way into the journal. */
 struct checkpoint {
@@ -84,6 +84,7 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;
     partition->checkpointing = true;
+    partition->placing.checkpoint_due = false;
     partition->shard->mover.checkpoints_out++;
     esk_deadlines_remove(&partition->shard->mover.oldest, &partition->oldest);
     eski_partition_append(partition, &checkpoint->append);
@@ -91,14 +92,12 @@ static void append_checkpoint(struct esk_partition *partition,
 
 /* --- moves --- */
 
-static void move_done(struct esk_mail *mail) {
-    struct eski_move *move = eski_move_of_mail(mail);
+enum esk_err eski_mover_conclude(struct eski_move *move) {
     struct esk_partition *partition = eski_move_partition(move);
     struct esk_shard *shard = partition->shard;
     struct esk_group_state state;
     struct esk_error error = {0};
     bool checkpoint;
-    shard->mover.moving = false;
     enum esk_err err = eski_move_finish(move, &checkpoint, &state, &error);
     eski_move_destroy(move);
     if (err == ESK_ERR_NO_SPACE || err == ESK_ERR_LIMIT) {
@@ -126,30 +125,24 @@ static void move_done(struct esk_mail *mail) {
     if (!partition->removed) {
         eski_mover_note_tail(partition);
     }
+    return err;
+}
+
+static void move_done(struct esk_mail *mail) {
+    struct eski_move *move = eski_move_of_mail(mail);
+    struct esk_partition *partition = eski_move_partition(move);
+    struct esk_shard *shard = partition->shard;
+    shard->mover.moving = false;
+    eski_mover_conclude(move);
     eski_partition_release(partition);
     eski_shard_settle(shard);
 }
 
-static void move_run(struct esk_mail *mail) {
-    struct eski_move *move = eski_move_of_mail(mail);
-    struct esk_shard *shard = eski_move_partition(move)->shard;
-    eski_move_execute(move);
-    mail->run = move_done;
-    esk_post(&shard->loop->executor, mail);
-}
-
-/* A turn at a time, until the windows of producers are encoded. */
-static void encode_run(struct esk_mail *mail) {
-    struct eski_move *move = eski_move_of_mail(mail);
-    struct esk_shard *shard = eski_move_partition(move)->shard;
-    bool done = eski_move_encode(move, ENCODE_BYTES);
-    mail->run = done ? move_run : encode_run;
-    esk_post(done ? shard->writer : &shard->loop->executor, mail);
-}
-
-static void start_move(struct eski_move *move) {
-    eski_move_partition(move)->shard->mover.moving = true;
-    encode_run(eski_move_mail(move));
+/* While the mover has a partition, its batches are written twice. So it leaves to ranges what they
+ * do anyway. */
+static bool expects_range(const struct esk_partition *partition) {
+    return partition->placing.streaming && eski_partition_is_indexed(partition) &&
+           !partition->shard->stopping;
 }
 
 /* The next tail that is large enough by itself. */
@@ -158,10 +151,10 @@ static struct eski_move *pick_full(struct esk_shard *shard) {
     while ((link = esk_list_first(&shard->mover.full)) != NULL) {
         struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, full);
         esk_list_remove(link);
-        if (partition->tail.bytes < shard->options.move_bytes) {
+        if (partition->tail.bytes < shard->options.move_bytes || expects_range(partition)) {
             continue;
         }
-        struct eski_move *move = eski_move_create(partition, MOVE_BYTES_MAX, false);
+        struct eski_move *move = eski_move_create(partition, ESKI_MOVE_BYTES_MAX, false);
         if (move != NULL) {
             return move;
         }
@@ -192,13 +185,30 @@ void eski_mover_mark_clock(struct esk_partition *partition) {
     }
 }
 
+/* Not after a deletion: only the mover cuts off what a recycled file held before. */
+static bool range_will_checkpoint(const struct esk_partition *partition, uint64_t now) {
+    const struct eski_placing *placing = &partition->placing;
+    return expects_range(partition) && !esk_journal_is_erasing(partition->shard->journal) &&
+           (placing->held != NULL || now < placing->ended_ns + RANGE_SOON_NS);
+}
+
 static struct eski_move *pick_oldest(struct esk_shard *shard) {
     struct esk_deadline *first = esk_deadlines_min(&shard->mover.oldest);
     if (first == NULL) {
         return NULL;
     }
     struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, oldest);
-    struct eski_move *move = eski_move_create(partition, MOVE_BYTES_MAX, true);
+    uint64_t now = esk_loop_now_ns(shard->loop);
+    if (range_will_checkpoint(partition, now)) {
+        partition->placing.checkpoint_due = true;
+        esk_timer_start(shard->loop, &shard->mover.timer, now + RANGE_SOON_NS);
+        return NULL;
+    }
+    if (partition->placing.out) {
+        shard->mover.next_ns = 0; /* the turn is kept for the range's end */
+        return NULL;
+    }
+    struct eski_move *move = eski_move_create(partition, ESKI_MOVE_BYTES_MAX, true);
     if (move == NULL && !partition->moving && !partition->checkpointing &&
         partition->applied_index == partition->checkpoint.applied_index) {
         esk_deadlines_remove(&shard->mover.oldest, first); /* nothing came since its checkpoint */
@@ -254,7 +264,7 @@ static struct eski_move *pick_settling(struct esk_shard *shard) {
             return NULL;
         }
         esk_list_remove(link);
-        struct eski_move *move = eski_move_create(partition, MOVE_BYTES_MAX, true);
+        struct eski_move *move = eski_move_create(partition, ESKI_MOVE_BYTES_MAX, true);
         if (move != NULL) {
             return move;
         }
@@ -311,7 +321,8 @@ void eski_mover_kick(struct esk_shard *shard) {
         bool hurry = shard->stopping || !esk_list_empty(&shard->admission.waiting) ||
                      shard->admission.tail_bytes * 2 > shard->options.tail_bytes_max;
         eski_move_pace(move, hurry ? 0 : (uint64_t)(slack(shard) * (double)SLICE_PAUSE_NS));
-        start_move(move);
+        shard->mover.moving = true;
+        eski_move_start(move, shard->writer, move_done);
     }
 }
 

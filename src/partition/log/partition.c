@@ -19,6 +19,7 @@ struct esk_partition *eski_partition_create(struct esk_shard *shard,
     partition->machine = spec->machine;
     esk_list_init(&partition->pending);
     esk_list_init(&partition->full);
+    esk_list_init(&partition->placing.turn);
     esk_list_init(&partition->settling);
     esk_list_init(&partition->retention_wait);
     esk_list_init(&partition->reads);
@@ -54,6 +55,7 @@ static void forget_pending(struct esk_partition *partition) {
         struct eski_pending *pending = ESK_CONTAINER(link, struct eski_pending, link);
         esk_list_remove(link);
         esk_block_release(pending->entry.block);
+        esk_block_release(pending->reference);
         free(pending);
     }
 }
@@ -64,6 +66,7 @@ void eski_partition_destroy(struct esk_partition *partition) {
     forget_pending(partition);
     eski_producers_fini(&partition->producers);
     free(partition->segments);
+    esk_buffer_fini(&partition->cut.edge);
     eski_tail_bytes_release(shard, partition->tail.bytes);
     esk_tail_fini(&partition->tail);
     if (partition->group != NULL) {
@@ -86,6 +89,46 @@ void eski_mover_note_tail(struct esk_partition *partition) {
         esk_list_empty(&partition->full)) {
         esk_list_append(&partition->shard->mover.full, &partition->full);
     }
+}
+
+void eski_batch_book(struct esk_partition *partition, struct eski_segment *segment,
+                     const struct esk_tail_batch *batch, uint64_t size) {
+    ESK_ASSERT(batch->segment_position == segment->written);
+    if (batch->timestamp_ms > segment->written_timestamp_ms) {
+        segment->written_timestamp_ms = batch->timestamp_ms;
+    }
+    segment->written += size;
+    if (segment->index_ready && batch->segment_position >= segment->indexed) {
+        esk_index_add(&segment->index, batch->base_offset - segment->base_offset,
+                      batch->segment_position, esk_batch_largest_ms(batch->block->data));
+        segment->indexed = segment->written;
+    }
+    partition->moved_offset = batch->end_offset;
+}
+
+void eski_tail_drop_placed(struct esk_partition *partition) {
+    size_t count = 0;
+    for (; !partition->moving && count < partition->tail.count; count++) {
+        const struct esk_tail_batch *batch = esk_tail_at(&partition->tail, count);
+        struct eski_segment *segment = eski_segment_at(partition, batch->base_offset);
+        if (batch->segment_position >= segment->placed || batch->index > partition->durable_index) {
+            break;
+        }
+        eski_batch_book(partition, segment, batch, batch->block->size);
+    }
+    if (count > 0) {
+        eski_tail_bytes_release(partition->shard,
+                                esk_tail_drop(&partition->tail, partition->moved_offset));
+    }
+}
+
+bool eski_partition_is_indexed(const struct esk_partition *partition) {
+    for (size_t i = partition->segment_count; i-- > 0 && !partition->segments[i]->stored;) {
+        if (!partition->segments[i]->index_ready) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes) {

@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "partition/log/admission.h"
 #include "partition/log/mover.h"
+#include "partition/log/placer.h"
 #include "partition/log/reads.h"
 #include "partition/producers/numbered.h"
 #include "partition/shard.h"
@@ -23,6 +24,7 @@ struct eski_segment {
     uint64_t bytes;
     uint64_t written;
     uint64_t synced;  /* of written: on the device */
+    uint64_t placed;  /* durable by ranges; may be ahead of what is applied */
     uint64_t indexed; /* of bytes: known to index */
     uint64_t limit_bytes;
     int64_t begun_ms;             /* by the partition's clock, as the next two */
@@ -51,6 +53,7 @@ struct eski_entry {
     uint64_t journal_position;
     uint64_t base_offset;
     uint32_t record_count;
+    uint32_t placed_bytes; /* recovery: of a batch that its segment has; block may be its head */
     int64_t timestamp_ms;
 };
 
@@ -61,8 +64,20 @@ struct eski_pending {
     struct esk_partition *partition;
     struct esk_submit *submit; /* to be answered when applied; NULL: nobody waits */
     struct eski_entry entry;
+    struct esk_block *reference; /* what the journal has in the place of its payload, or NULL */
+    uint64_t position;           /* of its batch in the segment */
+    uint32_t batch_bytes;        /* 0: it has none */
     bool applied;
     bool durable;
+};
+
+/* Where a partition's files end for a recovery: at its checkpoint, or behind its last reference. */
+struct eski_cut {
+    bool due; /* the file is not cut yet */
+    uint64_t segment_offset, bytes;
+    uint64_t placed_index;    /* of that reference */
+    struct esk_buffer edge;   /* the file's last bytes, as references have them, */
+    uint64_t edge_end_offset; /* and the offset behind them */
 };
 
 struct esk_partition {
@@ -83,6 +98,7 @@ struct esk_partition {
     bool submitted_empty_stays;
     struct esk_link pending;
     struct esk_link *unapplied; /* first of pending that is not applied; NULL: all are */
+    struct eski_placing placing;
 
     /* applied */
     uint64_t applied_index, applied_term;
@@ -120,7 +136,7 @@ struct esk_partition {
     struct esk_partition_creation *creation;
     bool headless;            /* recovery: files below the first segment were on their way out, */
     uint64_t headless_offset; /* of which this one is missing or has no index */
-    bool uncut;               /* recovery: the checkpoint's open segment is not cut to it yet */
+    struct eski_cut cut;      /* recovery */
     bool strays;              /* recovery: there are files that no index names */
     bool voids;               /* recovery: there are files behind it; */
     uint64_t void_offset;     /* the last of them */
@@ -163,6 +179,7 @@ struct esk_shard {
 
     struct eski_admission admission;
     struct eski_mover mover;
+    struct eski_placer placer;
     struct eski_reads reads;
     struct eski_kept_files files;
 

@@ -128,6 +128,7 @@ static void on_durable(struct esk_journal_append *append) {
     partition->durable_index = append->entry.index;
     partition->durable_term = append->entry.term;
     pending->durable = true;
+    eski_placer_durable(pending);
     bool records = pending->append.records > 0;
     eski_partition_retain(partition);
     settle(pending);
@@ -151,7 +152,7 @@ static struct eski_pending *pending_create(struct esk_partition *partition, uint
     return pending;
 }
 
-/* Hands the entry to the journal. */
+/* Sends the entry on its way to the journal. */
 static void queue(struct eski_pending *pending) {
     struct esk_partition *partition = pending->partition;
     pending->append.group_id = partition->group_id;
@@ -162,7 +163,7 @@ static void queue(struct eski_pending *pending) {
     if (partition->unapplied == NULL) {
         partition->unapplied = &pending->link;
     }
-    eski_partition_append(partition, &pending->append);
+    eski_placer_take(pending);
 }
 
 /* Gives the entry its index; trailer: bytes behind its batch. */
@@ -283,7 +284,10 @@ void eski_submit_now(struct esk_submit *submit) {
         esk_batch_patch(pending->entry.block->data, (int64_t)partition->submit_offset,
                         (int32_t)esk_group_term(partition->group));
         partition->submit_offset += submit->record_count;
-        partition->submit_segment_bytes += pending->entry.block->size;
+        pending->position = partition->submit_segment_bytes;
+        pending->batch_bytes = pending->entry.block->size;
+        partition->submit_segment_bytes += pending->batch_bytes;
+        esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);
     }
     if (submit->sequences != NULL) {
         const struct esk_sequences *sequences = submit->sequences;

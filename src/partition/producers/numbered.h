@@ -83,8 +83,9 @@ void eski_numbered_view(const struct eski_numbered *window, struct esk_buffer *v
 /* Behind the block's size; returns how many bytes it took. */
 size_t eski_numbered_trailer_write(struct esk_block *block,
                                    const struct eski_numbered_trailer *trailer);
-/* Of an entry's payload; looks at none of the records. */
-enum esk_err eski_numbered_entry_read(struct esk_slice payload, struct esk_batch_header *header,
+/* Of an entry's payload, which has batch_bytes of its batch: all, or the head. */
+enum esk_err eski_numbered_entry_read(struct esk_slice payload, size_t batch_bytes,
+                                      struct esk_batch_header *header,
                                       struct eski_numbered_trailer *trailer,
                                       struct esk_error *error);
 /* As eski_windows_encode. */

@@ -24,15 +24,16 @@ size_t eski_numbered_trailer_write(struct esk_block *block,
     return TRAILER_BYTES;
 }
 
-enum esk_err eski_numbered_entry_read(struct esk_slice payload, struct esk_batch_header *header,
+enum esk_err eski_numbered_entry_read(struct esk_slice payload, size_t batch_bytes,
+                                      struct esk_batch_header *header,
                                       struct eski_numbered_trailer *trailer,
                                       struct esk_error *error) {
-    enum esk_err err = esk_batch_parse(payload, header, error);
-    if (err != ESK_OK) {
-        return err;
+    if (batch_bytes < ESK_BATCH_HEADER_BYTES || batch_bytes > payload.size ||
+        esk_batch_frame(payload.data, UINT32_MAX, header) != NULL) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a numbered entry has no batch");
     }
-    const uint8_t *at = payload.data + header->size_bytes;
-    size_t size = payload.size - header->size_bytes;
+    const uint8_t *at = payload.data + batch_bytes;
+    size_t size = payload.size - batch_bytes;
     if (size > 0 && at[0] != VERSION) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "a numbered entry has version %u; this program knows version 1", at[0]);

@@ -2,11 +2,13 @@
 /* A partition from what disk and journal have of it, before anything is served; blocks.
  *
  * A group starts from its newest checkpoint: segments below it are as their index files say, the
- * open one is cut to it, later files are void and go. Nothing on disk is changed before
- * eski_partition_ready, which comes when all journals were replayed and found whole. */
+ * open one is cut to it, later files are void and go; but for what references name (placed.c).
+ * Nothing on disk is changed before eski_partition_ready, which comes when all journals were
+ * replayed and found whole. */
 #include "partition/recovery/recovery.h"
 
 #include "base/mutation.h"
+#include "storage/range.h"
 
 #include <stdlib.h>
 
@@ -73,20 +75,22 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
 
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error) {
     struct esk_segment *file;
-    const struct esk_checkpoint *checkpoint = &partition->recovered.checkpoint;
-    if (!partition->uncut) {
+    struct eski_cut *cut = &partition->cut;
+    if (!cut->due) {
         return ESK_OK;
     }
-    partition->uncut = false;
+    cut->due = false;
     enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
-                                        checkpoint->segment_offset, &file, error);
+                                        cut->segment_offset, &file, error);
     if (err != ESK_OK) {
         return err;
     }
-    err = esk_segment_cut(file, checkpoint->segment_bytes, error);
+    err = esk_segment_cut(file, cut->bytes, error);
     if (err == ESK_OK) {
         ESK_REACHED(SEGMENT_CUT);
+        err = esk_range_mend(file, cut->bytes, esk_buffer_slice(&cut->edge), error);
     }
+    esk_buffer_fini(&cut->edge);
     esk_segment_release(file);
     return err;
 }
@@ -126,7 +130,9 @@ static enum esk_err recover_open(struct esk_partition *partition, bool on_disk,
         segment->bytes = segment->written = segment->synced = end_as_found(partition);
         return ESK_OK;
     }
-    partition->uncut = on_disk;
+    partition->cut.due = on_disk;
+    partition->cut.segment_offset = checkpoint->segment_offset;
+    partition->cut.bytes = checkpoint->segment_bytes;
     return ESK_OK;
 }
 
@@ -331,6 +337,7 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
     struct esk_partition *made = eski_partition_create(shard, spec);
     const struct esk_checkpoint *checkpoint = &state.checkpoint;
     made->recovered = state;
+    made->cut.placed_index = esk_journal_recovery_placed(shard->recovery, spec->group_id);
     made->checkpoint = *checkpoint;
     made->applied_index = made->durable_index = checkpoint->applied_index;
     made->applied_term = made->durable_term = checkpoint->applied_term;

@@ -3,12 +3,23 @@
 #ifndef ESK_PARTITION_RECOVERY_RECOVERY_H
 #define ESK_PARTITION_RECOVERY_RECOVERY_H
 
+#include "model/record_batch.h"
 #include "partition/log/log.h"
 
-/* Cuts the segment that was open at the checkpoint. Before anything is written to it, but not
+/* Cuts the last segment that counts, see struct eski_cut. Before anything is written to it, but not
  * before esk_shard_verify found the journals whole: what lies behind may be all there is. */
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error);
 /* What replay left: makes the group, checks that no file is missing, drops those of nobody. */
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error);
+
+/* --- placed.c --- */
+
+/* Makes of a reference the entry that it stands for, with the batch's head for the batch. */
+enum esk_err eski_placed_resolve(struct esk_partition *partition, struct esk_entry *entry,
+                                 struct esk_batch_header *header, struct esk_error *error);
+/* The batch that was applied last is in its file, which is kept up to there. */
+void eski_placed_keep(struct esk_partition *partition);
+/* ESK_ERR_CORRUPT: a file that references name is missing or too short. Changes nothing. */
+enum esk_err eski_placed_verify(const struct esk_partition *partition, struct esk_error *error);
 
 #endif

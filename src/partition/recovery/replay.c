@@ -60,6 +60,7 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
     while (err == ESK_OK && shard->admission.tail_bytes + size > shard->options.tail_bytes_max &&
            (oldest = esk_deadlines_min(&shard->mover.oldest)) != NULL) {
         struct esk_group_state ignored;
+        ESK_REACHED(REPLAY_MOVES);
         err =
             settle_partition(ESK_CONTAINER(oldest, struct esk_partition, oldest), &ignored, error);
         esk_deadlines_remove(&shard->mover.oldest, oldest);
@@ -72,15 +73,40 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
 }
 
 static enum esk_err check_batch(const struct esk_partition *partition,
-                                const struct esk_entry *entry, struct esk_batch_header *header,
-                                struct esk_error *error) {
-    enum esk_err err = esk_batch_parse(entry->payload, header, error);
+                                const struct esk_entry *entry, uint32_t held_bytes,
+                                const struct esk_batch_header *header, struct esk_error *error) {
     bool alone = entry->kind == ESK_ENTRY_BATCH; /* else there is more, which apply checks */
-    if (err == ESK_OK && ((alone && header->size_bytes != entry->payload.size) ||
-                          header->record_count < 1 || header->last_offset_delta < 0 ||
-                          (uint64_t)header->base_offset != partition->next_offset)) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "its batch begins at offset %lld, not %llu",
-                       (long long)header->base_offset, (unsigned long long)partition->next_offset);
+    if ((alone && held_bytes != entry->payload.size) || header->record_count < 1 ||
+        header->last_offset_delta < 0 || (uint64_t)header->base_offset != partition->next_offset) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "its batch begins at offset %lld, not %llu",
+                        (long long)header->base_offset, (unsigned long long)partition->next_offset);
+    }
+    return ESK_OK;
+}
+
+/* Fills in what a submit would have known of the entry's batch. */
+static enum esk_err take_batch(struct esk_partition *partition, struct eski_entry *applied,
+                               struct esk_error *error) {
+    struct esk_entry *entry = &applied->entry;
+    struct esk_batch_header header;
+    bool referred = entry->kind == ESK_ENTRY_PLACED;
+    enum esk_err err = referred ? eski_placed_resolve(partition, entry, &header, error)
+                                : esk_batch_parse(entry->payload, &header, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    uint32_t held_bytes = referred ? ESK_BATCH_HEADER_BYTES : header.size_bytes;
+    err = check_batch(partition, entry, held_bytes, &header, error);
+    if (entry->index <= partition->cut.placed_index) {
+        applied->placed_bytes = header.size_bytes;
+    } else if (err == ESK_OK) {
+        err = make_room(partition, header.size_bytes, error);
+    }
+    if (err == ESK_OK) {
+        applied->block = esk_block_copy(esk_slice(entry->payload.data, held_bytes));
+        applied->base_offset = (uint64_t)header.base_offset;
+        applied->record_count = (uint32_t)header.last_offset_delta + 1;
+        applied->timestamp_ms = eski_clock_of_record_ms(partition, header.max_timestamp_ms);
     }
     return err;
 }
@@ -102,20 +128,9 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
         err = esk_fail(error, ESK_ERR_CORRUPT, "entry %llu is of term %llu, the group's is %llu",
                        (unsigned long long)entry->index, (unsigned long long)entry->term,
                        (unsigned long long)partition->recovered.term);
-    } else if (esk_entry_has_batch(entry->kind) && partition->machine == NULL) {
-        struct esk_batch_header header;
-        err = check_batch(partition, entry, &header, error);
-        if (err == ESK_OK) {
-            err = make_room(partition, header.size_bytes, error);
-        }
-        if (err == ESK_OK) {
-            applied.block = esk_block_create(header.size_bytes);
-            memcpy(applied.block->data, entry->payload.data, header.size_bytes);
-            applied.block->size = header.size_bytes;
-            applied.base_offset = (uint64_t)header.base_offset;
-            applied.record_count = (uint32_t)header.last_offset_delta + 1;
-            applied.timestamp_ms = eski_clock_of_record_ms(partition, header.max_timestamp_ms);
-        }
+    } else if ((esk_entry_has_batch(entry->kind) || entry->kind == ESK_ENTRY_PLACED) &&
+               partition->machine == NULL) {
+        err = take_batch(partition, &applied, error);
     }
     if (err == ESK_OK) {
         err = eski_apply(partition, &applied, error);
@@ -127,7 +142,13 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
     }
     partition->durable_index = entry->index;
     partition->durable_term = entry->term;
-    eski_mover_note(partition, 0);
+    if (applied.placed_bytes > 0) {
+        eski_placed_keep(partition);
+    }
+    /* Before its last reference a partition has no tail, and a move would cut its file. */
+    if (entry->index >= partition->cut.placed_index || ESK_MUTATED(REPLAY_MOVES_OVER_RANGE)) {
+        eski_mover_note(partition, 0);
+    }
     return ESK_OK;
 }
 
@@ -161,7 +182,7 @@ static enum esk_err verify(const struct esk_partition *partition, struct esk_err
                         (unsigned long long)partition->applied_index,
                         (unsigned long long)partition->next_offset, shard->options.storage->folder);
     }
-    return ESK_OK;
+    return eski_placed_verify(partition, error);
 }
 
 enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *error) {

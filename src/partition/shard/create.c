@@ -133,6 +133,8 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     esk_list_remove(&partition->full);
     esk_list_remove(&partition->settling);
     eski_retention_settled(partition);
+    eski_placer_flush(partition); /* no entry may follow the end of its group */
+    shard->placer.out_removed += partition->placing.out;
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
     eski_sequences_end(partition);
@@ -144,6 +146,23 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
         }
     }
     eski_partition_release(partition);
+}
+
+/* A range that is out would make its folder and file again. */
+static void remove_behind_ranges(struct esk_mail *mail) {
+    struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
+    struct esk_shard *shard = removal->shard;
+    if (shard->placer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
+        ESK_REACHED(REMOVAL_AWAITS_RANGE);
+        mail->run = remove_behind_ranges;
+        mail->next = shard->placer.removals;
+        shard->placer.removals = mail;
+        return;
+    }
+    mail->run = remove_files;
+    if (!eski_compaction_defers(shard, removal)) {
+        esk_post(shard->writer, mail);
+    }
 }
 
 void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_removal *removal) {
@@ -159,8 +178,5 @@ void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_r
     }
     eski_waiting_drop_removed(shard);
     shard->removing++;
-    removal->mail.run = remove_files;
-    if (!eski_compaction_defers(shard, removal)) {
-        esk_post(shard->writer, &removal->mail);
-    }
+    remove_behind_ranges(&removal->mail);
 }

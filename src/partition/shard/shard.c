@@ -43,6 +43,7 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
                              &made->metrics.producer_bytes);
     esk_list_init(&made->admission.waiting);
     esk_list_init(&made->reads.later);
+    esk_list_init(&made->placer.line);
     esk_list_init(&made->files.recent);
     eski_mover_init(made);
     enum esk_err err = esk_journal_recover(&made->options.journal, &made->recovery, error);
@@ -67,6 +68,9 @@ void esk_shard_destroy(struct esk_shard *shard) {
     }
     if (shard->recovery != NULL) {
         esk_journal_recovery_destroy(shard->recovery);
+    }
+    if (shard->placer.workers != NULL) {
+        esk_worker_destroy(shard->platform, shard->placer.workers);
     }
     if (shard->writer != NULL) {
         esk_worker_destroy(shard->platform, shard->writer);

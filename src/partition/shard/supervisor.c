@@ -34,8 +34,9 @@ static void step_stop(struct esk_shard *shard) {
         shard->failed || !shard->started || !esk_shard_has_space(shard) ||
         (esk_list_empty(&shard->admission.waiting) && shard->mover.checkpoints_out == 0 &&
          (eski_mover_idle(shard) || shard->mover.stuck || shard->moves_end));
-    if (!settled || shard->cleaner->runs(shard) || shard->mover.moving ||
-        shard->admission.growing || shard->removing > 0 || shard->reads.away > 0) {
+    if (!settled || shard->cleaner->runs(shard) || shard->mover.moving || shard->placer.out > 0 ||
+        shard->placer.posted || shard->admission.growing || shard->removing > 0 ||
+        shard->reads.away > 0) {
         eski_mover_kick(shard);
         return;
     }
@@ -91,5 +92,10 @@ void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *
     shard->stopping = true;
     atomic_store(&shard->moves_end, atomic_load(&shard->files_stay));
     esk_shard_end_waits(shard);
+    size_t position = 0;
+    void *partition;
+    while (esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {
+        eski_placer_flush(partition);
+    }
     step_stop(shard);
 }

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Large batches are written once. Entries of a partition that gets many bytes are held; at its turn
+ * a worker writes their batches to the open segment as one *range*, and syncs it. Only then the
+ * journal gets the entries, each with a reference in the place of its batch.
+ *
+ * Invariants:
+ * - A reference in the journal proves that its batch and all before it are durable in segments,
+ *   names included. Bytes without a reference count for nothing, so a crash leaves nothing to
+ * judge.
+ * - A range is a move (move.c), so a partition's files have one writer at a time.
+ * - Entries reach the journal in the order of their indexes.
+ * - Where a batch lies does not depend on its way. So whatever is held may take the journal after
+ *   all: when it is too little, the mover has the partition, or the range found no room. */
+#include "partition/log/log.h"
+
+#include "base/mutation.h"
+#include "model/record_batch.h"
+#include "partition/log/move_private.h"
+#include "partition/log/reference.h"
+
+#define RANGES_OUT_MAX 8           /* of a shard, each in a thread: their flushes overlap */
+#define RANGE_BYTES_MAX (2u << 20) /* of held batches: the first of them waits for the last */
+#define RANGE_BATCHES_MAX 16       /* smaller batches than this part of a range begin none */
+#define SEGMENT_RANGES_MIN 4       /* a roll costs several syncs, and producers wait for them */
+
+static struct eski_pending *pending_at(const struct esk_partition *partition,
+                                       struct esk_link *link) {
+    return link == NULL || link == &partition->pending
+               ? NULL
+               : ESK_CONTAINER(link, struct eski_pending, link);
+}
+
+static struct eski_pending *first_held(const struct esk_partition *partition) {
+    return pending_at(partition, partition->placing.held);
+}
+
+static struct eski_pending *next_pending(const struct eski_pending *pending) {
+    return pending_at(pending->partition, pending->link.next);
+}
+
+/* --- to the journal --- */
+
+static void to_journal(struct eski_pending *pending) {
+    struct eski_placing *placing = &pending->partition->placing;
+    if (placing->held == &pending->link) {
+        placing->held = next_pending(pending) == NULL ? NULL : pending->link.next;
+    }
+    placing->journal_bytes += pending->batch_bytes;
+    eski_partition_append(pending->partition, &pending->append);
+}
+
+void eski_placer_flush(struct esk_partition *partition) {
+    esk_list_remove(&partition->placing.turn);
+    while (partition->placing.held != NULL) {
+        to_journal(first_held(partition));
+    }
+}
+
+static void refer(struct eski_pending *pending, const struct eski_segment *segment) {
+    const struct esk_slice payload = pending->entry.entry.payload;
+    const uint8_t *behind = payload.data + pending->batch_bytes;
+    uint64_t last_block = segment->placed - segment->placed % ESK_FILE_ALIGNMENT;
+    uint64_t end = pending->position + pending->batch_bytes;
+    uint64_t edge = end > last_block ? end - last_block : 0;
+    edge = edge < pending->batch_bytes ? edge : pending->batch_bytes;
+    pending->reference = eski_reference_encode(&(struct eski_reference){
+        .kind = pending->entry.entry.kind,
+        .segment_offset = segment->base_offset,
+        .position = pending->position,
+        .edge = esk_slice(behind - edge, edge),
+        .head = esk_slice(payload.data, ESK_BATCH_HEADER_BYTES),
+        .trailer = esk_slice(behind, payload.size - pending->batch_bytes),
+    });
+    pending->append.entry.kind = ESK_ENTRY_PLACED;
+    pending->append.entry.payload = esk_slice(pending->reference->data, pending->reference->size);
+    esk_counter_add(&pending->partition->shard->metrics.placed_bytes, pending->batch_bytes);
+}
+
+/* --- ranges --- */
+
+static void give_turns(struct esk_mail *mail);
+
+/* Behind the mails that have arrived, so that the batches of one turn of the loop go together. */
+static void line_up(struct esk_partition *partition) {
+    struct eski_placer *placer = &partition->shard->placer;
+    struct eski_placing *placing = &partition->placing;
+    if (placing->held != NULL && !placing->out && esk_list_empty(&placing->turn)) {
+        esk_list_append(&placer->line, &placing->turn);
+    }
+    if (!placer->posted && !esk_list_empty(&placer->line) && placer->out < RANGES_OUT_MAX) {
+        placer->posted = true;
+        placer->mail.run = give_turns;
+        esk_post(&partition->shard->loop->executor, &placer->mail);
+    }
+}
+
+static void range_done(struct esk_mail *mail) {
+    struct eski_move *move = eski_move_of_mail(mail);
+    struct esk_partition *partition = move->partition;
+    struct esk_shard *shard = partition->shard;
+    uint64_t placed_index = move->placed_index;
+    partition->placing.out = false;
+    partition->placing.ended_ns = esk_loop_now_ns(shard->loop);
+    shard->placer.out--;
+    shard->placer.out_removed -= partition->removed;
+    while (shard->placer.out_removed == 0 && shard->placer.removals != NULL) {
+        struct esk_mail *removal = shard->placer.removals;
+        shard->placer.removals = removal->next;
+        esk_post(&shard->loop->executor, removal);
+    }
+    if (ESK_MUTATED(RANGE_WITHOUT_ROOM_COUNTS) && move->err == ESK_ERR_NO_SPACE) {
+        move->err = ESK_OK;
+    }
+    if (eski_mover_conclude(move) != ESK_OK && !shard->failed) {
+        ESK_REACHED(RANGE_GIVEN_UP);
+        eski_placer_flush(partition);
+    }
+    struct eski_pending *pending;
+    while (!shard->failed && (pending = first_held(partition)) != NULL &&
+           pending->entry.entry.index <= placed_index) {
+        ESK_REACHED(BATCH_PLACED);
+        refer(pending, eski_segment_open_one(partition));
+        to_journal(pending);
+    }
+    line_up(partition);
+    eski_partition_release(partition);
+    eski_shard_settle(shard);
+}
+
+static void start_range(struct esk_partition *partition, const struct eski_pending *last) {
+    struct esk_shard *shard = partition->shard;
+    if (shard->placer.workers == NULL) {
+        shard->placer.workers = esk_worker_create(shard->platform, "placer", RANGES_OUT_MAX);
+    }
+    partition->placing.out = true;
+    shard->placer.out++;
+    eski_move_start(eski_move_create_range(partition, last), shard->placer.workers, range_done);
+}
+
+/* --- turns --- */
+
+/* Whether the held batches belong to the open segment, and the whole tail may go before them. So a
+ * file gets its name only when the entry that begins its segment is durable. */
+static bool is_caught_up(const struct esk_partition *partition) {
+    const struct eski_pending *pending = pending_at(partition, partition->unapplied);
+    for (; pending != first_held(partition); pending = next_pending(pending)) {
+        if (pending->batch_bytes == 0 && !ESK_MUTATED(RANGE_BEFORE_ROLL)) {
+            return false;
+        }
+    }
+    return partition->durable_index == partition->applied_index;
+}
+
+/* The last of the held batches that one range takes. */
+static struct eski_pending *gather(const struct esk_partition *partition, uint64_t *bytes) {
+    struct eski_pending *last = first_held(partition);
+    struct eski_pending *next;
+    *bytes = last->batch_bytes;
+    while ((*bytes < RANGE_BYTES_MAX || *bytes < partition->shard->options.range_bytes_min) &&
+           (next = next_pending(last)) != NULL && next->batch_bytes > 0) {
+        last = next;
+        *bytes += last->batch_bytes;
+    }
+    return last;
+}
+
+/* A partition that keeps its entries without a range has others in the journal: it lines up again
+ * when one of those is durable. */
+static void take_turn(struct esk_partition *partition) {
+    struct eski_placing *placing = &partition->placing;
+    uint64_t least = partition->shard->options.range_bytes_min;
+    while (placing->held != NULL) {
+        if (first_held(partition)->batch_bytes == 0) {
+            to_journal(first_held(partition));
+            continue;
+        }
+        uint64_t bytes;
+        const struct eski_pending *last = gather(partition, &bytes);
+        if (bytes < least && next_pending(last) == NULL && placing->journal_bytes >= least) {
+            return; /* more is likely to come meanwhile */
+        }
+        placing->streaming = bytes >= least && !partition->shard->mover.stuck;
+        if (placing->streaming && eski_partition_is_indexed(partition) &&
+            (!partition->moving || ESK_MUTATED(RANGE_BESIDE_MOVE))) {
+            if (is_caught_up(partition)) {
+                start_range(partition, last);
+            }
+            return;
+        }
+        while (first_held(partition) != next_pending(last)) {
+            to_journal(first_held(partition));
+        }
+    }
+}
+
+static void give_turns(struct esk_mail *mail) {
+    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, placer.mail);
+    struct esk_link *link;
+    shard->placer.posted = false;
+    while (!shard->failed && shard->placer.out < RANGES_OUT_MAX &&
+           (link = esk_list_first(&shard->placer.line)) != NULL) {
+        esk_list_remove(link);
+        take_turn(ESK_CONTAINER(link, struct esk_partition, placing.turn));
+    }
+    eski_shard_step_stop(shard);
+}
+
+static bool may_begin_range(const struct eski_pending *pending) {
+    const struct esk_partition *partition = pending->partition;
+    const struct eski_placing *placing = &partition->placing;
+    uint64_t least = partition->shard->options.range_bytes_min;
+    uint64_t bytes = pending->batch_bytes;
+    return least > 0 && bytes * RANGE_BATCHES_MAX >= least &&
+           (placing->streaming || placing->journal_bytes + bytes >= least) &&
+           partition->submit_segment_limit >= SEGMENT_RANGES_MIN * least &&
+           !partition->shard->stopping && !partition->removed;
+}
+
+void eski_placer_take(struct eski_pending *pending) {
+    struct eski_placing *placing = &pending->partition->placing;
+    if (placing->held == NULL && !may_begin_range(pending)) {
+        placing->streaming &= pending->batch_bytes == 0;
+        to_journal(pending);
+        return;
+    }
+    if (placing->held == NULL) {
+        placing->held = &pending->link;
+    }
+    line_up(pending->partition);
+}
+
+void eski_placer_durable(struct eski_pending *pending) {
+    pending->partition->placing.journal_bytes -= pending->batch_bytes;
+    if (pending->reference != NULL) {
+        esk_block_release(pending->reference);
+        pending->reference = NULL;
+        eski_tail_drop_placed(pending->partition);
+    }
+    line_up(pending->partition);
+}

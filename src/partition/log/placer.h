@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The placer (placer.c) stands between a partition's entries and the journal. In the shard's loop.
+ */
+#ifndef ESK_PARTITION_LOG_PLACER_H
+#define ESK_PARTITION_LOG_PLACER_H
+
+#include "base/list.h"
+#include "platform/executor.h"
+
+struct esk_partition;
+struct esk_shard;
+struct eski_pending;
+
+/* Of a partition. */
+struct eski_placing {
+    struct esk_link *held;  /* first of its pending entries that the journal does not have yet */
+    struct esk_link turn;   /* in the shard's line */
+    uint64_t journal_bytes; /* of batches whose entries the journal has, until they are durable */
+    uint64_t ended_ns;      /* when its last range did */
+    bool out;               /* a range is being written */
+    bool streaming;         /* at its last turn it had enough for a range */
+    bool checkpoint_due;    /* the mover leaves the next one to a range */
+};
+
+/* Of a shard. */
+struct eski_placer {
+    struct esk_executor *workers; /* from the first range on */
+    struct esk_link line;         /* partitions that hold entries, in the order of their turns */
+    unsigned out;                 /* ranges, */
+    unsigned out_removed;         /* and of them, those of partitions that were removed since */
+    struct esk_mail *removals;    /* of files; posted to the loop when those have ended */
+    struct esk_mail mail;
+    bool posted;
+};
+
+/* Takes the partition's newest entry: for the journal now, or to hold it. */
+void eski_placer_take(struct eski_pending *pending);
+/* The journal is done with an entry that was taken. */
+void eski_placer_durable(struct eski_pending *pending);
+/* Gives all that is held to the journal, whole; before a stop, or the removal of the partition. */
+void eski_placer_flush(struct esk_partition *partition);
+
+#endif

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Recovery of batches that were placed (log/placer.c). A group's last reference proves that all
+ * batches up to it are durable in segments. They are booked as they are replayed, and are neither
+ * read nor written: like those below a checkpoint, they are checked when somebody reads them. */
+#include "partition/recovery/recovery.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+#include "partition/log/log.h"
+#include "partition/log/reference.h"
+#include "storage/range.h"
+
+enum esk_err eski_placed_resolve(struct esk_partition *partition, struct esk_entry *entry,
+                                 struct esk_batch_header *header, struct esk_error *error) {
+    const struct eski_segment *segment = eski_segment_open_one(partition);
+    struct eski_reference reference;
+    enum esk_err err = eski_reference_decode(entry->payload, &reference, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    if (reference.segment_offset != segment->base_offset || reference.position != segment->bytes) {
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "entry %llu refers to byte %llu of segment %llu, not to the log's end",
+                        (unsigned long long)entry->index, (unsigned long long)reference.position,
+                        (unsigned long long)reference.segment_offset);
+    }
+    ESK_ASSERT(esk_batch_frame(reference.head.data, UINT32_MAX, header) == NULL);
+    if (reference.edge.size < header->size_bytes || reference.position == 0) {
+        partition->cut.edge.size = 0; /* else batches of one block follow each other */
+    }
+    esk_buffer_append(&partition->cut.edge, reference.edge.data, reference.edge.size);
+    partition->cut.edge_end_offset =
+        partition->next_offset + (uint64_t)header->last_offset_delta + 1;
+    entry->kind = reference.kind;
+    entry->payload = esk_slice(reference.head.data, reference.head.size + reference.trailer.size);
+    ESK_REACHED(REPLAY_REFERENCE);
+    return ESK_OK;
+}
+
+void eski_placed_keep(struct esk_partition *partition) {
+    struct eski_segment *segment = eski_segment_open_one(partition);
+    segment->placed = segment->bytes;
+    segment->on_disk |= !ESK_MUTATED(RANGE_FILE_AS_VOID);
+    if (ESK_MUTATED(RANGE_CUT_TO_CHECKPOINT)) {
+        partition->cut.edge.size = 0;
+        return;
+    }
+    if (partition->cut.edge_end_offset != partition->next_offset) {
+        partition->cut.edge.size = 0;
+    }
+    partition->cut.due = true;
+    partition->cut.segment_offset = segment->base_offset;
+    partition->cut.bytes = segment->bytes;
+}
+
+enum esk_err eski_placed_verify(const struct esk_partition *partition, struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; err == ESK_OK && i < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        struct esk_segment *file = NULL;
+        if (segment->placed == 0) {
+            continue;
+        }
+        err = esk_segment_open(partition->shard->options.storage, partition->group_id,
+                               segment->base_offset, &file, error);
+        if (err == ESK_ERR_NOT_FOUND) {
+            esk_wrap(error, "a segment that the journal refers to is missing");
+            err = error->code = ESK_ERR_CORRUPT;
+        } else if (err == ESK_OK) {
+            err = esk_range_check_end(file, segment->placed, error);
+        }
+        esk_segment_release(file);
+    }
+    return err;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The append that moves (segment.c) and ranges (range.c) share. */
+#ifndef ESK_STORAGE_APPEND_PRIVATE_H
+#define ESK_STORAGE_APPEND_PRIVATE_H
+
+#include "storage/segment.h"
+
+struct eski_append_pace {
+    size_t part_bytes; /* of one write */
+    uint64_t pause_ns; /* between two */
+    bool sync;         /* behind the last */
+};
+
+enum esk_err eski_segment_append(struct esk_segment *segment, uint64_t position,
+                                 const struct esk_slice *slices, size_t count,
+                                 const struct eski_append_pace *pace, struct esk_error *error);
+
+#endif
