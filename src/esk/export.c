@@ -17,12 +17,14 @@
 #include <stdlib.h>
 
 #define TEXT_BYTES_MAX (4 * 1024 * 1024) /* of a record: escapes make up to six bytes of one */
+#define RECORDS_PER_READ 10000
 
 /* Offsets of a partition. */
 struct range {
     uint64_t start;
     uint64_t next;
     uint64_t end;
+    uint64_t kept_ms; /* the timestamp of its last record in FILE.part */
 };
 
 struct exporting {
@@ -52,7 +54,7 @@ static bool take_ranges(struct exporting *exporting, const struct esk_json_value
         uint64_t start = esk_json_field_number(&partition, "start_offset");
         uint64_t end = esk_json_field_number(&partition, "high_watermark");
         is_within = is_within && end <= range->end;
-        *range = (struct range){start, start, end};
+        *range = (struct range){.start = start, .next = start, .end = end};
     }
     return is_within;
 }
@@ -76,6 +78,18 @@ static int describe(struct exporting *exporting) {
     return code;
 }
 
+static int consume(struct exporting *exporting, uint64_t partition, uint64_t offset,
+                   unsigned records_max, struct esk_json_value *root) {
+    char query[128];
+    snprintf(query, sizeof(query),
+             "/consume?partition=%" PRIu64 "&offset=%" PRIu64 "&max_records=%u&encoding=base64",
+             partition, offset, records_max);
+    char *path = esk_path("/topics/", exporting->topic, query);
+    int code = esk_retry_call(&exporting->retry, "GET", path, esk_slice(NULL, 0), root);
+    free(path);
+    return code;
+}
+
 /* --- going on --- */
 
 static bool take_old_head(struct exporting *exporting, const struct esk_json_value *head) {
@@ -93,8 +107,36 @@ static bool take_old_record(struct exporting *exporting, const struct esk_json_v
         return false;
     }
     exporting->ranges[partition].next = esk_json_field_number(record, "offset") + 1;
+    exporting->ranges[partition].kept_ms = esk_json_field_number(record, "timestamp_ms");
     exporting->records++;
     return true;
+}
+
+static int refuse_part(const struct exporting *exporting) {
+    return esk_complain(
+        ESK_EXIT_FAILED,
+        "%s is not the beginning of an export of this topic; remove it, or name another file",
+        exporting->file.part_path);
+}
+
+/* The name may be that of a topic made anew, or of another broker's. A kept record that the
+ * partition still has tells. */
+static int check_origin(struct exporting *exporting, size_t partition) {
+    const struct range *range = &exporting->ranges[partition];
+    struct esk_json_value root;
+    struct esk_json_value record;
+    if (range->next == range->start) {
+        return ESK_EXIT_DONE;
+    }
+    int code = consume(exporting, partition, range->next - 1, 1, &root);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    struct esk_json_iterator each = esk_json_field_elements(&root, "records");
+    bool differs = esk_json_next_element(&each, &record) &&
+                   esk_json_field_number(&record, "offset") == range->next - 1 &&
+                   esk_json_field_number(&record, "timestamp_ms") != range->kept_ms;
+    return differs ? refuse_part(exporting) : ESK_EXIT_DONE;
 }
 
 static int resume(struct exporting *exporting) {
@@ -117,11 +159,12 @@ static int resume(struct exporting *exporting) {
     if (is_new) {
         return ESK_EXIT_DONE;
     }
-    if (kept == 0) {
-        return esk_complain(
-            ESK_EXIT_FAILED,
-            "%s is not the beginning of an export of this topic; remove it, or name another file",
-            path);
+    int code = kept == 0 ? refuse_part(exporting) : ESK_EXIT_DONE;
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < exporting->range_count; i++) {
+        code = check_origin(exporting, i);
+    }
+    if (code != ESK_EXIT_DONE) {
+        return code;
     }
     exporting->lines.size = 0;
     (void)esk_complain(0, "going on behind the %" PRIu64 " records of %s", exporting->records,
@@ -172,13 +215,7 @@ static int copy_partition(struct exporting *exporting, size_t partition) {
     int code = ESK_EXIT_DONE;
     while (code == ESK_EXIT_DONE && range->next < range->end) {
         struct esk_json_value root;
-        char query[128];
-        snprintf(query, sizeof(query),
-                 "/consume?partition=%zu&offset=%" PRIu64 "&max_records=10000&encoding=base64",
-                 partition, range->next);
-        char *path = esk_path("/topics/", exporting->topic, query);
-        code = esk_retry_call(&exporting->retry, "GET", path, esk_slice(NULL, 0), &root);
-        free(path);
+        code = consume(exporting, partition, range->next, RECORDS_PER_READ, &root);
         code = code == ESK_EXIT_DONE ? take_answer(exporting, range, &root) : code;
         code = esk_interrupted() ? ESK_EXIT_FAILED : code;
         esk_progress_show(&exporting->progress, exporting->done, exporting->records,

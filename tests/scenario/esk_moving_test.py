@@ -115,6 +115,22 @@ def test_an_export_goes_on_wherever_it_was_cut(broker, client, data_root):
     assert part.read_bytes() == whole
 
 
+def test_an_export_does_not_go_on_with_another_topic_of_its_name(broker, client, data_root):
+    file, part = data_root / "t.jsonl", data_root / "t.jsonl.part"
+    client.create_topic("t")
+    client.produce("t", *[{"value": "old", "timestamp_ms": time} for time in (1, 2)])
+    begun = "".join(broker.esk("topic", "export", "t", "-").stdout.splitlines(keepends=True)[:2])
+    part.write_text(begun)
+    client.post("/topics/t/trim", {"offset": 1})  # it stays the same topic
+    assert broker.esk("topic", "export", "t", file).stdout == "2 records exported\n"
+    part.write_text(begun)
+    client.delete("/topics/t")
+    client.create_topic("t")
+    client.produce("t", "new", "new")
+    assert "remove it" in broker.esk("topic", "export", "t", file, check=False).stderr
+    assert part.read_text() == begun
+
+
 def test_an_import_goes_on_and_writes_nothing_twice(make_broker):
     broker = make_broker("--auth", "required")
     admin = broker.admin()
