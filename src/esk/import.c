@@ -17,6 +17,8 @@ struct importing {
     enum { AT_HEAD, AT_RECORDS, AT_END } place;
     char *own_topic;       /* the file's */
     bool keeps_partitions; /* keys belong where they were */
+    bool is_compacted;     /* the topic that is written */
+    uint64_t empty_values; /* of records with a key */
     uint64_t records;      /* read so far */
 };
 
@@ -46,6 +48,16 @@ static int create_topic(struct eski_producing *producing, size_t partition_count
                : esk_complain(code, "%s is not there, and could not be created", producing->topic);
 }
 
+static bool has_word(struct esk_slice text, const char *word) {
+    return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != NULL;
+}
+
+static bool is_compacted(const struct esk_json_value *topic) {
+    struct esk_json_value config;
+    return esk_json_find(topic, "config", &config) &&
+           has_word(esk_json_field_text(&config, "cleanup_policy"), "compact");
+}
+
 /* Finds the topic, or makes it as the exported one was. */
 static int open_topic(struct importing *importing, size_t partition_count,
                       const struct esk_json_value *config) {
@@ -63,6 +75,7 @@ static int open_topic(struct importing *importing, size_t partition_count,
     free(path);
     code = code == ESK_EXIT_DONE ? eski_produce_take_route(producing, &root) : code;
     route->is_fixed = true;
+    importing->is_compacted = code == ESK_EXIT_DONE && is_compacted(&root);
     importing->keeps_partitions = route->partition_count == partition_count &&
                                   route->partitioner == eski_produce_partitioner(config);
     return code;
@@ -125,6 +138,7 @@ static int take_line(struct eski_producing *producing, struct esk_slice line) {
         return refuse_line(producing, error.text);
     }
     importing->records++;
+    importing->empty_values += record.key.data && record.value.data && record.value.size == 0;
     record.offset = importing->keeps_partitions ? -1 : record.offset;
     return eski_produce_gather(producing, &record);
 }
@@ -143,6 +157,12 @@ int esk_topic_import(struct esk_session *session) {
     }
     if (code != ESK_EXIT_DONE && producing->records) {
         (void)esk_complain(code, "the import is not whole; the same command goes on with it");
+    }
+    if (importing.is_compacted && importing.empty_values > 0) {
+        (void)esk_complain(0,
+                           "%s is compacted, so empty values became tombstones (%" PRIu64
+                           " of them), also those that Kafka's clients wrote as values",
+                           producing->topic, importing.empty_values);
     }
     code = eski_produce_finish(producing, code);
     free(importing.own_topic);
