@@ -246,7 +246,8 @@ enum esk_err eski_topics_apply(struct esk_catalogue *catalogue,
 /* --- look-ups --- */
 
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name) {
-    return esk_map_get(&catalogue->by_name, name);
+    /* A request may ask for a name of 32 KiB once for each of its partitions. */
+    return name.size > ESK_TOPIC_NAME_BYTES_MAX ? NULL : esk_map_get(&catalogue->by_name, name);
 }
 
 struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,

@@ -11,6 +11,7 @@
 
 #define LEG_BYTES_MIN ESK_MIB           /* what clients usually ask of one partition */
 #define SCARCE_BYTES_MAX (32 * ESK_KIB) /* read at once while memory for requests is short */
+#define SCARCE_WAIT_MS_MAX 500          /* and waited then, since those who wait hold some of it */
 
 void esk_gather_item_release(struct esk_gather_item *item) {
     size_t count;
@@ -121,6 +122,7 @@ void esk_broker_gather(struct esk_broker_shard *shard, struct esk_gather *gather
     gather->bytes_max = at_most(broker->options.fetch_bytes_max, gather->bytes_max);
     if (atomic_load(&shard->memory_used) > broker->memory_share / 2) {
         gather->bytes_max = at_most(SCARCE_BYTES_MAX, gather->bytes_max);
+        gather->wait_ms = at_most(SCARCE_WAIT_MS_MAX, gather->wait_ms);
     }
     gather->is_ending = gather->wait_ms == 0 || gather->bytes_min == 0 || gather->count == 0;
     deal_items(gather);

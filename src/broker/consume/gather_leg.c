@@ -7,6 +7,7 @@
 #include "model/record_batch.h"
 
 #define ITEMS_PER_TURN 512
+#define UNFIT_BYTES_MAX (16u << 20) /* then a leg reads no more */
 
 static void resume(struct eski_gather_leg *leg) {
     if (leg->is_waiting) {
@@ -111,12 +112,17 @@ static void on_read(struct esk_read *read, enum esk_err err) {
         ESK_LOG(leg->owner->broker->options.log, ESK_LOG_ERROR, "read-failed", read->error.text,
                 esk_field_u64("offset", item->offset));
     }
+    uint32_t bytes_before = leg->bytes;
     uint32_t taken = 0;
     while (taken < read->part_count && take_batches(item, &read->parts[taken])) {
         taken++;
     }
     if (read->part_count == 0 && item->err == ESK_OK && read->next_offset > item->offset) {
         bridge_gap(item, read->next_offset);
+    }
+    leg->unfit_bytes += leg->bytes == bytes_before ? read->bytes : 0;
+    if (leg->unfit_bytes > UNFIT_BYTES_MAX) {
+        leg->bytes_max = leg->bytes;
     }
     esk_read_release(read);
     watch_or_end(item, partition);

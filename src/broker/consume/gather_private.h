@@ -14,6 +14,7 @@ struct eski_gather_leg {
     struct esk_link due; /* items to look at, by the link of their watch */
     uint32_t bytes_max;
     uint32_t bytes;
+    uint64_t unfit_bytes; /* of reads whose first batch had no room */
     bool may_wait;
     bool is_waiting;
     bool is_reading;    /* `read` is under way, */

@@ -200,6 +200,7 @@ static enum esk_err write_batch(struct esk_message_set_writer *writer, struct es
             write_message(writer, header, &record);
         }
     }
+    writer->inflated_bytes += records.size;
     esk_buffer_fini(&scratch);
     return iterator.failed ? ESK_ERR_CORRUPT : err;
 }

@@ -17,6 +17,7 @@ struct esk_message_set_writer {
     int64_t offset;   /* records before it are left out */
     size_t bytes_max; /* only the first message may go beyond */
     bool is_full;
+    size_t inflated_bytes; /* of all batches that were opened */
     struct esk_buffer set;
 };
 /* Appends the records of whole batches as uncompressed messages, which have no headers. */

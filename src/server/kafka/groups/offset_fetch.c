@@ -7,6 +7,7 @@
 
 #define GROUP_CODE_VERSION 2 /* before, each partition has the group's code */
 #define MANY_GROUPS_VERSION 8
+#define VIEWED_BYTES_MAX (256u << 20) /* each mention of a group copies all of its commits */
 
 typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_group asked_group;
 typedef struct esk_kafka_offset_fetch_request_offset_fetch_request_topics asked_topic;
@@ -21,6 +22,7 @@ struct fetch_call {
     int32_t count;
     int32_t next;
     size_t bytes; /* of the answer so far */
+    size_t viewed_bytes;
     struct esk_group_description description;
 };
 
@@ -158,13 +160,16 @@ static void fetched(struct esk_group_request *request, enum esk_err err) {
         found->topics.count = 0;
     }
     esk_kafka_charge(own->call, own->bytes - bytes_before);
+    own->viewed_bytes += own->description.arena.bytes;
     esk_arena_fini(&own->description.arena);
     fetch_next(own);
 }
 
 static void fetch_next(struct fetch_call *own) {
     struct esk_kafka_call *call = own->call;
-    for (; own->next < own->count && own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX; own->next++) {
+    bool is_spent =
+        own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX || own->viewed_bytes > VIEWED_BYTES_MAX;
+    for (; own->next < own->count && is_spent; own->next++) {
         own->found[own->next].group_id = own->asked[own->next].group_id;
         own->found[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
     }

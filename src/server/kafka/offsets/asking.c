@@ -3,11 +3,9 @@
 
 #include "base/assert.h"
 #include "base/list.h"
+#include "model/limits.h"
 
 #include <stdlib.h>
-
-/* Of one request. Clients ask about the partitions that there are; each costs the loop 1 us. */
-#define PARTITIONS_MAX 200000
 
 struct asking {
     struct esk_offset_queries queries;
@@ -16,19 +14,12 @@ struct asking {
     eski_asking_answer *answer;
 };
 
-bool eski_asking_begin(struct esk_kafka_call *call, size_t count) {
-    if (count > PARTITIONS_MAX) {
-        esk_kafka_close_behind(call, "a request names more than 200,000 partitions");
-        esk_kafka_answer(call, NULL);
-        return false;
-    }
+void eski_asking_begin(struct esk_kafka_call *call, size_t count) {
     struct asking *asking = esk_kafka_alloc(call, 1, sizeof(*asking));
     ESK_KAFKA_NEW(call, asking->queries.items, count);
-    esk_kafka_charge(call, count * sizeof(struct esk_offset_query));
     asking->capacity = count;
     asking->call = call;
     call->state = asking;
-    return true;
 }
 
 void eski_asking_add(struct esk_kafka_call *call, enum esk_action action,
@@ -37,6 +28,9 @@ void eski_asking_add(struct esk_kafka_call *call, enum esk_action action,
     ESK_ASSERT(asking->queries.count < asking->capacity);
     if (!esk_caller_may(call->caller, action, query.topic)) {
         query.err = ESK_ERR_FORBIDDEN;
+    }
+    if (query.topic.size > ESK_TOPIC_NAME_BYTES_MAX) { /* still no topic's, and quick to compare */
+        query.topic.size = ESK_TOPIC_NAME_BYTES_MAX + 1;
     }
     asking->queries.items[asking->queries.count++] = query;
 }

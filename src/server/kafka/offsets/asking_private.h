@@ -9,8 +9,7 @@
 
 typedef void eski_asking_answer(struct esk_kafka_call *call, struct esk_offset_query *results);
 
-/* false: too many, and the call has ended. */
-bool eski_asking_begin(struct esk_kafka_call *call, size_t count);
+void eski_asking_begin(struct esk_kafka_call *call, size_t count);
 /* It comes back with ESK_ERR_FORBIDDEN unless the caller's grants allow the action. */
 void eski_asking_add(struct esk_kafka_call *call, enum esk_action action,
                      struct esk_offset_query query);

@@ -15,11 +15,13 @@ static partition_answer new_start(struct esk_kafka_call *call,
     };
 }
 
-/* One line a topic; it counts as done when any partition was trimmed. */
+/* One line a topic; it counts as done when any partition was trimmed. Of refusals only the first,
+ * so that no key can flood the log. */
 static void audit_topic(struct esk_kafka_call *call, const struct esk_offset_query *results,
-                        int32_t count) {
+                        int32_t count, bool *has_refusal) {
     for (int32_t p = 0; p < count; p++) {
-        if (results[p].err == ESK_OK || p == count - 1) {
+        if (results[p].err == ESK_OK || (p == count - 1 && !*has_refusal)) {
+            *has_refusal |= results[p].err != ESK_OK;
             esk_kafka_audit(call, results[p].topic, results[p].err);
             return;
         }
@@ -28,11 +30,12 @@ static void audit_topic(struct esk_kafka_call *call, const struct esk_offset_que
 
 static void answer_delete_records(struct esk_kafka_call *call, struct esk_offset_query *results) {
     const struct esk_kafka_delete_records_request *request = call->request;
+    bool has_refusal = false;
     topic_answer *topics;
     ESK_KAFKA_NEW(call, topics, request->topics.count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         int32_t count = request->topics.items[t].partitions.count;
-        audit_topic(call, results, count);
+        audit_topic(call, results, count, &has_refusal);
         partition_answer *partitions;
         ESK_KAFKA_NEW(call, partitions, count);
         for (int32_t p = 0; p < count; p++) {
@@ -52,9 +55,7 @@ void esk_kafka_delete_records(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partitions.count;
     }
-    if (!eski_asking_begin(call, count)) {
-        return;
-    }
+    eski_asking_begin(call, count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const asked_topic *topic = &request->topics.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++) {

@@ -59,9 +59,7 @@ void esk_kafka_describe_producers(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partition_indexes.count;
     }
-    if (!eski_asking_begin(call, count)) {
-        return;
-    }
+    eski_asking_begin(call, count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const asked_topic *topic = &request->topics.items[t];
         for (int32_t p = 0; p < topic->partition_indexes.count; p++) {

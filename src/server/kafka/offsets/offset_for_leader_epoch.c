@@ -45,9 +45,7 @@ void esk_kafka_offset_for_leader_epoch(struct esk_kafka_call *call) {
     for (int32_t t = 0; t < request->topics.count; t++) {
         count += (size_t)request->topics.items[t].partitions.count;
     }
-    if (!eski_asking_begin(call, count)) {
-        return;
-    }
+    eski_asking_begin(call, count);
     for (int32_t t = 0; t < request->topics.count; t++) {
         const asked_topic *topic = &request->topics.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++) {

@@ -50,8 +50,8 @@ struct esk_kafka_call {
     const struct esk_kafka_options *options; /* door.h */
     struct esk_arena arena;                  /* never gives NULL */
     void *state;                             /* the handler's */
-    /* Set by a handler that may wait for long. Called at most once, when the client has gone or the
-     * broker stops: the call is to end soon, and may do so from inside. */
+    /* Set by a handler that may wait for long. Called at most once, when the client has gone, the
+     * broker stops or memory is short: the call is to end soon, and may do so from inside. */
     void (*hurry)(struct esk_kafka_call *call);
 };
 

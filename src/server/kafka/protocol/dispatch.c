@@ -7,6 +7,26 @@
 
 /* What the structs of one request may take: some 200,000 partitions of a Fetch. */
 #define DECODED_BYTES_MAX (16u << 20)
+/* Of all its arrays. An entry may be one byte, and costs a handler some hundred and about 1 us. */
+#define ENTRIES_MAX 200000
+
+static size_t count_entries(const struct esk_kafka_layout *layout, const uint8_t *body) {
+    size_t count = 0;
+    for (const struct esk_kafka_op *op = layout->ops; op < layout->ops + layout->plain_count;
+         op++) {
+        if (op->kind != ESK_KAFKA_ARRAY && op->kind != ESK_KAFKA_COMPACT_ARRAY) {
+            continue;
+        }
+        struct esk_kafka_array array;
+        memcpy(&array, body + op->offset, sizeof array);
+        size_t length = array.count > 0 ? (size_t)array.count : 0;
+        count += length;
+        for (size_t i = 0; i < length && op->element == ESK_KAFKA_STRUCT; i++) {
+            count += count_entries(op->layout, (const uint8_t *)array.items + i * op->stride);
+        }
+    }
+    return count;
+}
 
 static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_error *error) {
     struct esk_kafka_call *call = &request->call;
@@ -24,9 +44,15 @@ static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_
     if (header->client_id.data != NULL) {
         call->client_id = header->client_id;
     }
-    return esk_kafka_decode_message(message, call->version,
-                                    esk_slice(bytes.data + used, bytes.size - used), &call->arena,
-                                    &call->request, &used, error);
+    err = esk_kafka_decode_message(message, call->version,
+                                   esk_slice(bytes.data + used, bytes.size - used), &call->arena,
+                                   &call->request, &used, error);
+    if (err == ESK_OK && used > ENTRIES_MAX &&
+        count_entries(esk_kafka_layout_of(message, call->version), call->request) > ENTRIES_MAX) {
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "%s with more than %d entries in its lists",
+                        message->api_name, ENTRIES_MAX);
+    }
+    return err;
 }
 
 /* The API's response with every field at its default, but for its ErrorCode. */

@@ -36,11 +36,8 @@ static void on_opened(struct esk_connection *connection) {
 
 static void hurry_newest(struct eski_kafka_client *client) {
     struct eski_kafka_request *request = eski_kafka_newest(client);
-    if (request != NULL && request->call.hurry != NULL) {
-        void (*hurry)(struct esk_kafka_call * call) = request->call.hurry;
-        request->call.hurry = NULL;
-        hurry(&request->call);
-        esk_connection_wake(client->session.connection);
+    if (request != NULL) {
+        eski_kafka_request_hurry(request);
     }
 }
 

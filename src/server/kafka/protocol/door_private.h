@@ -34,6 +34,7 @@ struct eski_kafka_request {
     uint64_t arena_charged_bytes;  /* of these */
     struct esk_memory_claim claim; /* for the rest of the frame, when memory is short */
     bool is_claiming;
+    struct esk_timer claim_timer; /* hurries a call that waits with its claim */
 
     struct esk_buffer answer; /* encoded, until it is its turn */
     struct esk_mail mail;
@@ -109,6 +110,8 @@ void eski_kafka_client_dismiss(struct eski_kafka_client *client, const char *rea
 /* request.c */
 struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *client);
 void eski_kafka_request_destroy(struct eski_kafka_request *request);
+/* If its handler waits. The request may be gone afterwards. */
+void eski_kafka_request_hurry(struct eski_kafka_request *request);
 void eski_kafka_pool_fini(struct eski_kafka_shard *shard);
 
 /* answer.c: sends the answers whose turn it is. */

@@ -19,6 +19,7 @@
 #define DIRECT_BYTES_MIN (16 * 1024)    /* a longer rest is read to where it is collected, */
 #define DIRECT_BYTES_MAX (1280 * 1024)  /* so much in a turn */
 #define FRAMES_PER_TURN 64
+#define CLAIM_WAIT_NS UINT64_C(5000000000)
 
 static size_t smaller(size_t a, size_t b) {
     return a < b ? a : b;
@@ -87,6 +88,20 @@ static bool make_room(struct eski_kafka_request *request, size_t have) {
     return true;
 }
 
+static void on_claim_overdue(struct esk_timer *timer) {
+    eski_kafka_request_hurry(ESK_CONTAINER(timer, struct eski_kafka_request, claim_timer));
+}
+
+/* Bodies on every door stand in line behind a claim, so it is not for a client to say how long its
+ * call waits with one. */
+static void limit_wait(struct eski_kafka_request *request) {
+    struct esk_loop *loop = request->client->shard->loop;
+    if (request->claim.is_granted) {
+        request->claim_timer.run = on_claim_overdue;
+        esk_timer_start(loop, &request->claim_timer, esk_loop_now_ns(loop) + CLAIM_WAIT_NS);
+    }
+}
+
 /* Takes what came of the incoming frame; true: it was whole, and has begun. */
 static bool collect_frame(struct eski_kafka_client *client) {
     struct esk_connection *connection = client->session.connection;
@@ -104,6 +119,7 @@ static bool collect_frame(struct eski_kafka_client *client) {
         esk_connection_consume(connection, size);
     }
     if (frame->size == request->frame_bytes) {
+        limit_wait(request);
         eski_kafka_dispatch(take_incoming(client));
         return true;
     }

@@ -59,6 +59,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
     struct eski_kafka_shard *shard = client->shard;
     esk_list_remove(&request->link);
     esk_broker_memory_give(shard->broker, request->charged_bytes);
+    esk_timer_stop(shard->loop, &request->claim_timer);
     esk_broker_memory_settle(shard->broker, &request->claim);
     if (shard->pool_count < POOL_MAX) {
         empty_buffer(&request->frame);
@@ -70,6 +71,15 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
         free_request(request);
     }
     eski_kafka_client_release(client);
+}
+
+void eski_kafka_request_hurry(struct eski_kafka_request *request) {
+    void (*hurry)(struct esk_kafka_call * call) = request->call.hurry;
+    if (hurry != NULL) {
+        request->call.hurry = NULL;
+        esk_connection_wake(request->call.session->connection);
+        hurry(&request->call);
+    }
 }
 
 void eski_kafka_pool_fini(struct eski_kafka_shard *shard) {

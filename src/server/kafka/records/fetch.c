@@ -15,7 +15,8 @@
 #define BATCH_VERSION 4
 #define ZSTD_VERSION 10
 #define READ_COMMITTED 1
-#define COPIED_BYTES_MAX 512 /* cheaper than a piece of its own in the write */
+#define COPIED_BYTES_MAX 512             /* cheaper than a piece of its own in the write */
+#define CONVERTED_BYTES_MAX (128u << 20) /* then the other partitions wait for the next Fetch */
 
 struct row {
     struct eski_fetch_entry *entry;
@@ -30,7 +31,9 @@ struct fetch {
 };
 
 static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fetch_entry *b) {
-    return esk_slice_equal(a->name, b->name) && memcmp(&a->id, &b->id, sizeof a->id) == 0;
+    bool is_one_name = a->name.data == b->name.data && a->name.size == b->name.size;
+    return (is_one_name || esk_slice_equal(a->name, b->name)) &&
+           memcmp(&a->id, &b->id, sizeof a->id) == 0;
 }
 
 static uint32_t not_negative(int32_t number) {
@@ -151,6 +154,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
 static void convert_items(struct esk_kafka_call *call) {
     struct fetch *fetch = call->state;
     size_t total = 0;
+    size_t converted_bytes = 0;
     for (size_t i = 0; i < fetch->list.count; i++) {
         struct esk_gather_item *item = &fetch->gather.items[i];
         size_t room = fetch->gather.bytes_max > total ? fetch->gather.bytes_max - total : 0;
@@ -158,6 +162,7 @@ static void convert_items(struct esk_kafka_call *call) {
             .magic = (int8_t)(call->version >= TIMESTAMP_VERSION),
             .offset = fetch->rows[i].entry->offset,
             .bytes_max = room < item->bytes_max ? room : item->bytes_max,
+            .is_full = converted_bytes > CONVERTED_BYTES_MAX,
         };
         size_t count;
         const struct esk_gather_part *part = esk_gather_parts(item, &count);
@@ -166,6 +171,7 @@ static void convert_items(struct esk_kafka_call *call) {
                 &writer,
                 esk_slice(part->memory.block->data + part->memory.position, part->memory.size));
         }
+        converted_bytes += writer.inflated_bytes;
         esk_gather_item_release(item);
         if (item->err == ESK_OK && writer.set.size > 0 &&
             (total == 0 || writer.set.size <= writer.bytes_max)) {

@@ -11,8 +11,8 @@
 
 #define BATCH_VERSION 3 /* of Produce: no message sets any more */
 #define ZSTD_VERSION 7
-#define INFLATING_EFFORT 16 /* of an inflated byte, to one that is only checked */
-#define RECORD_ERRORS_MAX 1000
+#define INFLATING_EFFORT 16    /* of an inflated byte, to one that is only checked */
+#define RECORD_ERRORS_MAX 1000 /* of a request; from there on each batch names its first */
 
 struct candidate {
     struct esk_slice bytes;
@@ -101,10 +101,9 @@ static bool check_records(struct eski_intake *intake, const struct candidate *ba
         is_in_time(intake, batch->survey.newest_ms)) {
         return true;
     }
-    int32_t most = batch->header.record_count < RECORD_ERRORS_MAX ? batch->header.record_count
-                                                                  : RECORD_ERRORS_MAX;
-    struct esk_kafka_produce_response_batch_index_and_error_message *errors;
-    intake->result->record_errors.items = ESK_KAFKA_NEW(intake->call, errors, most);
+    int32_t left = RECORD_ERRORS_MAX - intake->costs->record_errors;
+    int32_t most = left > 1 ? left : 1;
+    struct esk_kafka_produce_response_batch_index_and_error_message errors[RECORD_ERRORS_MAX];
     struct esk_record_iterator iterator =
         esk_record_iterator(batch->records, batch->header.record_count);
     struct esk_record record;
@@ -114,12 +113,17 @@ static bool check_records(struct eski_intake *intake, const struct candidate *ba
         int64_t timestamp_ms = esk_record_timestamp_ms(&batch->header, &record);
         bool lacks_key = needs_keys && record.key.data == NULL;
         if (lacks_key || (timestamp_ms != -1 && !is_in_time(intake, timestamp_ms))) {
+            errors[count].unknown_tags = NULL;
             errors[count].batch_index = record.offset_delta;
             errors[count++].batch_index_error_message =
                 esk_slice_text(lacks_key ? keyless : untimely);
             has_untimely |= !lacks_key;
         }
     }
+    intake->costs->record_errors += count;
+    intake->result->record_errors.items =
+        memcpy(esk_kafka_alloc(intake->call, (size_t)count, sizeof *errors), errors,
+               (size_t)count * sizeof *errors);
     intake->result->record_errors.count = count;
     if (has_untimely) {
         return reject(intake, ESK_KAFKA_ERR_INVALID_TIMESTAMP, untimely);
@@ -190,6 +194,7 @@ static bool take_records(struct eski_intake *intake, struct candidate *batch, si
     struct esk_error error;
     enum esk_err err = esk_batch_records(batch->bytes, &batch->header, inflatable, &inflated,
                                          &batch->records, &error);
+    intake->costs->inflated_bytes += err == ESK_OK ? inflated.size : inflated.capacity;
     bool is_decided = effort == NULL || err == ESK_OK;
     if (effort != NULL) {
         *effort -= inflated.size * INFLATING_EFFORT;
@@ -215,6 +220,8 @@ static void take_message_set(struct eski_intake *intake) {
     struct esk_error error;
     enum esk_err err = esk_message_set_to_batch(intake->records, ESK_INFLATED_BYTES_MAX, &block,
                                                 &batch.codec, &error);
+    /* One that failed does not say how far it came. */
+    intake->costs->inflated_bytes += err == ESK_OK ? block->size : ESK_INFLATED_BYTES_MAX;
     if (err == ESK_OK) {
         batch.bytes = esk_slice(block->data, block->size);
         err = esk_batch_parse(batch.bytes, &batch.header, &error);

@@ -7,7 +7,14 @@
 #include "model/topic_config.h"
 #include "server/kafka/protocol/call.h"
 
+/* What the partitions of one request have cost so far. */
+struct eski_intake_costs {
+    uint64_t inflated_bytes;
+    int32_t record_errors;
+};
+
 struct eski_intake {
+    struct eski_intake_costs *costs;
     struct esk_kafka_call *call;
     const struct esk_topic_config *config; /* only its numbers are read */
     int64_t now_ms;

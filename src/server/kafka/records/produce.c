@@ -11,7 +11,8 @@
 #include "server/kafka/records/intake_private.h"
 #include "server/kafka/records/topic_private.h"
 
-#define LOOP_EFFORT (1280 * 1024) /* a usual request at its largest: about 0.2 ms */
+#define LOOP_EFFORT (1280 * 1024)       /* a usual request at its largest: about 0.2 ms */
+#define INFLATED_BYTES_MAX (512u << 20) /* of a request: a second or two of the helper */
 
 struct part {
     struct part *next;
@@ -28,6 +29,7 @@ struct produce {
     struct part *unchecked;
     uint64_t received_bytes;
     uint64_t stored_bytes; /* more than that where the topic's codec packs less */
+    struct eski_intake_costs costs;
     uint32_t writing;
 };
 
@@ -87,7 +89,8 @@ static void append_parts(struct esk_kafka_call *call) {
 static bool check_parts(struct produce *produce, size_t *effort) {
     for (; produce->unchecked != NULL; produce->unchecked = produce->unchecked->next) {
         struct eski_intake *intake = &produce->unchecked->intake;
-        if (produce->stored_bytes > ESK_KAFKA_REQUEST_BYTES_MAX) {
+        if (produce->stored_bytes > ESK_KAFKA_REQUEST_BYTES_MAX ||
+            produce->costs.inflated_bytes > INFLATED_BYTES_MAX) {
             intake->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
         } else if (!eski_intake_run(intake, effort)) {
             return false;
@@ -127,7 +130,8 @@ static void add_topic(struct esk_kafka_call *call,
     struct esk_topic_view topic;
     int16_t code =
         eski_kafka_open_topic(call, data->name, &data->topic_id, ESK_ACTION_WRITE, &topic);
-    struct eski_intake intake = {.call = call, .now_ms = esk_wall_ms(call->options->platform)};
+    struct eski_intake intake = {
+        .costs = &produce->costs, .call = call, .now_ms = esk_wall_ms(call->options->platform)};
     if (code == ESK_KAFKA_ERR_NONE) {
         intake.config = memcpy(esk_arena_alloc(&call->arena, sizeof topic.config), &topic.config,
                                sizeof topic.config);

@@ -39,7 +39,6 @@ struct eski_configs eski_topic_configs(struct esk_kafka_call *call,
     struct esk_buffer scratch;
     esk_buffer_init(&scratch);
     ESK_KAFKA_NEW(call, configs.items, ESK_SETTING_COUNT);
-    esk_kafka_charge(call, ESK_SETTING_COUNT * sizeof(*configs.items));
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
         if (setting->kafka_name == NULL) {

@@ -94,7 +94,6 @@ void eski_listing_survey(struct eski_topic_listing *listing,
         return;
     }
     struct esk_survey_row *row = ESK_KAFKA_NEW(listing->call, survey->rows, survey->count);
-    esk_kafka_charge(listing->call, survey->count * sizeof(*row));
     for (int32_t t = 0; t < listing->count; t++) {
         struct eski_listed_topic *topic = &listing->topics[t];
         topic->rows = row;
