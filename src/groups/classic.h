@@ -161,7 +161,7 @@ static inline struct esk_classic_member *esk_classic_next(const struct esk_class
     return link == &group->members ? NULL : ESK_CONTAINER(link, struct esk_classic_member, link);
 }
 #define ESK_CLASSIC_EACH(member, group)                                                            \
-    for (struct esk_classic_member *member = esk_classic_next(group, NULL); (member) != NULL;      \
+    for (struct esk_classic_member * (member) = esk_classic_next(group, NULL); (member) != NULL;   \
          (member) = esk_classic_next(group, member))
 
 #endif
