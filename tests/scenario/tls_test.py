@@ -388,3 +388,14 @@ def test_idle_connections_cost_what_the_manual_says(start_tls, authority):
         client.sendall(request)  # all of them are still served
         assert client.recv(4096).startswith(b"HTTP/1.1 200 ")
         client.close()
+
+
+@pytest.mark.parametrize("name, options, host", [
+    ("localhost", [], "localhost"), (None, [], "127.0.0.1"),
+    ("localhost", ["--advertise-kafka", "127.0.0.2:1"], "127.0.0.2")])
+def test_kafka_metadata_names_the_host_as_the_client_did(authority, start_tls, name, options, host):
+    kafka = start_tls(authority.server(), *options).kafka()
+    context = context_of(authority)
+    context.check_hostname = name is not None
+    kafka.raw.socket = context.wrap_socket(kafka.raw.socket, server_hostname=name)
+    assert kafka.call("Metadata", 1, Topics=[])["Brokers"][0]["Host"] == host

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "security/certificates.h"
+#include "server/connection/server_name.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -218,4 +219,16 @@ void eski_tls_handshake(struct esk_connection *connection) {
     tls->mail.run = on_step;
     esk_connection_retain(connection);
     esk_post(connection->shard->server->tls_helper, &tls->mail);
+}
+
+void esk_connection_server_name(const struct esk_connection *connection, char *name, size_t size) {
+    ESK_ASSERT(connection->tls->state == ESKI_TLS_ESTABLISHED);
+    char given[256];
+    size_t length = sizeof given;
+    unsigned type;
+    if (gnutls_server_name_get(connection->tls->session, given, &length, &type, 0) == 0 &&
+        length > 0 && length < size) {
+        memcpy(name, given, length);
+        name[length] = '\0';
+    }
 }

@@ -4,6 +4,7 @@
 #include "server/kafka/protocol/door_private.h"
 
 #include "base/assert.h"
+#include "server/connection/server_name.h"
 
 #include <stdlib.h>
 
@@ -111,6 +112,11 @@ static void on_overloaded(struct esk_connection *connection) {
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {
     struct eski_kafka_shard *shard = shard_of(connection);
     esk_counter_add(succeeded ? &shard->handshakes_done : &shard->handshakes_failed, 1);
+    if (succeeded && shard->kafka->options.advertised == NULL) {
+        /* The client will check the certificate against what Metadata names. */
+        struct eski_kafka_client *client = esk_connection_data(connection);
+        esk_connection_server_name(connection, client->session.host, sizeof client->session.host);
+    }
 }
 
 /* --- life --- */
