@@ -153,6 +153,9 @@ static enum esk_err unknown_option(const struct esk_tool_command *command, const
             nearest = option->name;
         }
     }
+    if (esk_slice_equal(esk_slice(given, size), esk_slice_text("--format"))) {
+        nearest = "json";
+    }
     return esk_fail(
         error, ESK_ERR_INVALID, "%.*s: unknown option%s%s%s%s%s; esk %s%s--help shows them",
         (int)size, given, name ? " of esk " : "", name ? name : "", nearest ? ", perhaps --" : "",

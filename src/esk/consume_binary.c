@@ -3,14 +3,42 @@
  * again and again with a short pause. */
 #include "esk/binary.h"
 #include "esk/consume_private.h"
+#include "model/names.h"
 
 #include <esker/records.h>
+
+#include <inttypes.h>
+#include <stdlib.h>
 
 #define ANSWER_RECORDS_MAX 10000
 #define ANSWER_BYTES_MAX (8 * 1024 * 1024)
 #define FOLLOW_PAUSE_MS 50
 
-/* Only --format shows them here, so they may stay in their order. */
+/* By name, then as they lie in the answer. */
+static int compare_headers(const void *one, const void *other) {
+    struct esk_slice a = ((const struct esk_record_header *)one)->name;
+    struct esk_slice b = ((const struct esk_record_header *)other)->name;
+    if (a.size != b.size) {
+        return a.size < b.size ? -1 : 1;
+    }
+    int order = memcmp(a.data, b.data, a.size);
+    return order ? order : (a.data > b.data) - (a.data < b.data);
+}
+
+/* Puts those of one name together, as JSON needs them; false: it cannot hold a name. */
+static bool group_headers(struct esk_tool_record *record) {
+    qsort(record->headers, record->header_count, sizeof(*record->headers), compare_headers);
+    bool is_text = true;
+    for (size_t i = 0; is_text && i < record->header_count; i++) {
+        is_text = esk_utf8_valid(record->headers[i].name);
+    }
+    return is_text;
+}
+
+static bool shows_headers(const struct eski_consuming *consuming) {
+    return consuming->printer.format || consuming->session->is_json;
+}
+
 static void take_headers(const struct esk_client_message *message, struct esk_arena *arena,
                          struct esk_tool_record *record) {
     struct esk_client_header header;
@@ -40,8 +68,14 @@ static int print_batch(struct eski_consuming *consuming, struct eski_reading *re
             .key = esk_slice(message->key, message->key_size),
             .value = esk_slice(message->value, message->value_size),
         };
-        if (consuming->printer.format) {
+        if (shows_headers(consuming)) {
             take_headers(message, &consuming->printer.arena, &record);
+        }
+        if (consuming->session->is_json && !group_headers(&record)) {
+            return esk_complain(ESK_EXIT_FAILED,
+                                "partition %" PRId64 ", offset %" PRId64
+                                ": a header's name is not UTF-8; --format %%h prints it",
+                                record.partition, record.offset);
         }
         if (consuming->printer.form == ESK_PRINT_TEXT && !esk_tool_record_is_text(&record)) {
             eski_consume_stop(consuming, reading);
@@ -63,7 +97,7 @@ int eski_consume_binary(struct eski_consuming *consuming, struct eski_reading *r
     const struct esk_client_read read = {consuming->topic, reading->partition, reading->offset,
                                          (uint32_t)most,   ANSWER_BYTES_MAX,   0};
     enum esk_client_code result =
-        consuming->printer.format
+        shows_headers(consuming)
             ? esk_client_fetch(consuming->binary, &read, &batch, &error)
             : esk_client_consume(consuming->binary, read.topic, read.partition, read.offset,
                                  read.max_records, read.max_bytes, &batch, &error);

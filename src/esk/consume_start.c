@@ -141,6 +141,7 @@ static bool read_start(const char *text, struct start *start) {
         *start = (struct start){AT_TIME, (uint64_t)ms};
         return is_time;
     }
+    text = esk_place_own_word(text);
     text = strcmp(text, "start") == 0 ? "0" : strcmp(text, "end") == 0 ? "-0" : text;
     start->kind = *text == '-' ? BEFORE_END : AT_OFFSET;
     return esk_number_read(text + (*text == '-'), ESK_TOOL_INTEGER, &start->number) &&
@@ -180,8 +181,8 @@ static int find_starts(struct eski_consuming *consuming) {
     if (!read_start(offset, &start)) {
         return esk_complain(ESK_EXIT_USAGE,
                             "--offset '%s': allowed is a number, start or end; -5 for the last "
-                            "five; or a time, as @2026-12-24T08:00 or @-1h",
-                            offset);
+                            "five; or a time, as @2026-12-24T08:00 or @-1h%s",
+                            offset, esk_moment_hint(offset));
     }
     int code = find_partitions(consuming);
     if (code == ESK_EXIT_DONE) {

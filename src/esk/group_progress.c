@@ -7,6 +7,7 @@
 #include "esk/terminal.h"
 #include "wire/json/copy.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* Null where it is missing. */
@@ -18,12 +19,31 @@ static struct esk_json_value field(const struct esk_json_value *object, const ch
 
 /* --- describe --- */
 
+/* Where a group begins without a commit is its client's choice, so the lag leaves these out. */
+static void print_uncommitted(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "partitions");
+    struct esk_json_value partition;
+    uint64_t count = 0;
+    while (esk_json_next_element(&each, &partition)) {
+        if (field(&partition, "committed").type == ESK_JSON_NULL) {
+            count += esk_json_field_number(&partition, "high_watermark") -
+                     esk_json_field_number(&partition, "start_offset");
+        }
+    }
+    if (count > 0) {
+        esk_buffer_format(out, ", and %" PRIu64 " in partitions without a commit", count);
+    }
+}
+
 static void print_summary(struct esk_buffer *out, const struct esk_json_value *root) {
     static const char *const names[] = {"group", "state", "kind", "protocol", "generation", "lag"};
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
         struct esk_json_value value = field(root, names[i]);
         esk_buffer_format(out, "%-12s", names[i]);
         esk_listing_value(out, &value);
+        if (strcmp(names[i], "lag") == 0) {
+            print_uncommitted(out, root);
+        }
         esk_buffer_append_text(out, "\n");
     }
     esk_buffer_append_text(out, "\n");
@@ -91,8 +111,8 @@ static int write_target(struct esk_json_writer *writer, const char *place) {
     } else {
         return esk_complain(
             ESK_EXIT_USAGE,
-            "place '%s': not start, end, an offset, or a time such as @2026-12-24T08:00 or @-1h",
-            place);
+            "place '%s': not start, end, an offset, or a time such as @2026-12-24T08:00 or @-1h%s",
+            place, esk_moment_hint(place));
     }
     return ESK_EXIT_DONE;
 }
@@ -120,7 +140,7 @@ static int write_request(const struct esk_arguments *arguments, bool is_dry_run,
         }
         esk_json_close_array(&writer);
     }
-    int code = write_target(&writer, arguments->arguments[1]);
+    int code = write_target(&writer, esk_place_own_word(arguments->arguments[1]));
     esk_json_close_object(&writer);
     return code;
 }
@@ -162,6 +182,13 @@ static int confirm_moves(struct esk_session *session, const char *path,
     return code;
 }
 
+/* An unknown topic is 404 too. */
+static bool lacks_group(const struct esk_http_answer *answer) {
+    static const char words[] = "\"group '";
+    return answer->status == 404 && answer->body.size > 0 &&
+           memmem(answer->body.data, answer->body.size, words, strlen(words)) != NULL;
+}
+
 int esk_group_seek(struct esk_session *session) {
     char *path = esk_path("/groups/", session->arguments->arguments[0], "/seek");
     bool previews = !session->is_json || esk_arguments_given(session->arguments, "dry-run");
@@ -175,6 +202,9 @@ int esk_group_seek(struct esk_session *session) {
     if (code == ESK_EXIT_DONE) {
         code = session->is_json ? esk_session_print_answer(session)
                                 : confirm_moves(session, path, &root);
+    } else if (lacks_group(&session->client.answer)) {
+        (void)esk_complain(code, "a commit makes the group: esk group commit %s TOPIC 0 0",
+                           session->arguments->arguments[0]);
     }
     esk_buffer_fini(&body);
     free(path);

@@ -2,6 +2,8 @@
 /* One buffer, filled by read(2); poll(2) tells whether a read would wait. */
 #include "esk/lines.h"
 
+#include "base/assert.h"
+#include "base/packed.h"
 #include "esk/interrupt.h"
 #include "esk/text.h"
 #include "wire/json/document.h"
@@ -32,6 +34,15 @@ static void close_file(struct esk_lines *lines) {
 void esk_lines_fini(struct esk_lines *lines) {
     close_file(lines);
     esk_buffer_fini(&lines->buffer);
+}
+
+void esk_lines_begin_again(struct esk_lines *lines, int copy_fd) {
+    ESK_ASSERT(lines->path_count == 1);
+    ESK_ASSERT(lines->fd < 0);
+    lines->fd = copy_fd;
+    lines->path_index = copy_fd >= 0;
+    lines->position = lines->number = 0;
+    lines->fd_ended = lines->is_text = false;
 }
 
 static enum esk_err open_next(struct esk_lines *lines, struct esk_error *error) {
@@ -83,13 +94,18 @@ static enum esk_err fill(struct esk_lines *lines, struct esk_error *error) {
 
 /* --- text --- */
 
-static enum esk_err refuse_foreign(const char *path, struct esk_slice beginning,
+static enum esk_err refuse_foreign(const char *path, struct esk_slice beginning, bool offers_raw,
                                    struct esk_error *error) {
+    const char *or_raw = offers_raw ? ", or --raw takes its bytes" : "";
+    const char *packer = esk_packed_by(beginning);
+    if (packer) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s is compressed; unpack it with %s -dc%s", path,
+                        packer, or_raw);
+    }
     const char *foreign = esk_text_foreign(beginning);
-    return foreign
-               ? esk_fail(error, ESK_ERR_INVALID,
-                          "%s is %s; " ESK_TEXT_SAVE_AS ", or --raw takes its bytes", path, foreign)
-               : ESK_OK;
+    return foreign ? esk_fail(error, ESK_ERR_INVALID, "%s is %s; " ESK_TEXT_SAVE_AS "%s", path,
+                              foreign, or_raw)
+                   : ESK_OK;
 }
 
 /* Text of several lines that all end in CR alone. */
@@ -106,13 +122,12 @@ static enum esk_err look(struct esk_lines *lines, struct esk_slice line, bool ha
     struct esk_slice all = esk_slice(buffer->data + lines->begin, buffer->size - lines->begin);
     if (!has_end && is_of_old_macs(line)) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "%s: its lines end in CR alone; save it with LF or CR LF, or --raw takes "
-                        "its bytes as one line",
-                        name);
+                        "%s: its lines end in CR alone; save it with LF or CR LF%s", name,
+                        lines->offers_raw ? ", or --raw takes its bytes as one line" : "");
     }
     lines->is_text =
         esk_text_mark_size(line) > 0 || (has_end && line.size && line.data[line.size - 1] == '\r');
-    return refuse_foreign(name, all, error);
+    return refuse_foreign(name, all, lines->offers_raw, error);
 }
 
 /* Takes off what editors add to the lines of a text. false: nothing is left of the last one. */
@@ -217,7 +232,7 @@ enum esk_err esk_lines_check(const char *const *paths, uint32_t path_count, bool
         if (count < 0) {
             err = esk_fail_errno(error, ESK_ERR_IO, errno, "%s", paths[i]);
         } else if (!keeps_bytes) {
-            err = refuse_foreign(paths[i], esk_slice(beginning, (size_t)count), error);
+            err = refuse_foreign(paths[i], esk_slice(beginning, (size_t)count), true, error);
         }
         if (fd >= 0) {
             close(fd);

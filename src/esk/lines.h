@@ -20,6 +20,7 @@ struct esk_lines {
     uint32_t path_index; /* of the next file */
     int fd;              /* -1: none open */
     bool keeps_bytes;    /* to be set before the first line */
+    bool offers_raw;     /* likewise: errors may point to --raw */
     bool is_text;        /* the file of the last line */
     bool fd_ended;
     struct esk_buffer buffer;
@@ -44,6 +45,9 @@ enum esk_err esk_lines_check(const char *const *paths, uint32_t path_count, bool
 /* No paths: standard input; so is a path of "-". */
 void esk_lines_init(struct esk_lines *lines, const char *const *paths, uint32_t path_count);
 void esk_lines_fini(struct esk_lines *lines);
+/* Behind the end of the only file: reads it once more, or under its name copy_fd, which it takes
+ * over, unless that is -1. */
+void esk_lines_begin_again(struct esk_lines *lines, int copy_fd);
 
 /* The next line without its line feed, valid until the next call, with ESK_JSON_PADDING bytes
  * behind it that can be read. blocks: gives ESK_LINES_WAIT only when a signal came. A last line

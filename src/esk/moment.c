@@ -54,6 +54,24 @@ static bool read_date(const char *at, int64_t *ms) {
     return *at == '\0' && parts.tm_mday == day; /* 30 February has become a day of March */
 }
 
+/* As seconds, the years 2001 to 2286; as milliseconds, early 1970. */
+static bool looks_like_seconds(const char *text) {
+    return strlen(text) == 10 && strspn(text, "0123456789") == 10;
+}
+
+const char *esk_moment_hint(const char *text) {
+    return *text == '@' && looks_like_seconds(text + 1)
+               ? "; this looks like seconds since 1970: add 000 for milliseconds"
+               : "";
+}
+
+const char *esk_place_own_word(const char *text) {
+    if (strcmp(text, "beginning") == 0 || strcmp(text, "earliest") == 0) {
+        return "start";
+    }
+    return strcmp(text, "latest") == 0 ? "end" : text;
+}
+
 bool esk_moment_read(const char *text, int64_t now_ms, int64_t *ms) {
     uint64_t number;
     text += *text == '@';
@@ -63,7 +81,7 @@ bool esk_moment_read(const char *text, int64_t now_ms, int64_t *ms) {
     }
     if (esk_quantity_read(text, ESK_QUANTITY_COUNT, &number)) {
         *ms = (int64_t)number;
-        return number <= INT64_MAX;
+        return number <= INT64_MAX && !looks_like_seconds(text);
     }
     return read_date(text, ms);
 }

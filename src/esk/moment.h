@@ -15,8 +15,12 @@ static inline uint64_t esk_steady_ms(void) {
 
 /* Reads, with or without @ before it: 2026-12-24[T08:00[:00[.000]][Z|+01:00]], without a zone in
  * the local one; -1h, so long before now_ms; or milliseconds since 1970. What lies before 1970 is
- * 0. false: none of these. */
+ * 0. false: none of these, or a number of ten digits, which is meant as seconds. */
 bool esk_moment_read(const char *text, int64_t now_ms, int64_t *ms);
+/* For the end of a complaint about a text that it refused; may be empty. */
+const char *esk_moment_hint(const char *text);
+/* "start" or "end" for what Kafka's tools call these; else the text. */
+const char *esk_place_own_word(const char *text);
 /* 2026-12-24T08:00:00.000 in the local zone, as esk_moment_read takes it; returns text. */
 const char *esk_moment_text(int64_t ms, char text[ESK_MOMENT_TEXT_BYTES]);
 

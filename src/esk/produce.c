@@ -6,6 +6,7 @@
 #include "esk/commands.h"
 #include "esk/json_path.h"
 #include "esk/produce_private.h"
+#include "esk/text.h"
 #include "model/names.h"
 
 #include <inttypes.h>
@@ -46,14 +47,6 @@ static void tell_of_text(struct command *command, struct esk_slice line) {
     }
 }
 
-static bool is_blank(struct esk_slice line) {
-    size_t i = 0;
-    while (i < line.size && (line.data[i] == ' ' || line.data[i] == '\t')) {
-        i++;
-    }
-    return i == line.size;
-}
-
 static enum esk_err split(const char *separator, struct esk_slice line,
                           struct esk_tool_record *record, struct esk_error *error) {
     size_t size = strlen(separator);
@@ -82,7 +75,7 @@ static bool is_consumed(const struct esk_json_value *root) {
 static void look_for_records(struct command *command, struct esk_slice line) {
     struct eski_producing *producing = &command->producing;
     struct esk_json_value root;
-    if (command->is_undecided && !is_blank(line)) {
+    if (command->is_undecided && !esk_text_is_blank(line)) {
         command->is_undecided = false;
         command->takes_records =
             esk_json_document_parse(producing->document, line, &root, NULL) == ESK_OK &&
@@ -127,7 +120,7 @@ static int take_line(struct eski_producing *producing, struct esk_slice line) {
         return eski_produce_gather(producing, &record);
     }
     struct eski_place place = {esk_lines_name(&producing->lines), producing->lines.number};
-    if (is_blank(line)) {
+    if (esk_text_is_blank(line)) {
         command->first_empty = command->empty++ ? command->first_empty : place;
     } else if (producing->refused++ < LISTED_MAX) {
         (void)esk_complain(0, "%s, line %" PRIu64 ": %s; it was not sent", place.name, place.line,
@@ -216,6 +209,7 @@ int esk_produce(struct esk_session *session) {
     producing->topic = arguments->arguments[0];
     producing->take_line = take_line;
     producing->binary = binary;
+    producing->lines.offers_raw = true;
     producing->lines.keeps_bytes = keeps_bytes;
     producing->request.headers = headers->texts;
     producing->request.header_count = headers->count;

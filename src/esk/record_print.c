@@ -163,6 +163,9 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
     if (!printer->format) {
         return ESK_EXIT_DONE;
     }
+    if (strcmp(printer->format, "json") == 0) {
+        return esk_complain(ESK_EXIT_USAGE, "--format takes a pattern; --json writes JSON");
+    }
     if (session->is_json || printer->separator) {
         return esk_complain(ESK_EXIT_USAGE, "--format and --%s exclude each other",
                             session->is_json ? "json" : "key-separator");

@@ -12,6 +12,14 @@ size_t esk_text_mark_size(struct esk_slice text) {
     return text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
+bool esk_text_is_blank(struct esk_slice line) {
+    size_t i = 0;
+    while (i < line.size && (line.data[i] == ' ' || line.data[i] == '\t')) {
+        i++;
+    }
+    return i == line.size;
+}
+
 /* `low` is where a unit has its low byte: 0 in little endian, 1 in big endian. */
 static bool is_marked_utf16(struct esk_slice text, size_t low) {
     bool has_line_end = false;

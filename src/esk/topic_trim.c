@@ -58,11 +58,12 @@ int esk_topic_trim(struct esk_session *session) {
     struct esk_buffer body, question;
     esk_buffer_init(&body);
     esk_buffer_init(&question);
-    if (!esk_arguments_given(arguments, "before") ||
-        !describe_place(esk_arguments_text(arguments, "before"), &body, &question)) {
+    const char *before = esk_arguments_text(arguments, "before");
+    if (!before || !describe_place(before, &body, &question)) {
         return esk_complain(
             ESK_EXIT_USAGE,
-            "--before must be an offset, end, or a time such as @2026-12-24T08:00 or @-1h");
+            "--before must be an offset, end, or a time such as @2026-12-24T08:00 or @-1h%s",
+            before ? esk_moment_hint(before) : "");
     }
     if (esk_arguments_given(arguments, "partition")) {
         uint64_t partition = esk_arguments_number(arguments, "partition");

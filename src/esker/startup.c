@@ -380,6 +380,11 @@ static enum esk_err start(struct startup *startup, struct esk_error *error) {
     }
     if (backup_to_restore(startup)) {
         esk_stop_task_end();
+        if (err == ESK_OK) {
+            ESK_LOG(startup->log, ESK_LOG_INFO, "restored",
+                    "the backup is restored; start without --restore to serve it",
+                    esk_field_text("data_dir", startup->options->values[ESK_OPTION_DATA_DIR].text));
+        }
         return err;
     }
     if (err == ESK_OK && esk_stop_open()) {

@@ -2,6 +2,7 @@
 """esk backup of a running broker, and esker --restore."""
 import concurrent.futures
 import contextlib
+import gzip
 import json
 import os
 import subprocess
@@ -26,7 +27,7 @@ def restored(make_broker, data_root):
     def make(archive, *options):
         folder = data_root / f"restored-{len(os.listdir(data_root))}"
         result = restore(archive, folder)
-        assert result.returncode == 0, result.stderr
+        assert result.returncode == 0 and b"is restored" in result.stderr, result.stderr
         return make_broker(*options, data_dir=folder)
 
     return make
@@ -251,3 +252,7 @@ def test_an_interrupted_restore_fails_and_is_not_served(make_broker, data_root):
         assert process.wait(TIMEOUT_S) == 1
     broker = make_broker(data_dir=folder, start=False).start(ready=False)
     assert broker.wait_exit() == 1 and "has not ended" in broker.log_text()
+
+
+def test_a_restore_names_a_compressed_file(data_root):
+    assert b"gzip -dc" in restore(gzip.compress(bytes(range(256))), data_root / "new").stderr

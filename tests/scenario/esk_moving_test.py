@@ -87,13 +87,14 @@ def test_an_export_makes_the_same_topic_elsewhere(broker, client, make_broker, d
 
 def test_an_export_of_version_1_is_read_also_as_windows_saves_it(broker, client):
     text = (ROOT / "tests" / "golden" / "export-v1.jsonl").read_text(encoding="utf-8")
-    broker.esk("topic", "import", "-", stdin="\ufeff" + text.replace("\n", "\r\n\r\n"))
+    broker.esk("topic", "import", "-", stdin="\ufeff" + text.replace("\n", "\r\n\r\n \t\r\n"))
     again = broker.esk("topic", "export", "golden", "-").stdout
     assert again.splitlines()[1:] == text.splitlines()[1:]
     lines = text.splitlines(keepends=True)
-    for wrong, why in [("".join(lines[1:]), "no export begins so"), ("", "the file ends here"),
+    for wrong, why in [("".join(lines[1:]), "no export begins so"), ("", "input is empty"),
+                       ("".join(lines[:-1]), "the file ends here"),
                        (text.replace('export":1', 'export":2'), "later version"),
-                       (lines[0] + lines[-1], "another number"), (text * 2, "behind the end")]:
+                       (lines[0] + lines[-1], "has 0 records"), (text * 2, "behind the end")]:
         result = broker.esk("topic", "import", "-", stdin=wrong, check=False)
         assert result.returncode == 1 and why in result.stderr
 
@@ -141,7 +142,7 @@ def test_an_import_says_when_empty_values_become_tombstones(broker, client):
 
 
 def test_an_import_goes_on_and_writes_nothing_twice(make_broker):
-    broker = make_broker("--auth", "required")
+    broker = make_broker("--auth", "required", "--max-record-bytes", "2000")
     admin = broker.admin()
     key = admin.post("/admin/keys", {
         "name": "w", "acls": [{"action": "write", "topic_prefix": "*"}]}).json["secret"]
@@ -149,15 +150,48 @@ def test_an_import_goes_on_and_writes_nothing_twice(make_broker):
         admin.create_topic(name, partitions=2)
     admin.produce("t", *map(str, range(3000)))
     text = broker.esk("--key", key, "topic", "export", "t", "-").stdout
+    lines = text.splitlines(keepends=True)
+    lines[2001] = lines[2001].replace('"value":"', '"value":"' + " " * 3000)  # too large at first
+    text = "".join(lines)
     command = ["--key", key, "topic", "import", "copy", "-", "--batch"]
-    cut = broker.esk(*command, "200", stdin="".join(text.splitlines(True)[:2001]), check=False)
+    cut = broker.esk(*command, "200", stdin=text, check=False)
     assert cut.returncode == 1 and "the same command goes on" in cut.stderr
     broker.kill9()
-    admin = broker.start().admin()
+    broker = make_broker("--auth", "required", data_dir=broker.data_dir)
     assert broker.esk(*command, "777", stdin=text).stdout == \
         "1000 records written, and 2000 by an earlier run\n"
     assert broker.esk(*command, "5000", stdin=text).stdout.startswith("0 records")
-    assert everything(admin, "copy") == everything(admin, "t")
+    again = broker.esk("--key", key, "topic", "export", "copy", "-").stdout
+    assert again.splitlines(keepends=True)[1:] == lines[1:]
+
+
+@pytest.mark.parametrize("is_piped", [False, True])
+def test_an_import_goes_on_only_with_the_same_content(broker, client, data_root, is_piped):
+    def take(text):
+        (data_root / "file").write_text(text)
+        return broker.esk("topic", "import", "copy", "-" if is_piped else data_root / "file",
+                          "--batch=1", stdin=text, check=False)
+
+    client.create_topic("t")
+    client.produce("t", *"abc")
+    whole = broker.esk("topic", "export", "t", "-").stdout
+    head, _, *rest, end = whole.splitlines(keepends=True)
+    refused = take("".join([head, *rest, end]))
+    assert refused.returncode == 1 and "has 2 records, and its last line says 3" in refused.stderr
+    assert client.get("/topics/copy").status == 404
+    filtered = "".join([head, *rest, refused.stderr.split()[-1]])
+    for text in (filtered, whole, whole.replace("\n", "\r\n"), whole.replace('"b"', '"X"')):
+        assert take(text).returncode == 0
+    assert "".join(client.values("copy")) == "bc" + "abc" + "aXc"
+
+
+def test_binary_json_has_headers(make_broker):
+    broker = make_broker("--bind-binary", "127.0.0.1:0")
+    client = broker.client()
+    client.create_topic("t")
+    client.produce("t", "bare", {"value": "v", "headers": {"b": ["2", "1"], "a": None}})
+    lines = broker.esk("--binary-server", broker.door("binary"), "consume", "t", "--json", "-b")
+    assert list(map(json.loads, lines.stdout.splitlines())) == client.consume("t")["records"]
 
 
 def free_address():

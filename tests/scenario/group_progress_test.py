@@ -171,7 +171,8 @@ def test_esk_describes_and_moves(broker, client):
                 for line in broker.esk("group", *arguments).stdout.splitlines()]
 
     [one] = settle(Member(broker.kafka(), "g"))
-    assert {"lag 14", "kind classic", f"{one.id} - test 127.0.0.1 1", f"orders 0 2 0 10 8 {one.id}",
+    assert {"lag 14, and 10 in partitions without a commit",
+            "kind classic", f"{one.id} - test 127.0.0.1 1", f"orders 0 2 0 10 8 {one.id}",
             "orders 2 0 - 10 - -"} <= set(lines("describe", "g"))
     assert json.loads(lines("describe", "g", "--json")[0]) == client.get("/groups/g").json
     for arguments, code, word in [(["end"], 1, "has members"), (["soon"], 2, "'soon'"),
