@@ -25,26 +25,23 @@ func (l load) request(connection int) []byte {
 	return frame(request)
 }
 
-// drive sends from one goroutine and reads in another; answers come in order.
+// drive sends a request for each answer; answers come in order, and are too small to fill a socket.
 func (l load) drive(connection net.Conn, request []byte, end time.Time) (found outcome) {
-	free := make(chan struct{}, l.depth)
 	sent := make(chan time.Time, l.depth)
-	go func() {
-		for time.Now().Before(end) {
-			free <- struct{}{}
-			sent <- time.Now()
+	from := bufio.NewReaderSize(connection, 4<<10)
+	var buffer []byte
+	for {
+		for now := time.Now(); len(sent) < l.depth && now.Before(end); now = time.Now() {
+			sent <- now
 			_, err := connection.Write(request)
 			fail(err)
 		}
-		close(sent)
-	}()
-	from := bufio.NewReaderSize(connection, 64<<10)
-	var buffer []byte
-	for began := range sent {
+		if len(sent) == 0 {
+			break
+		}
 		body, err := answer(from, &buffer)
 		fail(err)
-		<-free
-		found.latencies = append(found.latencies, time.Since(began))
+		found.latencies = append(found.latencies, time.Since(<-sent))
 		response := kmsg.NewPtrProduceResponse()
 		response.SetVersion(7)
 		fail(response.ReadFrom(body))
