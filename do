@@ -9,8 +9,8 @@ usage: ./do COMMAND
 
   run [-- OPTIONS]   build and start a broker; OPTIONS go to it (-- --help lists them)
   build              build/release/esker (the broker) and build/release/esk (the tool)
-  test [NAME]        build everything and run all tests, or those whose name has NAME in it
-  check              what CI runs: test, then format, clang-tidy, sanitizers, short fuzzing
+  test [NAME]        build everything and run the tests, or all whose name has NAME in it
+  check              what CI runs: test, then further tests, linters, sanitizers, short fuzzing
   bench NAME         run one benchmark of bench/
   fuzz TARGET [ARGS] fuzz one target of tests/fuzz until it fails or is stopped
   sim [SEED]         simulate: one seed, or 2,000 fresh ones
@@ -62,7 +62,8 @@ compile() {
 run_tests() {
     directory=$root/build/$1
     shift
-    ctest --test-dir "$directory" -j "$jobs" --output-on-failure --no-tests=error "$@"
+    # Tests wait for disks and deadlines about half of their time.
+    ctest --test-dir "$directory" -j "$((2 * jobs))" --output-on-failure --no-tests=error "$@"
 }
 
 # introduce OPTION...: what someone needs who starts a broker for the first time.

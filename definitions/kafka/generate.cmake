@@ -12,4 +12,4 @@ esk_generate(tools/kafka_assets.py "${kafka_assets}" atlas/assets.inc)
 add_test(NAME kafka.against_jars COMMAND Python3::Interpreter -B
     ${CMAKE_SOURCE_DIR}/tests/golden/kafka/make_vectors.py check)
 set_tests_properties(kafka.against_jars PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
-    LABELS network)
+    LABELS further)

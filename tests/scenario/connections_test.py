@@ -59,7 +59,7 @@ def test_a_name_stands_for_all_its_addresses(tmp_path):
     broker = Broker(tmp_path / "data", "--bind", "broker.test:0", wrapper=wrapper)
     broker.start()
     broker.wait_for_event("ready")
-    addresses = {line["address"] for line in broker.events("listening")}
+    addresses = {line["address"] for line in broker.events("listening", door="http")}
     port = broker.address.rpartition(":")[2]
     assert addresses == {f"127.0.0.2:{port}", f"127.0.0.3:{port}"}
     for host in ("127.0.0.2", "127.0.0.3"):

@@ -62,3 +62,6 @@ add_test(NAME sim.same_seed_same_run COMMAND esk_sim --scenario broker --twice 5
 add_test(NAME sim.mutations COMMAND esk_sim --mutations 4000)
 set_tests_properties(sim.journal_seeds sim.seeds sim.same_seed_same_run sim.mutations PROPERTIES
     TIMEOUT 1800 LABELS sim)
+# It tests the simulation, not the broker, and takes minutes.
+set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
+set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first
