@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The merge. Lanes stand in a heap; the first one gives its match, or is read if it has none. One
  * read is out at a time, and the job belongs to whoever works on it: the home loop, or the helper
- * that sifts the read. A call ends only behind a read that got on, so every call makes progress. */
+ * that sifts the read. Memory permitting, a call ends only behind a read that got on. */
 #include "broker/access/quotas.h"
 #include "broker/browse/lane_private.h"
 #include "broker/offsets/queries.h"
@@ -143,10 +143,13 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         finish(job, err);
         return;
     }
-    job->work_bytes += READ_WORK_BYTES;
-    for (uint32_t i = 0; i < consume->part_count; i++) {
-        job->work_bytes += consume->parts[i].size;
+    uint64_t bytes = esk_consume_bytes(consume);
+    if (job->browse->reserve && !job->browse->reserve(job->browse, bytes)) {
+        esk_consume_fini(consume);
+        finish(job, ESK_OK);
+        return;
     }
+    job->work_bytes += READ_WORK_BYTES + bytes;
     job->mail.run = sift_and_give;
     esk_post(job->home->broker->helpers, &job->mail);
 }

@@ -29,6 +29,9 @@ struct esk_browse {
     struct esk_slice key;      /* only records with it, its partition first; data NULL: any */
     struct esk_slice contains; /* only those with it in key, value or a header; size 0: any */
     uint32_t records_max;      /* at least 1 */
+    /* In the loop, before a read of that size is rendered. false: there is no memory for it; the
+     * call ends well with what it has, which may be no progress. NULL: the door has paid ahead. */
+    bool (*reserve)(struct esk_browse *browse, uint64_t read_bytes);
     /* Appends what the door makes of the walk's present record. On a helper; also for records that
      * are not given in the end. */
     void (*render)(const struct esk_browse *browse, const struct esk_consume_walk *walk,

@@ -118,12 +118,21 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
         if (walk->record.value.data == NULL && (walk->record.attributes & ESK_RECORD_CAME_EMPTY)) {
             walk->record.value = esk_slice_text("");
         }
+        walk->record_start = start;
         walk->is_first = false;
         walk->has_record = true;
         *found = true;
         return ESK_OK;
     }
     return ESK_OK;
+}
+
+uint64_t esk_consume_bytes(const struct esk_consume *consume) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < consume->part_count; i++) {
+        bytes += consume->parts[i].size;
+    }
+    return bytes;
 }
 
 bool esk_consume_is_compressed(const struct esk_consume *consume) {

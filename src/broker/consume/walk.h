@@ -17,6 +17,7 @@ struct esk_consume_walk {
     struct esk_batch_header batch;
     struct esk_record record;
     uint64_t record_offset;
+    const uint8_t *record_start; /* its encoding goes from here to iterator.at */
 
     /* The walk's own. */
     uint64_t bytes_left; /* of bytes_max */
@@ -39,7 +40,9 @@ void esk_consume_walk_end(struct esk_consume_walk *walk);
 enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
                                    struct esk_error *error);
 
-/* Whether any batch of it is compressed, so that walking it takes long. */
+/* The size of its parts. */
+uint64_t esk_consume_bytes(const struct esk_consume *consume);
+/* Whether any batch of it is compressed, so that no loop may walk it: see inflate.h. */
 bool esk_consume_is_compressed(const struct esk_consume *consume);
 
 #endif

@@ -201,12 +201,7 @@ static void queue(struct eski_es01_request *request) {
 }
 
 static void on_encoded(struct esk_mail *mail) {
-    struct eski_es01_request *request = ESK_CONTAINER(mail, struct eski_es01_request, mail);
-    if (request->result) {
-        eski_es01_fail(request, request->result, request->error.text);
-        return;
-    }
-    queue(request);
+    queue(ESK_CONTAINER(mail, struct eski_es01_request, mail));
 }
 
 static void answer_by_text(struct eski_es01_request *request, struct esk_buffer *text) {
@@ -234,31 +229,12 @@ static void encode_packed(struct eski_es01_request *request, struct esk_es01_def
     answer_by_text(request, &packed);
 }
 
-/* The same, as it is. */
-static void encode_plain(struct eski_es01_request *request) {
-    struct esk_buffer plain;
-    esk_buffer_init(&plain);
-    uint8_t *start = esk_buffer_grow(&plain, request->answer_bytes);
-    uint8_t *end = eski_es01_encode(request, start, start + request->answer_bytes);
-    plain.size = (size_t)(end - start);
-    ESK_ASSERT(plain.size == request->answer_bytes);
-    answer_by_text(request, &plain);
-}
-
 static void on_helper(struct esk_mail *mail) {
     struct eski_es01_request *request = ESK_CONTAINER(mail, struct eski_es01_request, mail);
-    request->result = ESK_OK;
-    if (request->is_to_measure) {
-        request->result = eski_es01_measure(request, &request->error);
-    }
-    if (request->result == ESK_OK && request->client->gzip) {
-        struct esk_buffer scratch;
-        esk_buffer_init(&scratch);
-        encode_packed(request, request->shard->es01->helper_deflater, &scratch);
-        esk_buffer_fini(&scratch);
-    } else if (request->result == ESK_OK) {
-        encode_plain(request);
-    }
+    struct esk_buffer scratch;
+    esk_buffer_init(&scratch);
+    encode_packed(request, request->shard->es01->helper_deflater, &scratch);
+    esk_buffer_fini(&scratch);
     eski_es01_request_back(request, on_encoded);
 }
 
@@ -279,11 +255,6 @@ void eski_es01_respond(struct eski_es01_request *request) {
     } else {
         encode_on_helper(request);
     }
-}
-
-void eski_es01_respond_measured(struct eski_es01_request *request) {
-    request->is_to_measure = true;
-    encode_on_helper(request);
 }
 
 void eski_es01_respond_text(struct eski_es01_request *request, bool is_packed) {

@@ -5,6 +5,7 @@
 #include "server/es01/wait_private.h"
 
 #include "base/assert.h"
+#include "broker/consume/inflate.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "runtime/loop.h"
@@ -86,12 +87,12 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         wait_for_records(request);
         return;
     }
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < consume->part_count; i++) {
-        bytes += consume->parts[i].size;
+    if (esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(request->shard->broker, consume);
+        return;
     }
-    bool is_compressed = esk_consume_is_compressed(consume);
-    if (is_compressed || request->client->gzip) {
+    uint64_t bytes = esk_consume_bytes(consume);
+    if (request->client->gzip) {
         bytes += consume->bytes_max; /* the helper makes the answer whole */
     }
     if (!eski_es01_request_charge(request, bytes)) {
@@ -100,10 +101,6 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         return;
     }
     request->answer = ESKI_ES01_ANSWER_RECORDS;
-    if (is_compressed) {
-        eski_es01_respond_measured(request);
-        return;
-    }
     err = eski_es01_measure(request, &error);
     if (err != ESK_OK) {
         eski_es01_fail(request, err, error.text);

@@ -166,8 +166,6 @@ void eski_es01_answer_error(struct eski_es01_client *client, uint32_t id, uint8_
                             enum esk_err err, const char *text);
 /* The answer of a request: kind and answer_bytes are set. It is gone, sooner or later. */
 void eski_es01_respond(struct eski_es01_request *request);
-/* As eski_es01_respond, of a consume that was not measured, since its batches are compressed. */
-void eski_es01_respond_measured(struct eski_es01_request *request);
 /* The same with the bytes of request->text. */
 void eski_es01_respond_text(struct eski_es01_request *request, bool is_packed);
 void eski_es01_fail(struct eski_es01_request *request, enum esk_err err, const char *text);

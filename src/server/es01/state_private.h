@@ -81,8 +81,7 @@ struct eski_es01_request {
     /* The answer. */
     enum eski_es01_answer answer;
     uint8_t answer_opcode;
-    bool is_packed;     /* answer_bytes are gzip already, or stay as they are */
-    bool is_to_measure; /* by the helper */
+    bool is_packed; /* answer_bytes are gzip already, or stay as they are */
     bool is_head_sent;
     bool is_lent;               /* the output has bytes of the consume's parts */
     uint64_t answer_bytes;      /* of its payload */

@@ -3,6 +3,7 @@
 #ifndef ESK_SERVER_HTTP_FAKE_RECORDS_TESTING_H
 #define ESK_SERVER_HTTP_FAKE_RECORDS_TESTING_H
 
+#include "broker/consume/inflate.h"
 #include "server/http/fake_broker_testing.h"
 
 static inline void produce_done(void *context, enum esk_err err) {
@@ -90,6 +91,12 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     pthread_mutex_unlock(&fake.mutex);
     answer_later(shard, consume, err, consume_done);
 }
+void esk_broker_inflate(struct esk_broker_shard *shard, struct esk_consume *consume) {
+    (void)shard;
+    (void)consume;
+    abort(); /* the fake stores nothing compressed */
+}
+
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume) {
     pthread_mutex_lock(&fake.mutex);
     assert_ptr_equal(fake.waiting, consume);

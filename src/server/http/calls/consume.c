@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Consume, from an offset or from a group's commit; both end in the same read. */
 #include "broker/access/quotas.h"
+#include "broker/consume/inflate.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/consume_encoder_private.h"
 #include "server/http/calls/from_time_private.h"
@@ -107,17 +108,17 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct consume_call *call = esk_request_call(request, sizeof *call);
     if (err) {
-        request->response.retry_after_s = err == ESK_ERR_THROTTLED ? consume->retry_after_s : 0;
+        request->response.retry_after_s = consume->retry_after_s;
         esk_respond_error(request, err, &consume->error);
+        return;
+    }
+    if (esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(request->broker, consume);
         return;
     }
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
     request->clean = clean;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < consume->part_count; i++) {
-        bytes += consume->parts[i].size;
-    }
-    if (!esk_request_charge(request, bytes)) {
+    if (!esk_request_charge(request, esk_consume_bytes(consume))) {
         return;
     }
     esk_respond_fill(request, fill_records);

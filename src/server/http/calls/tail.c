@@ -11,6 +11,7 @@
  * cuts a record. While a read is out (is_waiting) the request must stay: who wants to end it
  * cancels the read, and the end comes when that is back. */
 #include "broker/access/quotas.h"
+#include "broker/consume/inflate.h"
 #include "server/http/calls/consume_encoder_private.h"
 #include "server/http/calls/from_time_private.h"
 #include "server/http/calls/records_private.h"
@@ -151,10 +152,7 @@ static void cancel_read(struct esk_request *request) {
 static void keep(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_consume *consume = &call->consume;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < consume->part_count; i++) {
-        bytes += consume->parts[i].size;
-    }
+    uint64_t bytes = esk_consume_bytes(consume);
     if (!esk_request_take(request, bytes)) {
         call->err = esk_request_out_of_memory(&request->error);
         return;
@@ -168,6 +166,10 @@ static void keep(struct esk_request *request) {
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     struct tail_call *call = esk_request_call(request, sizeof *call);
+    if (esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(request->broker, consume);
+        return;
+    }
     if (err == ESK_ERR_THROTTLED && !call->is_over) {
         request->cancel = cancel_timer;
         call->timer.run = over_quota_passed;
@@ -312,7 +314,7 @@ static void begin_tail(struct esk_request *request) {
 }
 
 static void fail(struct esk_request *request, enum esk_err err, const struct esk_consume *consume) {
-    request->response.retry_after_s = err == ESK_ERR_THROTTLED ? consume->retry_after_s : 0;
+    request->response.retry_after_s = consume->retry_after_s;
     esk_respond_error(request, err, &consume->error);
 }
 
@@ -321,6 +323,10 @@ static void first_consumed(struct esk_consume *consume, enum esk_err err) {
     struct esk_request *request = request_of(consume);
     if (err) {
         fail(request, err, consume);
+        return;
+    }
+    if (esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(request->broker, consume);
         return;
     }
     keep(request);

@@ -5,7 +5,10 @@
  * The answer goes round: a browse, its events as the client takes them, and a pause if it reached
  * the end. Looking again costs no memory while nothing comes, as a waiting read for each of 10,000
  * partitions would. The events' `id` is the cursor. While a browse or a pause is out (is_waiting)
- * the request must stay. */
+ * the request must stay.
+ *
+ * Memory for rendering a read is charged beforehand. A tail that does not get it pauses, and reads
+ * again only once it has it; so many tails take turns at a large record. */
 #include "server/http/calls/records_private.h"
 
 #include "model/limits.h"
@@ -15,6 +18,9 @@
 #define COMMENT_NS UINT64_C(15000000000) /* keeps proxies from giving up */
 #define ID_BYTES_MAX 8000                /* a longer one could not come back in a header */
 #define RECORDS_PER_BROWSE 1000
+#define PAUSES_MAX 600 /* for memory, in a row: by then stalled clients have been dropped */
+#define GROWTH 6       /* of a control character in JSON */
+#define MEMORY_PARTS 8 /* at most one is charged beforehand: half of a shard's share */
 
 struct tail_call {
     struct esk_request *request;
@@ -23,7 +29,11 @@ struct tail_call {
     uint64_t pause_ns; /* before the next browse */
     uint64_t spoke_ns;
     uint64_t charged_bytes;
-    enum esk_err err; /* with request->error: the last event */
+    uint64_t awaited_bytes; /* a charge that was refused; 0: none */
+    uint64_t owed_bytes;    /* the request's own charge, which a refusal has ended */
+    uint32_t refusals;      /* in a row */
+    bool is_modest;         /* it waited in vain: only its reads are charged beforehand */
+    enum esk_err err;       /* with request->error: the last event */
 };
 
 static struct esk_loop *loop_of(const struct tail_call *call) {
@@ -72,6 +82,34 @@ static void render_event(const struct esk_browse *browse, const struct esk_consu
     esk_buffer_append_text(out, "\n\n");
 }
 
+/* Instead of what was charged before. false: now nothing is. */
+static bool charge(struct tail_call *call, uint64_t bytes) {
+    struct esk_request *request = call->request;
+    esk_broker_memory_give(request->broker, call->charged_bytes);
+    uint64_t own_bytes = request->charged_bytes + call->owed_bytes;
+    bool is_given = esk_request_take(request, call->owed_bytes + bytes);
+    call->owed_bytes = is_given ? 0 : own_bytes;
+    call->charged_bytes = is_given ? bytes : 0;
+    request->charged_bytes -= call->charged_bytes; /* given back with the events */
+    return is_given;
+}
+
+static bool charge_or_await(struct tail_call *call, uint64_t bytes) {
+    bool is_given = bytes <= call->charged_bytes || charge(call, bytes);
+    call->refusals = is_given ? 0 : call->refusals + 1;
+    call->is_modest |= call->refusals == PAUSES_MAX;
+    call->awaited_bytes = is_given || call->refusals == PAUSES_MAX ? 0 : bytes;
+    return is_given;
+}
+
+static bool reserve(struct esk_browse *browse, uint64_t read_bytes) {
+    struct tail_call *call = ESK_CONTAINER(browse, struct tail_call, look.browse);
+    const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
+    uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
+    uint64_t bytes = browse->records.size + (call->is_modest ? 1 : GROWTH) * read_bytes;
+    return charge_or_await(call, bytes < most ? bytes : most);
+}
+
 static void drop_events(struct tail_call *call) {
     esk_buffer_fini(&call->look.browse.records);
     esk_buffer_init(&call->look.browse.records);
@@ -93,6 +131,7 @@ static void keep_events(struct tail_call *call) {
         esk_buffer_append_text(&browse->records,
                                request->is_head_sent ? ": nothing new\n" : ": tail\n");
     } else {
+        drop_events(call);
         return;
     }
     if (browse->next.size <= ID_BYTES_MAX) {
@@ -101,10 +140,7 @@ static void keep_events(struct tail_call *call) {
     }
     esk_buffer_u8(&browse->records, '\n');
     call->spoke_ns = now_ns;
-    if (esk_request_take(request, browse->records.size)) {
-        call->charged_bytes = browse->records.size;
-        request->charged_bytes -= call->charged_bytes; /* given back with the events */
-    } else {
+    if (!charge(call, browse->records.size)) {
         drop_events(call);
         call->err = esk_request_out_of_memory(&request->error);
     }
@@ -144,6 +180,9 @@ static void cancel_pause(struct esk_request *request) {
 
 static void go_on(struct tail_call *call) {
     call->request->is_waiting = true;
+    if (call->pause_ns == 0 && !charge_or_await(call, call->awaited_bytes)) {
+        call->pause_ns = PAUSE_NS;
+    }
     if (call->pause_ns == 0) {
         esk_broker_browse(call->request->broker, &call->look.browse);
         return;
@@ -220,6 +259,7 @@ void eski_tail_run(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     request->clean = clean;
     call->timer.run = pause_over;
+    call->look.browse.reserve = reserve;
     call->look.browse.render = render_event;
     call->look.browse.done = first_browsed;
     esk_broker_browse(request->broker, &call->look.browse);

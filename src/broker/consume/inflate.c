@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A helper walks the consume and copies what it finds, each run of records behind the head of its
+ * batch. So only helpers hold a whole inflated batch, one each, and never for a slow client. */
+#include "broker/consume/inflate.h"
+#include "broker/shards/broker_private.h"
+
+#include "base/assert.h"
+#include "model/limits.h"
+
+#include <stdlib.h>
+
+#define COPY_BYTES_FIRST 4096
+/* Then no record follows. bytes_max is no bound: it does not count empty headers. */
+#define COPY_BYTES_MAX ESK_INFLATED_BYTES_MAX
+
+struct job {
+    struct esk_mail mail;
+    struct esk_broker_shard *home;
+    struct esk_consume *consume;
+    uint64_t counted_bytes; /* of the stored batches, while they wait for a helper */
+    enum esk_err err;
+};
+
+struct copy {
+    struct esk_block *block;
+    uint32_t head_position; /* of its last batch */
+    uint32_t record_count;  /* of the same */
+};
+
+static void append(struct copy *copy, const uint8_t *bytes, uint32_t size) {
+    if (copy->block->capacity - copy->block->size < size) {
+        copy->block = esk_block_grow(copy->block, 2 * copy->block->size + size);
+    }
+    memcpy(copy->block->data + copy->block->size, bytes, size);
+    copy->block->size += size;
+}
+
+/* It has no records yet, and ends at its base offset. */
+static void begin_batch(struct copy *copy, const struct esk_batch_header *like) {
+    uint8_t head[ESK_BATCH_HEADER_BYTES] = {[ESK_BATCH_AT_MAGIC] = ESK_BATCH_MAGIC};
+    esk_batch_patch(head, like->base_offset, like->leader_epoch);
+    esk_store_u32(head + ESK_BATCH_AT_LENGTH, ESK_BATCH_HEADER_BYTES - ESK_BATCH_LENGTH_BYTES);
+    esk_store_u16(head + ESK_BATCH_AT_ATTRIBUTES,
+                  (uint16_t)(like->attributes & ~ESK_BATCH_CODEC_MASK));
+    esk_store_u64(head + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)like->base_timestamp_ms);
+    esk_store_u64(head + ESK_BATCH_AT_MAX_TIMESTAMP, (uint64_t)like->max_timestamp_ms);
+    copy->head_position = copy->block->size;
+    copy->record_count = 0;
+    append(copy, head, sizeof head);
+}
+
+static void add_record(struct copy *copy, const struct esk_consume_walk *walk) {
+    append(copy, walk->record_start, (uint32_t)(walk->iterator.at - walk->record_start));
+    uint8_t *head = copy->block->data + copy->head_position;
+    esk_store_u32(head + ESK_BATCH_AT_LENGTH,
+                  copy->block->size - copy->head_position - ESK_BATCH_LENGTH_BYTES);
+    esk_store_u32(head + ESK_BATCH_AT_LAST_DELTA, (uint32_t)walk->record.offset_delta);
+    esk_store_u32(head + ESK_BATCH_AT_RECORD_COUNT, ++copy->record_count);
+}
+
+static enum esk_err copy_records(struct esk_consume *consume, struct copy *copy) {
+    struct esk_consume_walk walk;
+    int64_t base_offset = -1;
+    bool found;
+    enum esk_err err;
+    esk_consume_walk_begin(&walk, consume);
+    while ((err = esk_consume_walk_next(&walk, &found, &consume->error)) == ESK_OK && found &&
+           copy->block->size < COPY_BYTES_MAX) {
+        if (walk.batch.base_offset != base_offset) {
+            base_offset = walk.batch.base_offset;
+            begin_batch(copy, &walk.batch);
+        }
+        add_record(copy, &walk);
+    }
+    /* An empty one takes the next walk as far as this one got: over what compaction removed. */
+    begin_batch(copy, &(struct esk_batch_header){.base_offset = (int64_t)walk.next_offset - 1});
+    esk_consume_walk_end(&walk);
+    return err;
+}
+
+static void job_back(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_consume *consume = job->consume;
+    enum esk_err err = job->err;
+    if (err) {
+        esk_consume_fini(consume);
+    }
+    esk_broker_memory_give(job->home, job->counted_bytes);
+    eski_operation_end(job->home);
+    free(job);
+    consume->done(consume, err);
+}
+
+/* On a helper. */
+static void job_run(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_consume *consume = job->consume;
+    struct copy copy = {.block = esk_block_create(COPY_BYTES_FIRST)};
+    job->err = copy_records(consume, &copy);
+    esk_consume_fini(consume);
+    uint32_t size = copy.block->size; /* what doors charge, so it keeps no more */
+    consume->parts = esk_alloc(sizeof *consume->parts);
+    consume->parts[0] = (struct esk_consume_part){esk_block_grow(copy.block, size), 0, size};
+    consume->part_count = 1;
+    eski_post(job->home, mail, job_back);
+}
+
+void esk_broker_inflate(struct esk_broker_shard *shard, struct esk_consume *consume) {
+    ESK_ASSERT(consume->part_count > 0);
+    struct job *job = esk_alloc_zeroed(1, sizeof *job);
+    job->home = shard;
+    job->consume = consume;
+    eski_operation_begin(shard);
+    if (atomic_load(&shard->memory_used) > shard->broker->memory_share) {
+        consume->retry_after_s = 1;
+        job->err = esk_fail(&consume->error, ESK_ERR_UNAVAILABLE,
+                            "the broker's memory for requests is in use; try again");
+        eski_post(shard, &job->mail, job_back);
+        return;
+    }
+    job->counted_bytes = esk_consume_bytes(consume);
+    esk_broker_memory_count(shard, job->counted_bytes);
+    job->mail.run = job_run;
+    esk_post(shard->broker->helpers, &job->mail);
+}
