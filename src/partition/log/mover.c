@@ -117,7 +117,6 @@ enum esk_err eski_mover_conclude(struct eski_move *move) {
     } else if (err == ESK_OK) {
         shard->mover.stuck = false;
         shard->mover.told_ns = 0;
-        shard->mover.trim_due = true;
         if (checkpoint && !shard->failed) {
             append_checkpoint(partition, &state);
         }
@@ -133,7 +132,9 @@ static void move_done(struct esk_mail *mail) {
     struct esk_partition *partition = eski_move_partition(move);
     struct esk_shard *shard = partition->shard;
     shard->mover.moving = false;
-    eski_mover_conclude(move);
+    if (eski_mover_conclude(move) == ESK_OK) {
+        shard->mover.trim_due = true; /* not by a range, which does not pass the writer's queue */
+    }
     eski_partition_release(partition);
     eski_shard_settle(shard);
 }
