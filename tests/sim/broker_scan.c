@@ -149,6 +149,9 @@ static void scan_read(struct esk_consume *consume, enum esk_err err) {
     }
     bs->scan_start = consume->start_offset;
     bc_check_parts(bs, topic, consume, &next);
+    if (consume->part_count == 0) { /* a consume steps over a gap that only older logs may have */
+        next = bs->scan_offset > consume->start_offset ? bs->scan_offset : consume->start_offset;
+    }
     bool at_end = next >= consume->high_watermark; /* some batch reaches it, also when compacted */
     if (!at_end && consume->part_count == 0) {
         sim_run_fail(bs->run, "%s/%u: nothing at %" PRIu64 " of %" PRIu64, topic->name,
