@@ -13,7 +13,7 @@ from lib import Run
 
 def main() -> int:
     title = "200 MB through produce, export, import, backup and restore"
-    with Run(title, rounds=1) as run:  # type: ignore[no-untyped-call, unused-ignore]
+    with Run(title, rounds=1) as run:
         line = json.dumps({"user": {"id": "%07d"}, "event": "checkout", "note": "x" * 139}) + "\n"
         data = "".join(line % i for i in range(20_000 if run.quick else 1_000_000)).encode()
         began = time.monotonic()

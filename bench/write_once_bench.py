@@ -97,7 +97,7 @@ class Bench:
                 figures = self.end(self.start(broker, binary_server=address, **shape))
                 self.run.end_bare(bare)
                 return figures
-            used: Any = Process(broker.pid)  # type: ignore[no-untyped-call]
+            used: Any = Process(broker.pid)
             before = self.disk.transferred_bytes()[1]
             figures = (self.over_kafka(broker, partitions) if kafka
                        else self.end(self.start(broker, **shape)))
@@ -154,7 +154,7 @@ def large(bench: Bench, kafka: bool = False) -> None:
 def frames(bench: Bench) -> None:
     """Kafka leaves its writes to the kernel's threads, which a cgroup may not hold."""
     case = types.SimpleNamespace(partitions=16, **FRAMES)
-    kafka: Any = Kafka(TOOLS, bench.run.folder / "kafka", False)  # type: ignore[no-untyped-call]
+    kafka: Any = Kafka(TOOLS, bench.run.folder / "kafka", False)
 
     def measure(who: str) -> Figures:
         if who != KAFKA:
@@ -263,7 +263,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main() -> int:
-    run: Any = Run("large batches, written once",  # type: ignore[no-untyped-call]
+    run: Any = Run("large batches, written once",
                    seconds=10, add_options=add_options)
     with contextlib.ExitStack() as disks, run:
         for name in run.arguments.disks:
