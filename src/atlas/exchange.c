@@ -70,7 +70,7 @@ static bool reads_as(struct eski_capture *c, struct eski_stream *stream, uint64_
     return esk_atlas_walk(&input, &visitor, NULL) && !odd;
 }
 
-static bool has_request_head(const uint8_t *head, struct esk_atlas_input *input) {
+static bool read_request_head(const uint8_t *head, struct esk_atlas_input *input) {
     return (int32_t)esk_load_u32(head) >= ESKI_REQUEST_HEAD_BYTES &&
            eski_request_named(head, input);
 }
@@ -82,7 +82,7 @@ static bool proves_request(struct eski_capture *c, const struct side *side, uint
     struct esk_atlas_input following;
     uint8_t next[REQUEST_BYTES_MIN];
     uint32_t size = esk_load_u32(head);
-    if (!has_request_head(head, &input) || size > run_end - position - ESKI_FRAME_SIZE_BYTES)
+    if (!read_request_head(head, &input) || size > run_end - position - ESKI_FRAME_SIZE_BYTES)
         return false;
     if ((size > SMALL_BYTES || side->is_judged) && !eski_stream_is_segment(stream, position))
         return false;
@@ -93,7 +93,7 @@ static bool proves_request(struct eski_capture *c, const struct side *side, uint
         input.message->api_key == ESKI_SASL_HANDSHAKE_KEY)
         return true;
     eski_stream_copy(stream, c->file.data, position + size, next, sizeof(next));
-    return has_request_head(next, &following);
+    return read_request_head(next, &following);
 }
 
 static void read_requests(struct exchange *e, uint64_t place);
@@ -214,7 +214,7 @@ static bool find_frame(struct exchange *e, struct side *side) {
 /* --- frames --- */
 
 /* Whether what begins here is a request of a known kind, or the answer to one that waits. */
-static bool has_known_head(struct exchange *e, const struct side *side, uint64_t position) {
+static bool probe_known_head(struct exchange *e, const struct side *side, uint64_t position) {
     struct eski_stream *stream = side->stream;
     uint8_t head[REQUEST_BYTES_MIN];
     struct esk_atlas_input input;
@@ -223,7 +223,7 @@ static bool has_known_head(struct exchange *e, const struct side *side, uint64_t
         return false;
     eski_stream_copy(stream, e->capture->file.data, position, head, size);
     if (side->is_client)
-        return has_request_head(head, &input);
+        return read_request_head(head, &input);
     read_requests(e, eski_stream_place(stream, position));
     return (int32_t)esk_load_u32(head) >= ESKI_RESPONSE_HEAD_BYTES &&
            eski_pairs_find(&e->capture->pairs, (int32_t)esk_load_u32(head + 4)) != NULL;
@@ -235,7 +235,7 @@ static bool accept_or_skip_frame(struct exchange *e, struct side *side, uint64_t
     int32_t size = (int32_t)esk_load_u32(start);
     unsigned long long at = side->at - side->stream->begin;
     if (left >= ESKI_FRAME_SIZE_BYTES + head && size >= (int32_t)head &&
-        ((uint64_t)size <= left - ESKI_FRAME_SIZE_BYTES || has_known_head(e, side, side->at)))
+        ((uint64_t)size <= left - ESKI_FRAME_SIZE_BYTES || probe_known_head(e, side, side->at)))
         return true;
     show_answered(e);
     if (left < ESKI_FRAME_SIZE_BYTES + head) {
@@ -263,7 +263,7 @@ static void name_request(struct exchange *e, struct side *side, const uint8_t *s
     struct esk_atlas_input input;
     if (side->has_tokens) {
         frame->is_token =
-            frame->captured < REQUEST_BYTES_MIN || !has_request_head(start, &input) ||
+            frame->captured < REQUEST_BYTES_MIN || !read_request_head(start, &input) ||
             (frame->captured == frame->size &&
              !reads_as(e->capture, side->stream, frame->position, frame->size, input));
         if (frame->is_token)
@@ -290,7 +290,7 @@ static void take_frame(struct exchange *e, struct side *side, uint64_t left, con
         frame->is_token = size < sizeof(uint64_t);
     side->at += size;
     if (left < size)
-        side->is_sure = has_known_head(e, side, side->at);
+        side->is_sure = probe_known_head(e, side, side->at);
 }
 
 static bool next_frame(struct exchange *e, struct side *side, struct eski_captured_frame *frame) {

@@ -56,7 +56,8 @@ void esk_map_fini(struct esk_map *map) {
 }
 
 /* The slot that has the key, or NULL. */
-static struct esk_map_slot *find(const struct esk_map *map, struct esk_slice key, uint64_t hash) {
+static struct esk_map_slot *find_slot(const struct esk_map *map, struct esk_slice key,
+                                      uint64_t hash) {
     if (!map->capacity) {
         return NULL;
     }
@@ -97,14 +98,14 @@ static void rehash(struct esk_map *map) {
 }
 
 void *esk_map_get(const struct esk_map *map, struct esk_slice key) {
-    const struct esk_map_slot *slot = find(map, key, XXH3_64bits(key.data, key.size));
+    const struct esk_map_slot *slot = find_slot(map, key, XXH3_64bits(key.data, key.size));
     return slot ? slot->value : NULL;
 }
 
 void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value) {
     ESK_ASSERT(value != NULL);
     uint64_t hash = XXH3_64bits(key.data, key.size);
-    struct esk_map_slot *slot = find(map, key, hash);
+    struct esk_map_slot *slot = find_slot(map, key, hash);
     if (slot) {
         void *replaced = slot->value;
         slot->value = value;
@@ -125,7 +126,7 @@ void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value) {
 }
 
 void *esk_map_remove(struct esk_map *map, struct esk_slice key) {
-    struct esk_map_slot *slot = find(map, key, XXH3_64bits(key.data, key.size));
+    struct esk_map_slot *slot = find_slot(map, key, XXH3_64bits(key.data, key.size));
     if (!slot) {
         return NULL;
     }

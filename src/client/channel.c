@@ -32,7 +32,7 @@ void eski_channel_fini(struct eski_channel *channel) {
 }
 
 /* GnuTLS's function to send: never waits. */
-static ssize_t keep(gnutls_transport_ptr_t context, const void *bytes, size_t size) {
+static ssize_t keep_encrypted(gnutls_transport_ptr_t context, const void *bytes, size_t size) {
     struct eski_channel *channel = context;
     esk_buffer_append(&channel->sealed, bytes, size);
     return (ssize_t)size;
@@ -118,7 +118,7 @@ static bool begin_tls(struct eski_channel *channel) {
     gnutls_transport_set_int(channel->session, channel->fd);
     gnutls_transport_set_ptr2(channel->session, (gnutls_transport_ptr_t)(intptr_t)channel->fd,
                               channel);
-    gnutls_transport_set_push_function(channel->session, keep);
+    gnutls_transport_set_push_function(channel->session, keep_encrypted);
     channel->state = ESKI_CHANNEL_TLS;
     return true;
 }

@@ -26,7 +26,7 @@ void esk_client_close(struct esk_client *client) {
     }
 }
 
-static void take(void *context, const struct esk_pipeline_answer *answer) {
+static void take_answer(void *context, const struct esk_pipeline_answer *answer) {
     struct esk_client *client = context;
     client->is_done = true;
     client->code = answer->code;
@@ -44,7 +44,7 @@ static void take(void *context, const struct esk_pipeline_answer *answer) {
 }
 
 /* Waits for the answer to what was submitted, when that went well. */
-static enum esk_client_code finish(struct esk_client *client, enum esk_client_code code) {
+static enum esk_client_code finish_call(struct esk_client *client, enum esk_client_code code) {
     while (code == ESK_CLIENT_OK && !client->is_done) {
         (void)esk_pipeline_wait(client->pipeline, INT32_MAX);
     }
@@ -73,8 +73,9 @@ enum esk_client_code esk_client_produce_with_headers(struct esk_client *client, 
                                                      struct esk_client_error *error) {
     begin_call(client, error);
     client->written = written;
-    return finish(client, esk_pipeline_produce_with_headers(client->pipeline, topic, records,
-                                                            headers, count, take, client, error));
+    return finish_call(client,
+                       esk_pipeline_produce_with_headers(client->pipeline, topic, records, headers,
+                                                         count, take_answer, client, error));
 }
 
 enum esk_client_code esk_client_consume(struct esk_client *client, const char *topic,
@@ -83,8 +84,9 @@ enum esk_client_code esk_client_consume(struct esk_client *client, const char *t
                                         struct esk_client_error *error) {
     begin_call(client, error);
     client->batch = batch;
-    return finish(client, esk_pipeline_consume(client->pipeline, topic, partition, offset,
-                                               max_records, max_bytes, take, client, error));
+    return finish_call(client,
+                       esk_pipeline_consume(client->pipeline, topic, partition, offset, max_records,
+                                            max_bytes, take_answer, client, error));
 }
 
 enum esk_client_code esk_client_fetch(struct esk_client *client, const struct esk_client_read *read,
@@ -92,7 +94,8 @@ enum esk_client_code esk_client_fetch(struct esk_client *client, const struct es
                                       struct esk_client_error *error) {
     begin_call(client, error);
     client->batch = batch;
-    return finish(client, esk_pipeline_fetch(client->pipeline, read, take, client, error));
+    return finish_call(client,
+                       esk_pipeline_fetch(client->pipeline, read, take_answer, client, error));
 }
 
 void eski_client_keep_answer(struct esk_client *client, struct esk_buffer *kept) {
@@ -112,8 +115,8 @@ void eski_client_keep_answer(struct esk_client *client, struct esk_buffer *kept)
 enum esk_client_code esk_client_ping(struct esk_client *client, struct esk_client_error *error) {
     static const char payload[] = "ping";
     begin_call(client, error);
-    return finish(client, esk_pipeline_ping(client->pipeline, payload, sizeof(payload) - 1, take,
-                                            client, error));
+    return finish_call(client, esk_pipeline_ping(client->pipeline, payload, sizeof(payload) - 1,
+                                                 take_answer, client, error));
 }
 
 /* --- queries --- */
@@ -122,8 +125,8 @@ enum esk_client_code eski_client_ask(struct esk_client *client, const struct esk
                                      const struct esk_es01_row *rows, struct esk_es01_query *reply,
                                      struct esk_client_error *error) {
     begin_call(client, error);
-    enum esk_client_code code =
-        finish(client, eski_pipeline_query(client->pipeline, query, rows, take, client, error));
+    enum esk_client_code code = finish_call(
+        client, eski_pipeline_query(client->pipeline, query, rows, take_answer, client, error));
     if (code == ESK_CLIENT_OK) {
         enum esk_err err = esk_es01_query_parse(query->opcode | 0x80, client->reply, reply, NULL);
         ESK_ASSERT(err == ESK_OK); /* the pipeline saw to it */
@@ -164,8 +167,8 @@ enum esk_client_code esk_client_commit(struct esk_client *client, const char *gr
                                        const char *topic, uint32_t partition, uint64_t offset,
                                        struct esk_client_error *error) {
     begin_call(client, error);
-    return finish(client, esk_pipeline_commit(client->pipeline, group, topic, partition, offset,
-                                              take, client, error));
+    return finish_call(client, esk_pipeline_commit(client->pipeline, group, topic, partition,
+                                                   offset, take_answer, client, error));
 }
 
 enum esk_client_code esk_client_committed(struct esk_client *client, const char *group,

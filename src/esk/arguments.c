@@ -113,8 +113,8 @@ static enum esk_err set_value(struct esk_tool_value *value, const struct esk_too
 }
 
 /* `size` bytes of what was given, two dashes and a name, name the option. */
-static const struct esk_tool_option *find(const struct esk_tool_command *command, const char *given,
-                                          size_t size, unsigned *index) {
+static const struct esk_tool_option *find_option(const struct esk_tool_command *command,
+                                                 const char *given, size_t size, unsigned *index) {
     const struct esk_tool_option *option;
     for (*index = 0; (option = option_at(command, *index)); ++*index) {
         if (strlen(option->name) == size - 2 && strncmp(option->name, given + 2, size - 2) == 0) {
@@ -174,7 +174,7 @@ static enum esk_err take_value(struct esk_arguments *arguments,
     const char *text = attached ? attached : argv[++*at];
     if (strcmp(option->name, "key") == 0 && text[0] == '.') { /* no secret begins so */
         static const char field[] = "--key-field";
-        option = find(arguments->command, field, strlen(field), &index);
+        option = find_option(arguments->command, field, strlen(field), &index);
     }
     return option ? set_value(&arguments->values[index], option, text, error)
                   : esk_fail(error, ESK_ERR_INVALID, "--key: a field is for esk produce only");
@@ -219,7 +219,7 @@ static enum esk_err read_option(struct esk_arguments *arguments, int argc, char 
     const char *equals = strchr(given, '=');
     size_t size = equals ? (size_t)(equals - given) : strlen(given);
     unsigned index;
-    const struct esk_tool_option *option = find(arguments->command, given, size, &index);
+    const struct esk_tool_option *option = find_option(arguments->command, given, size, &index);
     if (!option) {
         return unknown_option(arguments->command, given, size, error);
     }
@@ -253,7 +253,7 @@ static const char *find_command(struct esk_arguments *arguments, int argc, char 
         }
         unsigned index;
         const struct esk_tool_option *option =
-            argv[i][1] == '-' ? find(NULL, argv[i], strlen(argv[i]), &index) : NULL;
+            argv[i][1] == '-' ? find_option(NULL, argv[i], strlen(argv[i]), &index) : NULL;
         i += option && option->type != ESK_TOOL_FLAG;
     }
     if (found) {

@@ -139,7 +139,7 @@ static int run(struct esk_session *session, struct esk_load *load) {
 /* --- produce --- */
 
 /* Whether nobody answers at --server, so that --binary goes on without knowing the topic. */
-static bool is_without_http(struct esk_session *session) {
+static bool probe_http_absent(struct esk_session *session) {
     if (!esk_arguments_number(session->arguments, "binary")) {
         return false;
     }
@@ -172,7 +172,7 @@ static int ensure_topic(struct esk_session *session, const char *topic, uint32_t
     esk_buffer_init(&body);
     struct esk_json_writer writer = esk_json_writer(&body);
     *count = (uint32_t)esk_arguments_number(session->arguments, "partitions");
-    if (is_without_http(session)) {
+    if (probe_http_absent(session)) {
         return ESK_EXIT_DONE;
     }
     esk_json_open_object(&writer);
@@ -308,7 +308,7 @@ int esk_bench_consume(struct esk_session *session) {
     const char *topic = esk_arguments_text(arguments, "topic");
     uint32_t partitions = 1;
     int code = ESK_EXIT_DONE;
-    if (!is_without_http(session)) {
+    if (!probe_http_absent(session)) {
         code = count_partitions(session, topic, &partitions);
     }
     if (code != ESK_EXIT_DONE) {

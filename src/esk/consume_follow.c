@@ -63,7 +63,7 @@ static void advance(struct following *following, struct follower *follower) {
     follower->is_done = consuming->readings[follower->reading].is_stopped;
 }
 
-static int take(struct following *following, struct follower *follower) {
+static int take_records(struct following *following, struct follower *follower) {
     struct eski_consuming *consuming = following->consuming;
     const struct esk_http_answer *answer = &follower->client.answer;
     if (esk_http_client_receive(&follower->client, follower->wait_ms, &following->error) !=
@@ -112,7 +112,7 @@ static int turn(struct following *following) {
     int code = pollers[count + 1].revents ? ESKI_CONSUME_OUTDATED : ESK_EXIT_DONE;
     for (size_t i = 0; i < count && code == ESK_EXIT_DONE && following->consuming->left; i++) {
         if (pollers[i].revents && esk_http_client_read_ahead(&following->followers[i].client)) {
-            code = take(following, &following->followers[i]);
+            code = take_records(following, &following->followers[i]);
         }
     }
     return code;

@@ -32,7 +32,7 @@ static uint64_t now_ms(void) {
 }
 
 /* GnuTLS's function to send: never waits. */
-static ssize_t keep(gnutls_transport_ptr_t context, const void *bytes, size_t size) {
+static ssize_t keep_encrypted(gnutls_transport_ptr_t context, const void *bytes, size_t size) {
     struct esk_http_sealed *sealed = context;
     esk_buffer_append(&sealed->bytes, bytes, size);
     return (ssize_t)size;
@@ -81,7 +81,7 @@ static enum esk_err begin_tls(struct esk_http_stream *stream, const struct esk_h
     gnutls_transport_set_int(stream->session, stream->fd);
     gnutls_transport_set_ptr2(stream->session, (gnutls_transport_ptr_t)(intptr_t)stream->fd,
                               stream->sealed);
-    gnutls_transport_set_push_function(stream->session, keep);
+    gnutls_transport_set_push_function(stream->session, keep_encrypted);
     return ESK_OK;
 }
 

@@ -131,7 +131,7 @@ static enum esk_err look(struct esk_lines *lines, struct esk_slice line, bool ha
 }
 
 /* Takes off what editors add to the lines of a text. false: nothing is left of the last one. */
-static bool clean(struct esk_slice *line, bool has_end) {
+static bool clean_line(struct esk_slice *line, bool has_end) {
     size_t mark = esk_text_mark_size(*line);
     *line = esk_slice(line->data + mark, line->size - mark);
     if (line->size && line->data[line->size - 1] == '\r') {
@@ -142,8 +142,8 @@ static bool clean(struct esk_slice *line, bool has_end) {
 }
 
 /* Takes a line of the buffer; ESK_LINES_WAIT: there is no whole one. */
-static enum esk_lines_state take(struct esk_lines *lines, struct esk_slice *line,
-                                 struct esk_error *error) {
+static enum esk_lines_state hand_out_line(struct esk_lines *lines, struct esk_slice *line,
+                                          struct esk_error *error) {
     struct esk_buffer *buffer = &lines->buffer;
     size_t left = buffer->size - lines->scanned;
     const uint8_t *end = left ? memchr(buffer->data + lines->scanned, '\n', left) : NULL;
@@ -159,7 +159,7 @@ static enum esk_lines_state take(struct esk_lines *lines, struct esk_slice *line
     }
     lines->position += line->size + (end != NULL);
     lines->begin = lines->scanned = stop + (end != NULL);
-    if (lines->is_text && !clean(line, end != NULL)) {
+    if (lines->is_text && !clean_line(line, end != NULL)) {
         return ESK_LINES_WAIT;
     }
     lines->number++;
@@ -177,7 +177,7 @@ enum esk_lines_state esk_lines_next(struct esk_lines *lines, bool blocks, struct
                 return ESK_LINES_FAILED;
             }
         }
-        enum esk_lines_state state = take(lines, line, error);
+        enum esk_lines_state state = hand_out_line(lines, line, error);
         if (state != ESK_LINES_WAIT) {
             return state;
         }

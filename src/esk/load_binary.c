@@ -10,7 +10,7 @@
 
 #define EVENTS_MAX 256
 
-static void take(void *context, const struct esk_pipeline_answer *answer);
+static void take_answer(void *context, const struct esk_pipeline_answer *answer);
 
 static void add_idle(struct eski_load_thread *thread, struct eski_load_request *request) {
     uint32_t at = (thread->idle_first + thread->idle_count++) % thread->request_count;
@@ -32,11 +32,11 @@ static void submit(struct eski_load_thread *thread, struct eski_load_request *re
         size_t variant = request->variant++ % load->variant_count;
         code = esk_pipeline_produce(pipeline, load->topic,
                                     load->records + variant * load->records_per_request,
-                                    load->records_per_request, take, request, &error);
+                                    load->records_per_request, take_answer, request, &error);
     } else {
         code = esk_pipeline_consume(pipeline, load->topic, request->variant % load->partitions,
-                                    request->offset, load->max_records, load->max_bytes, take,
-                                    request, &error);
+                                    request->offset, load->max_records, load->max_bytes,
+                                    take_answer, request, &error);
     }
     if (code != ESK_CLIENT_OK) {
         thread->busy--;
@@ -76,7 +76,7 @@ static void count(struct eski_load_thread *thread, struct eski_load_request *req
     eski_load_count(thread, request->due_ns, thread->now_ns, records, bytes);
 }
 
-static void take(void *context, const struct esk_pipeline_answer *answer) {
+static void take_answer(void *context, const struct esk_pipeline_answer *answer) {
     struct eski_load_request *request = context;
     struct eski_load_thread *thread = request->thread;
     if (thread->is_over) {

@@ -21,7 +21,7 @@ uint64_t esk_steady_ns(void) {
 }
 
 /* Moves behind the part, when it is there. */
-static bool take(const char **at, const char *format, struct tm *parts) {
+static bool take_formatted(const char **at, const char *format, struct tm *parts) {
     const char *rest = strptime(*at, format, parts);
     *at = rest ? rest : *at;
     return rest != NULL;
@@ -41,13 +41,14 @@ static bool read_date(const char *at, int64_t *ms) {
     struct tm parts = {.tm_isdst = -1};
     struct tm zone = {0};
     int fraction_ms = 0;
-    if (strspn(at, "0123456789") != 4 || !take(&at, "%Y-%m-%d", &parts)) {
+    if (strspn(at, "0123456789") != 4 || !take_formatted(&at, "%Y-%m-%d", &parts)) {
         return false;
     }
-    if ((take(&at, "T%H:%M", &parts) || take(&at, " %H:%M", &parts)) && take(&at, ":%S", &parts)) {
+    if ((take_formatted(&at, "T%H:%M", &parts) || take_formatted(&at, " %H:%M", &parts)) &&
+        take_formatted(&at, ":%S", &parts)) {
         fraction_ms = take_fraction_ms(&at);
     }
-    bool has_zone = take(&at, "%z", &zone);
+    bool has_zone = take_formatted(&at, "%z", &zone);
     int day = parts.tm_mday;
     int64_t seconds = has_zone ? timegm(&parts) - zone.tm_gmtoff : mktime(&parts);
     *ms = seconds < 0 ? 0 : seconds * 1000 + fraction_ms;

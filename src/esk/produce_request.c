@@ -30,7 +30,7 @@ void esk_produce_request_clear(struct esk_produce_request *request) {
     request->is_text = true;
 }
 
-static struct esk_slice keep(struct esk_produce_request *request, struct esk_slice bytes) {
+static struct esk_slice keep_bytes(struct esk_produce_request *request, struct esk_slice bytes) {
     return bytes.size ? esk_arena_copy(&request->arena, bytes)
                       : esk_slice(bytes.data ? "" : NULL, 0);
 }
@@ -53,8 +53,8 @@ static void keep_headers(struct esk_produce_request *request, struct esk_tool_re
     record->headers = esk_arena_alloc_array(
         &request->arena, record->header_count + request->header_count, sizeof(*given));
     for (size_t i = 0; i < record->header_count; i++) {
-        record->headers[i].name = keep(request, given[i].name);
-        record->headers[i].value = keep(request, given[i].value);
+        record->headers[i].name = keep_bytes(request, given[i].name);
+        record->headers[i].value = keep_bytes(request, given[i].value);
     }
     for (uint32_t i = 0; i < request->header_count; i++) {
         insert_header(record, request->headers[i]);
@@ -69,8 +69,8 @@ void esk_produce_request_add(struct esk_produce_request *request,
             esk_realloc(request->records, request->record_capacity * sizeof(*request->records));
     }
     struct esk_tool_record copy = *record;
-    copy.key = keep(request, copy.key);
-    copy.value = keep(request, copy.value);
+    copy.key = keep_bytes(request, copy.key);
+    copy.value = keep_bytes(request, copy.value);
     if (copy.header_count || request->header_count) {
         keep_headers(request, &copy);
     }

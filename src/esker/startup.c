@@ -353,7 +353,7 @@ static void note_expiry(struct startup *startup) {
     esk_counter_set(&startup->certificate_expiry_ns, until_ms * 1000000);
 }
 
-static enum esk_err start(struct startup *startup, struct esk_error *error) {
+static enum esk_err start_program(struct startup *startup, struct esk_error *error) {
     enum esk_err err = make_platform(startup, error);
     if (err != ESK_OK) {
         return err;
@@ -454,7 +454,7 @@ static void end(struct startup *startup) {
 int esk_startup_run(const struct esk_options *options, const struct esk_log *log) {
     struct startup startup = {.options = options, .log = log};
     struct esk_error error = {0};
-    enum esk_err err = start(&startup, &error);
+    enum esk_err err = start_program(&startup, &error);
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);
         esk_stop_on_day(on_day, &startup);

@@ -37,7 +37,7 @@ static const struct esk_group_topic *topic_of(const struct drafts *drafts,
                : &drafts->old->topics[drafts->old->members[draft->old_position].topics[i]];
 }
 
-static struct draft *find(const struct drafts *drafts, uint64_t id) {
+static struct draft *find_draft(const struct drafts *drafts, uint64_t id) {
     uint32_t at = esk_membership_find(drafts->old, id);
     if (at == drafts->old->member_count) {
         while (at < drafts->count && drafts->items[at].id != id) {
@@ -48,7 +48,7 @@ static struct draft *find(const struct drafts *drafts, uint64_t id) {
 }
 
 static void join(struct drafts *drafts, struct esk_group_edit *edit) {
-    struct draft *draft = edit->member_id == 0 ? NULL : find(drafts, edit->member_id);
+    struct draft *draft = edit->member_id == 0 ? NULL : find_draft(drafts, edit->member_id);
     if (draft != NULL && !esk_group_member_fits(draft->owner, edit->owner)) {
         edit->err = ESK_ERR_FORBIDDEN;
         return;
@@ -59,7 +59,7 @@ static void join(struct drafts *drafts, struct esk_group_edit *edit) {
             return;
         }
         uint64_t id = edit->fresh_id;
-        while (id == 0 || find(drafts, id) != NULL ||
+        while (id == 0 || find_draft(drafts, id) != NULL ||
                esk_membership_find(drafts->old, id) < drafts->old->member_count) {
             id++;
         }
@@ -72,7 +72,7 @@ static void join(struct drafts *drafts, struct esk_group_edit *edit) {
 }
 
 static void leave(struct drafts *drafts, struct esk_group_edit *edit) {
-    struct draft *draft = find(drafts, edit->member_id);
+    struct draft *draft = find_draft(drafts, edit->member_id);
     if (draft == NULL) {
         edit->err = ESK_ERR_NOT_FOUND;
     } else if (!edit->forced && !esk_group_member_fits(draft->owner, edit->owner)) {

@@ -241,8 +241,8 @@ void esk_metrics_add_histogram(struct esk_metrics *metrics, enum esk_metric metr
     add_series(metrics, metric, values)->histogram = histogram;
 }
 
-static const struct series *find(const struct esk_metrics *metrics, size_t end,
-                                 enum esk_metric metric, struct esk_slice labels) {
+static const struct series *find_metric(const struct esk_metrics *metrics, size_t end,
+                                        enum esk_metric metric, struct esk_slice labels) {
     for (size_t i = 0; i < end; i++) {
         const struct series *series = &metrics->series[i];
         if (series->metric == metric &&
@@ -262,7 +262,7 @@ static void write_series(struct esk_buffer *out, const struct series *first,
     uint64_t sum = 0;
     for (size_t i = 0; i < count; i++) {
         const struct series *series =
-            find(registries[i], registries[i]->count, first->metric, labels);
+            find_metric(registries[i], registries[i]->count, first->metric, labels);
         if (!series) {
             continue;
         }
@@ -282,8 +282,8 @@ static void write_series(struct esk_buffer *out, const struct series *first,
 static bool seen_before(const struct esk_metrics *const *registries, size_t registry,
                         const struct series *series) {
     for (size_t i = 0; i < registry; i++) {
-        if (find(registries[i], registries[i]->count, series->metric,
-                 esk_buffer_slice(&series->labels))) {
+        if (find_metric(registries[i], registries[i]->count, series->metric,
+                        esk_buffer_slice(&series->labels))) {
             return true;
         }
     }

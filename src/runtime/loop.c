@@ -334,21 +334,21 @@ static void *run_in_thread(void *context) {
     return NULL;
 }
 
-static enum esk_err start(struct esk_loop *loop, struct esk_error *error) {
+static enum esk_err open_loop(struct esk_loop *loop, struct esk_error *error) {
     struct runtime_loop *l = runtime_loop(loop);
     return eski_thread_start(&l->thread, l->name, run_in_thread, loop, error);
 }
 
 void esk_loop_start(struct esk_loop *loop) {
     struct esk_error error;
-    if (start(loop, &error) != ESK_OK) {
+    if (open_loop(loop, &error) != ESK_OK) {
         esk_abort("esker: %s", error.text);
     }
 }
 
 enum esk_err esk_loop_launch(const char *name, struct esk_loop **loop, struct esk_error *error) {
     *loop = create(name, error);
-    enum esk_err err = *loop ? start(*loop, error) : error->code;
+    enum esk_err err = *loop ? open_loop(*loop, error) : error->code;
     if (*loop && err != ESK_OK) {
         esk_loop_destroy(*loop);
         *loop = NULL;

@@ -70,7 +70,7 @@ static struct esk_mail *take_first(struct worker *worker) {
 }
 
 /* The next mail, waiting for one; NULL when the worker ends. */
-static struct esk_mail *take(struct worker *worker) {
+static struct esk_mail *take_mail(struct worker *worker) {
     pthread_mutex_lock(&worker->mutex);
     while (!worker->first && !worker->stopping) {
         pthread_cond_wait(&worker->changed, &worker->mutex);
@@ -103,7 +103,7 @@ static void take_turn(struct esk_mail *turn) {
 static void *serve(void *context) {
     struct worker *worker = context;
     eski_current_executor = &worker->executor;
-    for (struct esk_mail *mail; (mail = take(worker));) {
+    for (struct esk_mail *mail; (mail = take_mail(worker));) {
         mail->run(mail);
     }
     return NULL;

@@ -290,7 +290,7 @@ static enum esk_err is_exclusive(struct eski_json_comparison *comparison, const 
     *result = true;
     for (size_t i = 0; err == ESK_OK && *result && i < newer->branches.count; i++) {
         const struct eski_json_pieces branch = only(&newer->branches.items[i]);
-        if (i == chosen || eski_json_is_disjoint(comparison, &branch, older)) {
+        if (i == chosen || eski_json_prove_disjoint(comparison, &branch, older)) {
             continue;
         }
         const struct eski_json_pieces both =

@@ -117,9 +117,9 @@ unsigned eski_json_types_of(struct eski_json_comparison *comparison,
 bool eski_json_is_same(struct eski_json_comparison *comparison, struct eski_json_schema *schemas[2],
                        const struct esk_json_value *one, const struct esk_json_value *other);
 /* Whether surely no value fits both. */
-bool eski_json_is_disjoint(struct eski_json_comparison *comparison,
-                           const struct eski_json_pieces *one,
-                           const struct eski_json_pieces *other);
+bool eski_json_prove_disjoint(struct eski_json_comparison *comparison,
+                              const struct eski_json_pieces *one,
+                              const struct eski_json_pieces *other);
 /* The values of enum and const that the pieces leave, as canonical texts; false: any. */
 bool eski_json_values(struct eski_json_comparison *comparison,
                       const struct eski_json_pieces *pieces, struct esk_map *values);

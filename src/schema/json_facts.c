@@ -234,9 +234,9 @@ static bool is_told_apart(struct eski_json_comparison *comparison,
     return false;
 }
 
-bool eski_json_is_disjoint(struct eski_json_comparison *comparison,
-                           const struct eski_json_pieces *one,
-                           const struct eski_json_pieces *other) {
+bool eski_json_prove_disjoint(struct eski_json_comparison *comparison,
+                              const struct eski_json_pieces *one,
+                              const struct eski_json_pieces *other) {
     comparison->work += 20; /* lists and maps are made */
     struct eski_json_pieces flat[2];
     if (!eski_json_flatten(comparison, one, &flat[0]) ||

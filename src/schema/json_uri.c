@@ -22,13 +22,13 @@ struct esk_slice eski_uri_fragment(struct esk_slice uri) {
                : esk_slice("", 0);
 }
 
-static struct esk_slice take(struct esk_slice *uri, size_t size) {
+static struct esk_slice take_prefix(struct esk_slice *uri, size_t size) {
     struct esk_slice part = esk_slice(uri->data, size);
     *uri = esk_slice(uri->data + size, uri->size - size);
     return part;
 }
 
-static size_t find(struct esk_slice text, size_t from, const char *signs) {
+static size_t find_sign(struct esk_slice text, size_t from, const char *signs) {
     while (from < text.size && (text.data[from] == 0 || strchr(signs, text.data[from]) == NULL)) {
         from++;
     }
@@ -37,14 +37,14 @@ static size_t find(struct esk_slice text, size_t from, const char *signs) {
 
 static struct parts split(struct esk_slice uri) {
     struct parts parts = {0};
-    size_t colon = find(uri, 0, ":/?");
+    size_t colon = find_sign(uri, 0, ":/?");
     if (colon > 0 && colon < uri.size && uri.data[colon] == ':') {
-        parts.scheme = take(&uri, colon + 1);
+        parts.scheme = take_prefix(&uri, colon + 1);
     }
     if (uri.size >= 2 && uri.data[0] == '/' && uri.data[1] == '/') {
-        parts.authority = take(&uri, find(uri, 2, "/?"));
+        parts.authority = take_prefix(&uri, find_sign(uri, 2, "/?"));
     }
-    parts.path = take(&uri, find(uri, 0, "?"));
+    parts.path = take_prefix(&uri, find_sign(uri, 0, "?"));
     parts.query = uri;
     return parts;
 }
@@ -53,7 +53,7 @@ static struct parts split(struct esk_slice uri) {
 static size_t append_path(uint8_t *to, size_t start, size_t at, struct esk_slice path) {
     size_t i = 0;
     while (i < path.size) {
-        size_t end = find(path, i, "/");
+        size_t end = find_sign(path, i, "/");
         size_t size = end - i;
         bool is_up = size == 2 && path.data[i] == '.' && path.data[i + 1] == '.';
         if (is_up) { /* what was written ends with '/' or is empty */

@@ -195,7 +195,7 @@ static enum esk_err judge_not(const struct eski_json_judgement *judgement,
     struct eski_json_pieces newer = {0};
     struct eski_json_pieces older = eski_json_gather(comparison, &judgement->older, "not");
     eski_json_add_piece(comparison, &newer, piece, value);
-    if (eski_json_is_disjoint(comparison, &newer, &judgement->older)) {
+    if (eski_json_prove_disjoint(comparison, &newer, &judgement->older)) {
         return ESK_OK;
     }
     bool fits = false;

@@ -138,7 +138,8 @@ static enum esk_err see(struct eski_proto_file *from, struct eski_proto_file *to
 
 /* --- look-ups --- */
 
-static const struct symbol *find(const struct eski_proto_file *file, struct esk_slice full_name) {
+static const struct symbol *find_name(const struct eski_proto_file *file,
+                                      struct esk_slice full_name) {
     struct eski_proto_set *set = file->set;
     const struct symbol *symbol = esk_map_get(&set->symbols, full_name);
     while (symbol != NULL && esk_u64_map_get(&set->sights, sight(file, symbol->file)) == NULL) {
@@ -165,10 +166,10 @@ static const struct symbol *look_up(const struct eski_proto_file *file, struct e
             esk_buffer_u8(path, '.');
         }
         esk_buffer_append(path, name.data, first);
-        const struct symbol *symbol = find(file, esk_buffer_slice(path));
+        const struct symbol *symbol = find_name(file, esk_buffer_slice(path));
         if (symbol != NULL && dot != NULL) {
             esk_buffer_append(path, dot, name.size - first);
-            symbol = find(file, esk_buffer_slice(path));
+            symbol = find_name(file, esk_buffer_slice(path));
             return is_type(symbol) ? symbol : NULL;
         }
         if (is_type(symbol) || scope.size == 0) {
@@ -194,7 +195,7 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
         name = esk_slice(name.data + 1, name.size - 1);
     }
     const struct symbol *symbol =
-        is_absolute ? find(file, name) : look_up(file, scope->full_name, name);
+        is_absolute ? find_name(file, name) : look_up(file, scope->full_name, name);
     if (set->work >= WORK_MAX) {
         return eski_proto_refuse(set, "too deep to be looked through:", scope->path);
     }

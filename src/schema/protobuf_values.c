@@ -71,8 +71,8 @@ void eski_proto_unescape(struct esk_buffer *out, struct esk_slice text) {
 }
 
 /* A buffer's bytes in the arena; ends the buffer. */
-static enum esk_err keep(struct eski_proto_parser *parser, struct esk_buffer *buffer,
-                         struct esk_slice *bytes) {
+static enum esk_err keep_text(struct eski_proto_parser *parser, struct esk_buffer *buffer,
+                              struct esk_slice *bytes) {
     *bytes = eski_proto_copy(parser->file->set, esk_buffer_slice(buffer));
     esk_buffer_fini(buffer);
     return bytes->data != NULL ? ESK_OK : ESK_ERR_TOO_LARGE;
@@ -89,7 +89,7 @@ enum esk_err eski_token_take_text(struct eski_proto_parser *parser, struct esk_s
         eski_proto_unescape(&text, esk_slice(parser->token.data + 1, parser->token.size - 2));
         err = eski_token_advance(parser);
     }
-    enum esk_err keep_err = keep(parser, &text, bytes);
+    enum esk_err keep_err = keep_text(parser, &text, bytes);
     return err ? err : keep_err;
 }
 
@@ -133,7 +133,7 @@ static enum esk_err take_option_name(struct eski_proto_parser *parser, struct es
     if (err == ESK_OK && text.size == 0) {
         err = eski_token_unexpected(parser, "an option's name");
     }
-    enum esk_err keep_err = keep(parser, &text, name);
+    enum esk_err keep_err = keep_text(parser, &text, name);
     return err ? err : keep_err;
 }
 
@@ -179,7 +179,7 @@ static enum esk_err take_features(struct eski_proto_parser *parser,
             eski_append(&text, parser->token);
             err = eski_token_advance(parser);
         }
-        enum esk_err keep_err = keep(parser, &text, &name);
+        enum esk_err keep_err = keep_text(parser, &text, &name);
         esk_buffer_init(&text);
         if (err == ESK_OK && eski_token_is(parser, ":")) {
             err = eski_token_advance(parser);
@@ -190,7 +190,7 @@ static enum esk_err take_features(struct eski_proto_parser *parser,
             eski_append(&text, parser->token);
             err = eski_token_advance(parser);
         }
-        keep_err = keep(parser, &text, &value) || keep_err ? ESK_ERR_TOO_LARGE : ESK_OK;
+        keep_err = keep_text(parser, &text, &value) || keep_err ? ESK_ERR_TOO_LARGE : ESK_OK;
         err = err ? err : keep_err;
         if (err == ESK_OK && (eski_token_is(parser, ",") || eski_token_is(parser, ";"))) {
             err = eski_token_advance(parser);
@@ -244,7 +244,7 @@ enum esk_err eski_token_take_option(struct eski_proto_parser *parser,
     }
     esk_buffer_init(&text);
     err = take_value(parser, &text);
-    enum esk_err keep_err = keep(parser, &text, &value);
+    enum esk_err keep_err = keep_text(parser, &text, &value);
     err = err ? err : keep_err;
     return err ? err : eski_proto_add_option(parser->file->set, list, name, value);
 }

@@ -43,7 +43,7 @@ struct esk_hash128 esk_key_map_hash(const struct esk_key_map *map, struct esk_sl
 }
 
 /* The key's place, or the free one where it would be. */
-static struct esk_key_map_entry *find(const struct esk_key_map *map, struct esk_hash128 hash) {
+static struct esk_key_map_entry *find_slot(const struct esk_key_map *map, struct esk_hash128 hash) {
     size_t place = place_of(map, hash);
     for (;;) {
         struct esk_key_map_entry *entry = &map->entries[place];
@@ -56,7 +56,7 @@ static struct esk_key_map_entry *find(const struct esk_key_map *map, struct esk_
 
 bool esk_key_map_put(struct esk_key_map *map, struct esk_hash128 hash, uint64_t offset) {
     ESK_ASSERT(offset < UINT64_MAX);
-    struct esk_key_map_entry *entry = find(map, hash);
+    struct esk_key_map_entry *entry = find_slot(map, hash);
     if (entry->offset == 0) {
         if (map->count == map->count_max) {
             return false;
@@ -70,5 +70,5 @@ bool esk_key_map_put(struct esk_key_map *map, struct esk_hash128 hash, uint64_t 
 
 bool esk_key_map_has_newer(const struct esk_key_map *map, struct esk_hash128 hash,
                            uint64_t offset) {
-    return map->count > 0 && find(map, hash)->offset > offset + 1;
+    return map->count > 0 && find_slot(map, hash)->offset > offset + 1;
 }

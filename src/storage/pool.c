@@ -307,9 +307,9 @@ static void enter(struct esk_pool *pool, uint64_t number, uint64_t bytes,
     pthread_mutex_unlock(&pool->lock);
 }
 
-static enum esk_err keep(struct esk_pool *pool, struct esk_file *file, const char *path,
-                         uint64_t bytes, const struct eski_segment_header *header,
-                         struct esk_error *error) {
+static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, const char *path,
+                                 uint64_t bytes, const struct eski_segment_header *header,
+                                 struct esk_error *error) {
     pthread_mutex_lock(&pool->lock);
     uint64_t number = pool->next_number++;
     pthread_mutex_unlock(&pool->lock);
@@ -345,7 +345,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
                header.revision == revision;
     if (err == ESK_OK && header.use == ESKI_USE_SEGMENT && own &&
         !eski_group_has_lent(&pool->files, group_id)) {
-        err = keep(pool, file, path, bytes, &header, error);
+        err = keep_in_pool(pool, file, path, bytes, &header, error);
     } else if (err == ESK_OK || says_nothing_usable(err)) {
         err = eski_storage_path_remove(pool->platform, path, error);
     }

@@ -24,8 +24,9 @@ struct place {
     size_t count;
 };
 
-static enum esk_err find(const struct esk_storage *storage, uint64_t group_id, uint64_t base_offset,
-                         struct place *place, struct esk_error *error) {
+static enum esk_err find_segment_file(const struct esk_storage *storage, uint64_t group_id,
+                                      uint64_t base_offset, struct place *place,
+                                      struct esk_error *error) {
     struct esk_segment_file *files = NULL;
     size_t count = 0;
     bool found = false;
@@ -134,7 +135,7 @@ enum esk_err eski_index_restore(const struct esk_storage *storage, uint64_t grou
     struct place place = {0};
     struct esk_index built;
     esk_index_init(&built);
-    enum esk_err err = find(storage, group_id, base_offset, &place, error);
+    enum esk_err err = find_segment_file(storage, group_id, base_offset, &place, error);
     if (err == ESK_OK) {
         err = build(storage, group_id, base_offset, &place, index == NULL, summary, &built, error);
     }

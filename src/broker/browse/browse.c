@@ -37,7 +37,7 @@ struct job {
     enum esk_err err; /* of sifting it */
 };
 
-static void finish(struct job *job, enum esk_err err) {
+static void finish_browse(struct job *job, enum esk_err err) {
     struct esk_browse *browse = job->browse;
     browse->remaining = 0;
     for (uint32_t i = 0; i < job->lane_count; i++) {
@@ -109,7 +109,7 @@ static void read_or_finish(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     bool is_tired = job->got_on && job->work_bytes >= WORK_BYTES_MAX;
     if (job->err || !wants_more(job) || is_tired) {
-        finish(job, job->err);
+        finish_browse(job, job->err);
         return;
     }
     eski_lane_aim(job->heap[0], &job->consume);
@@ -140,13 +140,13 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct job *job = ESK_CONTAINER(consume, struct job, consume);
     if (err) {
         job->browse->error = consume->error;
-        finish(job, err);
+        finish_browse(job, err);
         return;
     }
     uint64_t bytes = esk_consume_bytes(consume);
     if (job->browse->reserve && !job->browse->reserve(job->browse, bytes)) {
         esk_consume_fini(consume);
-        finish(job, ESK_OK);
+        finish_browse(job, ESK_OK);
         return;
     }
     job->work_bytes += READ_WORK_BYTES + bytes;
@@ -228,7 +228,8 @@ static void times_found(struct esk_offset_queries *times) {
     struct job *job = ESK_CONTAINER(times, struct job, times);
     for (uint32_t i = 0; i < job->lane_count; i++) {
         if (times->items[i].err) {
-            finish(job, esk_offset_query_explain(job->home, &times->items[i], &job->browse->error));
+            finish_browse(
+                job, esk_offset_query_explain(job->home, &times->items[i], &job->browse->error));
             return;
         }
         eski_lane_advance(&job->lanes[i], times->items[i].offset);
@@ -266,7 +267,7 @@ static void counted(struct esk_census *census) {
                                       &browse->retry_after_s, &browse->error);
     }
     if (err) {
-        finish(job, err);
+        finish_browse(job, err);
     } else if (browse->timestamp_ms >= 0 && browse->cursor.size == 0) {
         find_times(job);
     } else {

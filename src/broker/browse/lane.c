@@ -135,7 +135,7 @@ static bool is_full(const struct eski_lane *lane, const struct sieve *sieve) {
     return lane->match_count >= sieve->wanted || lane->match_bytes >= ESK_BROWSE_PART_BYTES;
 }
 
-static void keep(struct eski_lane *lane, struct sieve *sieve, int64_t time_ms) {
+static void keep_record(struct eski_lane *lane, struct sieve *sieve, int64_t time_ms) {
     struct esk_link *link = lane->matches.next;
     while (is_full(lane, sieve)) { /* backwards, the later ones are needed first */
         struct eski_match *oldest = match_of(link);
@@ -179,7 +179,7 @@ static enum esk_err walk_through(struct eski_lane *lane, struct sieve *sieve,
         }
         sieve->work_bytes += esk_record_size(&walk->record) + RECORD_WORK_BYTES;
         if (is_wanted(sieve->browse, &walk->record, sieve->to_ms)) {
-            keep(lane, sieve, sieve->to_ms);
+            keep_record(lane, sieve, sieve->to_ms);
         }
     }
 }

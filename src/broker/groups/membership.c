@@ -76,7 +76,7 @@ static void name_partitions(const struct eski_member_job *job,
     }
 }
 
-static void finish(struct eski_member_job *job) {
+static void finish_member_job(struct eski_member_job *job) {
     struct esk_member_operation *operation = job->operation;
     enum esk_err err = job->err;
     operation->status = job->status;
@@ -96,7 +96,7 @@ static void finish(struct eski_member_job *job) {
 }
 
 static void answer_run(struct esk_mail *mail) {
-    finish(ESK_CONTAINER(mail, struct eski_member_job, mail));
+    finish_member_job(ESK_CONTAINER(mail, struct eski_member_job, mail));
 }
 
 /* From inside the starting call too. */
@@ -127,7 +127,7 @@ static void claimed(struct eski_claim *claim, enum esk_err err) {
     if (err != ESK_OK) {
         job->error = claim->change.error;
         job->err = err;
-        finish(job);
+        finish_member_job(job);
         return;
     }
     send(job);
@@ -148,7 +148,7 @@ static void back_run(struct esk_mail *mail) {
         claim_first(job);
         return;
     }
-    finish(job);
+    finish_member_job(job);
 }
 
 static int compare_topics(const void *a, const void *b) {
@@ -196,8 +196,8 @@ static enum esk_err check(struct eski_member_job *job) {
     return resolve_topics(job);
 }
 
-static void start(struct esk_broker_shard *shard, struct esk_member_operation *operation,
-                  enum eski_member_act act) {
+static void start_member_job(struct esk_broker_shard *shard, struct esk_member_operation *operation,
+                             enum eski_member_act act) {
     struct eski_member_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
     job->operation = operation;
@@ -222,27 +222,27 @@ static void start(struct esk_broker_shard *shard, struct esk_member_operation *o
 }
 
 void esk_broker_group_join(struct esk_broker_shard *shard, struct esk_member_operation *operation) {
-    start(shard, operation, ESKI_JOIN);
+    start_member_job(shard, operation, ESKI_JOIN);
 }
 
 void esk_broker_group_leave(struct esk_broker_shard *shard,
                             struct esk_member_operation *operation) {
-    start(shard, operation, ESKI_LEAVE);
+    start_member_job(shard, operation, ESKI_LEAVE);
 }
 
 void esk_broker_group_assignment(struct esk_broker_shard *shard,
                                  struct esk_member_operation *operation) {
-    start(shard, operation, ESKI_ASSIGNMENT);
+    start_member_job(shard, operation, ESKI_ASSIGNMENT);
 }
 
 void esk_broker_group_heartbeat(struct esk_broker_shard *shard,
                                 struct esk_member_operation *operation) {
-    start(shard, operation, ESKI_HEARTBEAT);
+    start_member_job(shard, operation, ESKI_HEARTBEAT);
 }
 
 void esk_broker_group_delete(struct esk_broker_shard *shard,
                              struct esk_member_operation *operation) {
-    start(shard, operation, ESKI_GROUP_DELETE);
+    start_member_job(shard, operation, ESKI_GROUP_DELETE);
 }
 
 void esk_member_operation_fini(struct esk_member_operation *operation) {

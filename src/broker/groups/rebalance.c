@@ -213,7 +213,7 @@ static void finish_run(struct esk_mail *mail) {
     eski_group_next(group);
 }
 
-static void finish(struct rebalance *rebalance, enum esk_err err) {
+static void finish_rebalance(struct rebalance *rebalance, enum esk_err err) {
     rebalance->err = err;
     rebalance->next_edit = rebalance->edits;
     finish_run(&rebalance->mail);
@@ -226,7 +226,7 @@ static void applied(struct esk_submit *submit, enum esk_err err) {
         eski_group_sync(rebalance->group);
         eski_group_follow_growth(rebalance->group); /* since a join counted them */
     }
-    finish(rebalance, err);
+    finish_rebalance(rebalance, err);
 }
 
 /* The disk became full: clients are told, the group waits. */
@@ -255,7 +255,7 @@ static void computed(struct esk_mail *mail) {
         }
     }
     if (!rebalance->changed) {
-        finish(rebalance, ESK_OK);
+        finish_rebalance(rebalance, ESK_OK);
         return;
     }
     eski_classic_retire(rebalance->group); /* whom it expected finds served members */

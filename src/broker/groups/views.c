@@ -34,7 +34,7 @@ static struct esk_slice name_of(const struct esk_topic *topic) {
     return topic == NULL ? esk_slice(NULL, 0) : esk_slice(topic->name, topic->name_size);
 }
 
-static struct esk_slice keep(const struct viewing *viewing, struct esk_slice bytes) {
+static struct esk_slice keep_bytes(const struct viewing *viewing, struct esk_slice bytes) {
     return bytes.data == NULL ? bytes : esk_arena_copy(viewing->arena, bytes);
 }
 
@@ -48,9 +48,9 @@ static void view_classic(const struct viewing *viewing) {
     view->phase = machine->phase == ESK_GROUP_EMPTY ? ESK_GROUP_JOINING
                                                     : machine->phase; /* not durable yet */
     view->generation = (uint64_t)machine->generation;
-    view->protocol_type = keep(viewing, esk_buffer_slice(&machine->protocol_type));
-    view->protocol =
-        keep(viewing, esk_slice(machine->protocol.data, is_stable ? machine->protocol.size : 0));
+    view->protocol_type = keep_bytes(viewing, esk_buffer_slice(&machine->protocol_type));
+    view->protocol = keep_bytes(
+        viewing, esk_slice(machine->protocol.data, is_stable ? machine->protocol.size : 0));
     view->member_count = machine->member_count;
     if (!viewing->scope->members) {
         return;
@@ -61,14 +61,15 @@ static void view_classic(const struct viewing *viewing) {
     ESK_CLASSIC_EACH(member, machine) {
         const struct esk_roster_member *about = &member->about;
         *shown = (struct esk_member_view){
-            .id = keep(viewing, about->id),
-            .instance_id = keep(viewing, about->instance_id),
-            .client_id = keep(viewing, about->client_id),
-            .host = keep(viewing, about->host),
+            .id = keep_bytes(viewing, about->id),
+            .instance_id = keep_bytes(viewing, about->instance_id),
+            .client_id = keep_bytes(viewing, about->client_id),
+            .host = keep_bytes(viewing, about->host),
         };
         if (is_stable) {
-            shown->metadata = keep(viewing, esk_roster_protocol(about, view->protocol)->metadata);
-            shown->assignment = keep(viewing, about->assignment);
+            shown->metadata =
+                keep_bytes(viewing, esk_roster_protocol(about, view->protocol)->metadata);
+            shown->assignment = keep_bytes(viewing, about->assignment);
         }
         shown++;
     }
@@ -89,9 +90,9 @@ static void view_served_members(const struct viewing *viewing) {
         char id[ESK_MEMBER_ID_BYTES + 1];
         snprintf(id, sizeof(id), "m_%016" PRIx64, membership->members[m].id);
         view->members[m] = (struct esk_member_view){
-            .id = keep(viewing, esk_slice_text(id)),
-            .metadata = keep(viewing, esk_buffer_slice(&bytes[m].subscription)),
-            .assignment = keep(viewing, esk_buffer_slice(&bytes[m].assignment)),
+            .id = keep_bytes(viewing, esk_slice_text(id)),
+            .metadata = keep_bytes(viewing, esk_buffer_slice(&bytes[m].subscription)),
+            .assignment = keep_bytes(viewing, esk_buffer_slice(&bytes[m].assignment)),
         };
         esk_buffer_fini(&bytes[m].subscription);
         esk_buffer_fini(&bytes[m].assignment);
@@ -107,7 +108,7 @@ static void view_stored(const struct viewing *viewing) {
     view->member_count = state->membership.member_count;
     if (state->roster != NULL) {
         struct esk_reader reader = esk_reader(esk_consumer_group_roster(state));
-        view->protocol_type = keep(viewing, esk_roster_read_head(&reader).protocol_type);
+        view->protocol_type = keep_bytes(viewing, esk_roster_read_head(&reader).protocol_type);
     } else if (state->generation > 0) {
         view->protocol_type = esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE);
     }
@@ -194,7 +195,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
                 .leader_epoch = commit->leader_epoch,
                 .offset = commit->offset,
                 .time_ms = commit->time_ms,
-                .metadata = keep(viewing, commit->metadata),
+                .metadata = keep_bytes(viewing, commit->metadata),
             };
         }
     }

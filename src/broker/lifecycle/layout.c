@@ -146,7 +146,7 @@ static enum esk_err stop_at_entry(void *context, uint64_t group_id, const struct
     return esk_fail(error, ESK_ERR_CORRUPT, "an entry");
 }
 
-static bool has_entries(struct esk_journal_recovery *recovery) {
+static bool scan_for_entries(struct esk_journal_recovery *recovery) {
     bool found = false;
     struct esk_error ignored;
     esk_journal_recovery_replay(recovery, UINT64_MAX, stop_at_entry, &found, &ignored);
@@ -173,7 +173,7 @@ static enum esk_err check_orphan(void *context, const char *name, bool is_folder
     struct esk_journal_recovery *recovery;
     enum esk_err err = esk_journal_recover(&options, &recovery, orphans->error);
     if (err == ESK_OK) {
-        if (has_entries(recovery)) {
+        if (scan_for_entries(recovery)) {
             err = esk_fail(orphans->error, ESK_ERR_CORRUPT, "%s has data in %s but no esker.meta",
                            orphans->data, path);
         }

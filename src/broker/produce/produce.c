@@ -20,7 +20,8 @@
 /* --- the answer --- */
 
 /* Ends a request that was sent. The key pays for what was accepted, a duplicate too. */
-static void finish(struct eski_produce_job *job, enum esk_err err, uint64_t accepted_bytes) {
+static void finish_produce(struct eski_produce_job *job, enum esk_err err,
+                           uint64_t accepted_bytes) {
     struct esk_produce *produce = job->produce;
     esk_quota_settle_produce(produce->caller, job->bytes, accepted_bytes);
     eski_operation_end(job->home);
@@ -43,7 +44,7 @@ void esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error
 }
 
 void eski_produce_refuse(struct eski_produce_job *job, enum esk_err err) {
-    finish(job, err, 0);
+    finish_produce(job, err, 0);
 }
 
 bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *run) {
@@ -114,7 +115,7 @@ static void answer(struct eski_produce_job *job) {
     } else if (job->is_array) {
         tell(produce);
     }
-    finish(job, err, accepted_bytes);
+    finish_produce(job, err, accepted_bytes);
 }
 
 /* --- the way there and back --- */

@@ -71,7 +71,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     return ESK_OK;
 }
 
-static void finish(struct removal_job *job, enum esk_err err) {
+static void finish_removal(struct removal_job *job, enum esk_err err) {
     struct esk_producer_removal *removal = job->removal;
     removal->error = job->change.error;
     eski_operation_end(job->forgetting.home);
@@ -80,13 +80,13 @@ static void finish(struct removal_job *job, enum esk_err err) {
 }
 
 static void windows_gone(struct eski_forgetting *forgetting) {
-    finish(ESK_CONTAINER(forgetting, struct removal_job, forgetting), ESK_OK);
+    finish_removal(ESK_CONTAINER(forgetting, struct removal_job, forgetting), ESK_OK);
 }
 
 static void changed(struct esk_change *change, enum esk_err err) {
     struct removal_job *job = ESK_CONTAINER(change, struct removal_job, change);
     if (err != ESK_OK) {
-        finish(job, err);
+        finish_removal(job, err);
         return;
     }
     job->forgetting.ids = &job->id;

@@ -243,7 +243,7 @@ static void taken(struct esk_sequences *sequences, enum esk_err err) {
 }
 
 /* In all lines of this shard at once, so that no later request is before it in some of them. */
-static void take(struct eski_sequenced_produce *sequenced, uint32_t i) {
+static void take_shard_turns(struct eski_sequenced_produce *sequenced, uint32_t i) {
     struct eski_sequenced_part *part = &sequenced->parts[i];
     struct esk_partition *partition = esk_shard_find(
         sequenced->here->log, esk_partition_group(&sequenced->job->groups, part->part->partition));
@@ -291,7 +291,7 @@ static void walk(struct eski_sequenced_produce *sequenced) {
          !forgotten && sequenced->end < job->part_count &&
          sequenced->parts[sequenced->end].part->owner == sequenced->here;
          sequenced->end++) {
-        take(sequenced, sequenced->end);
+        take_shard_turns(sequenced, sequenced->end);
     }
     one_taken(sequenced);
 }

@@ -15,7 +15,7 @@ struct seek_job {
     struct esk_commit_batch batch;
 };
 
-static void finish(struct seek_job *job, enum esk_err err) {
+static void finish_seek(struct seek_job *job, enum esk_err err) {
     struct esk_group_seek *seek = job->seek;
     seek->arena = job->description.arena;
     eski_survey_fini(&job->survey);
@@ -26,7 +26,7 @@ static void finish(struct seek_job *job, enum esk_err err) {
 static void moved(struct esk_group_request *request, enum esk_err err) {
     struct seek_job *job = ESK_CONTAINER(request, struct seek_job, batch.request);
     job->seek->error = request->error;
-    finish(job, err);
+    finish_seek(job, err);
 }
 
 static void move(struct seek_job *job) {
@@ -61,7 +61,7 @@ static void surveyed(struct esk_offset_queries *queries) {
     for (size_t i = 0; i < queries->count; i++) {
         const struct esk_offset_query *found = &queries->items[i];
         if (found->err != ESK_OK) {
-            finish(job, esk_offset_query_explain(job->survey.shard, found, &seek->error));
+            finish_seek(job, esk_offset_query_explain(job->survey.shard, found, &seek->error));
             return;
         }
         const struct esk_offset_view *commit =
@@ -114,7 +114,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
         err = survey_named(job);
     }
     if (err != ESK_OK) {
-        finish(job, err);
+        finish_seek(job, err);
         return;
     }
     for (size_t i = 0; seek->target == ESK_SEEK_TIME && i < job->survey.queries.count; i++) {

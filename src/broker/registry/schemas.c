@@ -216,7 +216,8 @@ static enum esk_err fix_links(struct esk_schema_operation *operation) {
                                &operation->error);
 }
 
-static void start(struct esk_broker_shard *shard, struct esk_schema_operation *operation) {
+static void start_schema_job(struct esk_broker_shard *shard,
+                             struct esk_schema_operation *operation) {
     eski_operation_begin(shard);
     shard->catalogue.schemas.readers.count++;
     operation->shard = shard;
@@ -235,17 +236,17 @@ static void start(struct esk_broker_shard *shard, struct esk_schema_operation *o
 
 void esk_broker_schema_register(struct esk_broker_shard *shard,
                                 struct esk_schema_operation *operation) {
-    start(shard, operation);
+    start_schema_job(shard, operation);
 }
 
 void esk_broker_schema_look_up(struct esk_broker_shard *shard,
                                struct esk_schema_operation *operation) {
     operation->act = ESK_SCHEMA_LOOK_UP;
-    start(shard, operation);
+    start_schema_job(shard, operation);
 }
 
 void esk_broker_schema_check(struct esk_broker_shard *shard,
                              struct esk_schema_operation *operation) {
     operation->act = ESK_SCHEMA_CHECK;
-    start(shard, operation);
+    start_schema_job(shard, operation);
 }

@@ -116,7 +116,7 @@ static bool sees_all(const struct job *job) {
 
 /* --- writing --- */
 
-static void finish(struct job *job) {
+static void finish_scrape(struct job *job) {
     struct esk_metrics_scrape *scrape = job->scrape;
     for (size_t i = 0; i < job->commit_count; i++) {
         free(job->commits[i].group);
@@ -189,7 +189,7 @@ static void write_rest(struct esk_vitals *vitals) {
     write_single(out, ESK_METRIC_LOG_DROPPED_LINES_TOTAL, esk_counter_get(&esk_log_dropped_lines));
     esk_metrics_family(out, ESK_METRIC_BUILD_INFO);
     write_labelled(out, ESK_METRIC_BUILD_INFO, ESK_VERSION, 1);
-    finish(job);
+    finish_scrape(job);
 }
 
 /* Made for a row's first family. */
@@ -320,7 +320,7 @@ static void write_run(struct esk_mail *mail) {
         job->vitals.done = write_rest;
         esk_broker_vitals(job->home, &job->vitals);
     } else {
-        finish(job);
+        finish_scrape(job);
     }
 }
 

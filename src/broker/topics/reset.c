@@ -36,7 +36,7 @@ struct reset_job {
     struct share shares[];
 };
 
-static void finish(struct reset_job *job, enum esk_err err) {
+static void finish_reset(struct reset_job *job, enum esk_err err) {
     struct esk_offset_reset *reset = job->reset;
     if (err != ESK_OK && reset->error.code != err) {
         eski_explain(err, &reset->error);
@@ -55,7 +55,7 @@ static void add_up(struct eski_visits *visits) {
         job->reset->groups += job->parts[i].groups;
         err = err == ESK_OK ? job->parts[i].err : err;
     }
-    finish(job, err);
+    finish_reset(job, err);
 }
 
 static void part_done(struct esk_submit *submit, enum esk_err err) {
@@ -125,7 +125,7 @@ static void described(struct esk_topic_description *description, enum esk_err er
         job->reset->error = description->error;
     }
     if (err != ESK_OK) {
-        finish(job, err);
+        finish_reset(job, err);
         return;
     }
     job->parts = esk_alloc_zeroed(broker->options.offset_partitions, sizeof(struct part));

@@ -56,7 +56,7 @@ static enum esk_err make_map(struct eski_compaction *compaction) {
                               &compaction->map, &compaction->map_end, &compaction->error);
 }
 
-static enum esk_err finish(struct eski_compaction *compaction) {
+static enum esk_err finish_compaction(struct eski_compaction *compaction) {
     if (compaction->mapped) {
         esk_key_map_fini(&compaction->map);
         esk_compaction_filter_fini(&compaction->filter);
@@ -85,7 +85,7 @@ static enum esk_err run_step(struct eski_compaction *compaction) {
             compaction->inputs + compaction->at, compaction->group_count, &compaction->filter,
             &compaction->pace, &compaction->result, &compaction->error);
     case ESKI_COMPACT_FINISH:
-        return finish(compaction);
+        return finish_compaction(compaction);
     }
     return ESK_OK;
 }

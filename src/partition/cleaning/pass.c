@@ -27,7 +27,7 @@ void eski_pass_walk_on(struct eski_pass *pass) {
     esk_post(&pass->shard->loop->executor, &pass->mail);
 }
 
-static void start(struct eski_passes *passes, struct esk_shard *shard) {
+static void start_pass(struct eski_passes *passes, struct esk_shard *shard) {
     struct eski_pass *pass = esk_alloc_zeroed(1, passes->kind->size);
     size_t position = 0;
     void *partition;
@@ -53,7 +53,7 @@ void eski_pass_ask(struct eski_passes *passes, struct esk_shard *shard, struct e
     eski_assert_in_loop(shard);
     esk_list_append(&passes->waiting, asked);
     if (passes->running == NULL) {
-        start(passes, shard);
+        start_pass(passes, shard);
     }
 }
 
@@ -76,7 +76,7 @@ void eski_pass_finish(struct eski_pass *pass) {
     free(pass->group_ids);
     free(pass);
     if (!esk_list_empty(&passes->waiting) && passes->running == NULL) {
-        start(passes, shard);
+        start_pass(passes, shard);
     }
     eski_shard_step_stop(shard);
 }

@@ -12,7 +12,7 @@
 #include "partition/log/fetch_private.h"
 
 /* Keeps what the helper opened and loaded, when the segment is still there. */
-static void keep(struct eski_fetch *fetch) {
+static void keep_opened(struct eski_fetch *fetch) {
     struct esk_partition *partition = fetch->read->partition;
     if (partition->removed) {
         return;
@@ -55,7 +55,7 @@ static bool fetched(struct eski_fetch *fetch) {
     struct esk_read *read = fetch->read;
     enum esk_err err = fetch->err;
     bool gone = is_gone(fetch);
-    keep(fetch);
+    keep_opened(fetch);
     if (err == ESK_OK && fetch->to == fetch->from) {
         read->next_offset = fetch->next_offset; /* a gap up to the segment's end */
     } else if (err == ESK_OK) {

@@ -119,7 +119,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
 
 /* --- starting --- */
 
-static void start(struct eski_es01_request *request) {
+static void start_consume(struct eski_es01_request *request) {
     struct esk_consume *consume = &request->consume;
     request->state = ESKI_ES01_RUNNING;
     request->read_bytes = consume->bytes_max;
@@ -142,7 +142,7 @@ void eski_es01_consume_waiting(struct eski_es01_client *client) {
             return;
         }
         esk_list_remove(link);
-        start(request);
+        start_consume(request);
     }
 }
 
@@ -153,7 +153,7 @@ static void admit(struct eski_es01_request *request) {
         esk_list_append(&client->consumes, &request->link);
         return;
     }
-    start(request);
+    start_consume(request);
 }
 
 static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t opcode,

@@ -20,7 +20,7 @@
 
 /* --- memory --- */
 
-static struct eski_es01_merge *take(struct eski_es01_shard *shard) {
+static struct eski_es01_merge *take_merge(struct eski_es01_shard *shard) {
     struct eski_es01_merge *merge = shard->merge_pool;
     if (merge) {
         shard->merge_pool = merge->next;
@@ -165,8 +165,9 @@ static void on_flush(struct esk_mail *mail) {
 /* --- in --- */
 
 /* The open merge of the topic and, unless any does, of the key (NULL: auth is off). */
-static struct eski_es01_merge *find(const struct eski_es01_shard *shard, struct esk_slice topic,
-                                    const struct esk_key *key, bool any) {
+static struct eski_es01_merge *find_merge(const struct eski_es01_shard *shard,
+                                          struct esk_slice topic, const struct esk_key *key,
+                                          bool any) {
     for (struct esk_link *link = shard->merges.next; link != &shard->merges; link = link->next) {
         struct eski_es01_merge *merge = ESK_CONTAINER(link, struct eski_es01_merge, link);
         if ((any || merge->caller.key == key) && esk_slice_equal(merge->produce.topic, topic)) {
@@ -178,7 +179,7 @@ static struct eski_es01_merge *find(const struct eski_es01_shard *shard, struct 
 
 void eski_es01_merge_flush(struct eski_es01_shard *shard, struct esk_slice topic) {
     struct eski_es01_merge *merge;
-    while ((merge = find(shard, topic, NULL, true))) {
+    while ((merge = find_merge(shard, topic, NULL, true))) {
         flush(merge);
     }
 }
@@ -192,7 +193,7 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     if (shard->merge_count == ESKI_ES01_MERGES_MAX) {
         flush(ESK_CONTAINER(esk_list_first(&shard->merges), struct eski_es01_merge, link));
     }
-    struct eski_es01_merge *merge = take(shard);
+    struct eski_es01_merge *merge = take_merge(shard);
     memcpy(merge->topic, topic.data, topic.size); /* a topic's name: it exists */
     merge->produce.topic = esk_slice(merge->topic, topic.size);
     size_t guess = shard->merged_bytes / view.partition_count; /* as those before */
@@ -216,7 +217,7 @@ static struct eski_es01_merge *merge_with_room(struct eski_es01_client *client,
                                                struct esk_slice topic, uint32_t record_count,
                                                size_t bytes) {
     struct eski_es01_shard *shard = client->shard;
-    struct eski_es01_merge *merge = find(shard, topic, client->caller.key, false);
+    struct eski_es01_merge *merge = find_merge(shard, topic, client->caller.key, false);
     if (merge && (merge->data_bytes + bytes > ESKI_ES01_MERGE_BYTES_MAX ||
                   merge->record_count + record_count > ESKI_ES01_MERGE_RECORDS_MAX)) {
         flush(merge);

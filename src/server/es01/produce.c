@@ -77,7 +77,7 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
 }
 
 /* Its turn has come. The grant is asked for again: it may have waited for long. */
-static void start(struct eski_es01_request *request) {
+static void start_produce(struct eski_es01_request *request) {
     struct esk_error error;
     enum esk_err err =
         eski_es01_authorise(request->client, ESK_ES01_PRODUCE, eski_es01_topic(request), &error);
@@ -107,7 +107,7 @@ static void advance(struct eski_es01_client *client, struct esk_slice topic) {
     client->in_flight++;
     struct eski_es01_request *request;
     while ((request = first_held(client, topic)) && request->state == ESKI_ES01_WAITING) {
-        start(request);
+        start_produce(request);
     }
     eski_es01_client_done(client);
 }
@@ -232,7 +232,7 @@ static void arrange(struct eski_es01_request *request, enum esk_err err) {
     } else if (first_held(client, eski_es01_topic(request))) {
         hold(request, ESKI_ES01_WAITING);
     } else {
-        start(request);
+        start_produce(request);
     }
 }
 

@@ -22,7 +22,7 @@ typedef const uint8_t *step(struct decoder *d, const struct esk_kafka_op *op,
 static step *const steps[];
 
 /* esk_arena_alloc, with its usual case here. */
-static inline void *take(struct decoder *d, size_t size) {
+static inline void *take_bytes(struct decoder *d, size_t size) {
     size_t rounded = (size + 15) & ~(size_t)15;
     struct esk_arena *arena = d->arena;
     if (rounded > 0 && (size_t)(arena->end - arena->at) >= rounded) {
@@ -170,7 +170,7 @@ decode_array_of(struct decoder *d, const struct esk_kafka_op *op, unsigned kind,
     if (count == 0)
         return at;
     size_t stride = op->stride;
-    uint8_t *items = take(d, (size_t)count * stride); /* at most 2^31 times a struct's size */
+    uint8_t *items = take_bytes(d, (size_t)count * stride); /* at most 2^31 times a struct's size */
     if (items == NULL)
         return NULL;
     out->items = items;
@@ -211,7 +211,7 @@ static const uint8_t *decode_inner(struct decoder *d, const struct esk_kafka_op 
     }
     const void *value = NULL;
     if (at != NULL && present) {
-        uint8_t *memory = take(d, op->layout->struct_bytes);
+        uint8_t *memory = take_bytes(d, op->layout->struct_bytes);
         if (memory == NULL)
             return NULL;
         value = memory;
@@ -228,7 +228,7 @@ static const uint8_t *keep_unknown(struct decoder *d, struct esk_kafka_unknown_t
         return NULL;
     if (tag < 32 && (layout->other_tags >> tag & 1))
         return NULL;
-    struct esk_kafka_unknown_tag *unknown = take(d, sizeof(*unknown));
+    struct esk_kafka_unknown_tag *unknown = take_bytes(d, sizeof(*unknown));
     if (unknown == NULL)
         return NULL;
     *unknown = (struct esk_kafka_unknown_tag){NULL, tag, {at, size}};

@@ -74,7 +74,7 @@ static enum esk_err read_parameters(struct esk_request *request,
 
 /* --- the read and its answer --- */
 
-static void clean(struct esk_request *request) {
+static void clean_consume(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
     eski_consume_encoder_fini(&call->encoder);
     esk_consume_fini(&call->consume);
@@ -117,7 +117,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         return;
     }
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
-    request->clean = clean;
+    request->clean = clean_consume;
     if (!esk_request_charge(request, esk_consume_bytes(consume))) {
         return;
     }
@@ -129,7 +129,7 @@ static void cancel(struct esk_request *request) {
     esk_broker_consume_cancel(request->broker, &call->consume);
 }
 
-static void start(struct esk_request *request) {
+static void start_consume(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
     call->consume.done = consumed;
     call->consume.caller = &request->caller;
@@ -163,7 +163,7 @@ enum esk_err eski_consume_read(struct esk_request *request, const struct esk_jso
 
 void eski_consume_run(struct esk_request *request) {
     struct consume_call *call = esk_request_call(request, sizeof *call);
-    eski_from_time_run(request, &call->consume, call->timestamp_ms, start);
+    eski_from_time_run(request, &call->consume, call->timestamp_ms, start_consume);
 }
 
 /* --- from a group's commit --- */
@@ -201,7 +201,7 @@ static void fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
         }
     }
     esk_offset_fetch_fini(fetch);
-    start(request);
+    start_consume(request);
 }
 
 void eski_group_consume_run(struct esk_request *request) {

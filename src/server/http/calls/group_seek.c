@@ -173,7 +173,7 @@ enum esk_err eski_group_seek_read(struct esk_request *request, const struct esk_
 
 /* --- the answer --- */
 
-static void clean(struct esk_request *request) {
+static void clean_seek(struct esk_request *request) {
     struct seek_call *call = esk_request_call(request, sizeof *call);
     esk_group_seek_fini(&call->seek);
 }
@@ -220,7 +220,7 @@ static bool fill_moves(struct esk_request *request, struct esk_buffer *out) {
 
 static void moved(struct esk_group_seek *seek, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(seek, struct seek_call, seek)->request;
-    request->clean = clean;
+    request->clean = clean_seek;
     if (err) {
         esk_respond_error(request, err, &seek->error);
     } else {

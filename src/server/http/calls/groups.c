@@ -88,7 +88,7 @@ struct offsets_call {
     struct esk_offset_fetch fetch;
 };
 
-static void clean(struct esk_request *request) {
+static void clean_group_call(struct esk_request *request) {
     struct offsets_call *call = esk_request_call(request, sizeof *call);
     esk_offset_fetch_fini(&call->fetch);
 }
@@ -123,7 +123,7 @@ static void fetched(struct esk_offset_fetch *fetch, enum esk_err err) {
         esk_respond_error(request, err, &fetch->error);
         return;
     }
-    request->clean = clean;
+    request->clean = clean_group_call;
     esk_respond_fill(request, fill_offsets);
 }
 

@@ -56,7 +56,7 @@ struct metrics_call {
     struct esk_metrics_scrape scrape;
 };
 
-static void clean(struct esk_request *request) {
+static void clean_health(struct esk_request *request) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
     esk_buffer_fini(&call->scrape.text);
 }
@@ -82,7 +82,7 @@ static void scraped(struct esk_metrics_scrape *scrape) {
 
 void eski_metrics_run(struct esk_request *request) {
     struct metrics_call *call = esk_request_call(request, sizeof *call);
-    request->clean = clean;
+    request->clean = clean_health;
     call->scrape.caller = &request->caller;
     call->scrape.done = scraped;
     esk_buffer_init(&call->scrape.text);

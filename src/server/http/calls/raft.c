@@ -95,14 +95,14 @@ static bool fill_raft(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
-static void clean(struct esk_request *request) {
+static void clean_raft(struct esk_request *request) {
     struct raft_call *call = esk_request_call(request, sizeof *call);
     esk_raft_listing_fini(&call->listing);
 }
 
 static void listed(struct esk_raft_listing *listing) {
     struct esk_request *request = ESK_CONTAINER(listing, struct raft_call, listing)->request;
-    request->clean = clean;
+    request->clean = clean_raft;
     esk_respond_fill(request, fill_raft);
 }
 

@@ -22,17 +22,17 @@ static struct records_call *call_of(const struct esk_browse *browse) {
     return ESK_CONTAINER(browse, struct records_call, look.browse);
 }
 
-static void clean(struct esk_request *request) {
+static void clean_browse(struct esk_request *request) {
     struct records_call *call = esk_request_call(request, sizeof *call);
     eski_look_fini(&call->look);
 }
 
 /* Most calls need far less than the bound. With little --memory it is a shard's whole share, and
  * none would be served beside an open tail. */
-static void start(struct records_call *call) {
+static void start_browse(struct records_call *call) {
     const struct esk_broker_options *options = esk_broker_shard_options(call->request->broker);
     uint64_t most = options->memory_bytes / options->shard_count / MEMORY_PARTS;
-    call->request->clean = clean;
+    call->request->clean = clean_browse;
     if (esk_request_charge(call->request, most < ESK_BROWSE_BYTES ? most : ESK_BROWSE_BYTES)) {
         esk_broker_browse(call->request->broker, &call->look.browse);
     }
@@ -105,7 +105,7 @@ void eski_records_run(struct esk_request *request) {
     esk_buffer_append_text(&call->look.browse.records, "{\"records\":[");
     call->look.browse.render = render_element;
     call->look.browse.done = page_found;
-    start(call);
+    start_browse(call);
 }
 
 void eski_records_more_run(struct esk_request *request) {
@@ -173,5 +173,5 @@ void eski_record_value_run(struct esk_request *request) {
     struct records_call *call = esk_request_call(request, sizeof *call);
     call->look.browse.render = render_value;
     call->look.browse.done = value_found;
-    start(call);
+    start_browse(call);
 }

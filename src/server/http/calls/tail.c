@@ -117,7 +117,7 @@ static void drop(struct esk_request *request) {
     call->charged_bytes = 0;
 }
 
-static void clean(struct esk_request *request) {
+static void clean_tail(struct esk_request *request) {
     ESK_ASSERT(!request->is_waiting);
     drop(request);
 }
@@ -305,7 +305,7 @@ static bool cut_off(struct esk_request *request) {
 }
 
 static void begin_tail(struct esk_request *request) {
-    request->clean = clean;
+    request->clean = clean_tail;
     request->cut_off = cut_off;
     esk_request_watch_key(request);
     request->response.content_type = "text/event-stream";

@@ -229,7 +229,7 @@ static bool cut_off(struct esk_request *request) {
     return true;
 }
 
-static void clean(struct esk_request *request) {
+static void clean_topic_tail(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     ESK_ASSERT(!request->is_waiting);
     drop_events(call);
@@ -257,7 +257,7 @@ void eski_tail_run(struct esk_request *request) {
         return;
     }
     struct tail_call *call = esk_request_call(request, sizeof *call);
-    request->clean = clean;
+    request->clean = clean_topic_tail;
     call->timer.run = pause_over;
     call->look.browse.reserve = reserve;
     call->look.browse.render = render_event;

@@ -23,13 +23,13 @@ struct totals_call {
     bool is_descending;
 };
 
-static void clean(struct esk_request *request) {
+static void clean_totals(struct esk_request *request) {
     struct totals_call *call = esk_request_call(request, sizeof *call);
     esk_census_fini(&call->census);
 }
 
 static void count(struct totals_call *call, void (*done)(struct esk_census *census)) {
-    call->request->clean = clean;
+    call->request->clean = clean_totals;
     call->census.caller = &call->request->caller;
     call->census.done = done;
     esk_broker_census(call->request->broker, &call->census);

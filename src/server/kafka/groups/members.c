@@ -31,8 +31,8 @@ static void hurry(struct esk_kafka_call *call) {
     esk_broker_classic_cancel(call->state);
 }
 
-static void start(struct esk_kafka_call *call, struct esk_slice group,
-                  const struct esk_classic_call *classic, respond_function *respond) {
+static void new_member_call(struct esk_kafka_call *call, struct esk_slice group,
+                            const struct esk_classic_call *classic, respond_function *respond) {
     struct member_call *own;
     ESK_KAFKA_NEW(call, own, 1);
     own->call = call;
@@ -96,7 +96,7 @@ void esk_kafka_join_group(struct esk_kafka_call *call) {
         .join.asks_for_id = call->version >= JOIN_ID_FIRST_VERSION,
         .join.can_skip_assignment = call->version >= JOIN_SKIP_VERSION,
     };
-    start(call, request->group_id, &classic, respond_join);
+    new_member_call(call, request->group_id, &classic, respond_join);
 }
 
 /* --- SyncGroup --- */
@@ -131,7 +131,7 @@ void esk_kafka_sync_group(struct esk_kafka_call *call) {
         classic.peers[i].id = request->assignments.items[i].member_id;
         classic.peers[i].bytes = request->assignments.items[i].assignment;
     }
-    start(call, request->group_id, &classic, respond_sync);
+    new_member_call(call, request->group_id, &classic, respond_sync);
 }
 
 /* --- Heartbeat --- */
@@ -148,7 +148,7 @@ void esk_kafka_heartbeat(struct esk_kafka_call *call) {
         .act = ESK_CLASSIC_HEARTBEAT,
         .member = {request->member_id, request->group_instance_id, request->generation_id},
     };
-    start(call, request->group_id, &classic, respond_heartbeat);
+    new_member_call(call, request->group_id, &classic, respond_heartbeat);
 }
 
 /* --- LeaveGroup --- */
@@ -185,5 +185,5 @@ void esk_kafka_leave_group(struct esk_kafka_call *call) {
         classic.peers[i].id = request->members.items[i].member_id;
         classic.peers[i].instance_id = request->members.items[i].group_instance_id;
     }
-    start(call, request->group_id, &classic, respond_leave);
+    new_member_call(call, request->group_id, &classic, respond_leave);
 }
