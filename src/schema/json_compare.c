@@ -157,7 +157,7 @@ static void append_identity(struct esk_buffer *key, const struct eski_json_piece
         if (piece->value.type == ESK_JSON_OBJECT) {
             esk_buffer_append(key, piece->value.container, sizeof piece->value.container);
         } else {
-            esk_buffer_u8(key, piece->value.boolean);
+            esk_buffer_u8(key, piece->value.type != ESK_JSON_BOOL || piece->value.boolean);
         }
         esk_buffer_u8(key, (uint8_t)piece->flags);
     }

@@ -65,14 +65,15 @@ void esk_json_document_trim(struct esk_json_document *document, size_t keep_byte
 struct esk_json_iterator {
     uintptr_t at[2];
     uintptr_t end[2];
+    enum esk_json_type type;
 };
 
 /* An iterator over an array's elements or an object's fields, in the order of the text; over
  * nothing for any other value. */
 struct esk_json_iterator esk_json_each(const struct esk_json_value *value);
-/* false at the end. Only for arrays. */
+/* false at the end, and for what is no array. */
 bool esk_json_next_element(struct esk_json_iterator *iterator, struct esk_json_value *value);
-/* false at the end. Only for objects. */
+/* false at the end, and for what is no object. */
 bool esk_json_next_field(struct esk_json_iterator *iterator, struct esk_slice *key,
                          struct esk_json_value *value);
 /* Elements or fields; exact up to 16,777,214, at least that many above; 0 for any other value. */

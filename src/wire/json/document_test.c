@@ -247,6 +247,17 @@ static void duplicate_keys_are_found_in_small_and_large_objects(void **state) {
     }
 }
 
+static void objects_have_no_elements_and_arrays_no_fields(void **state) {
+    (void)state;
+    struct esk_json_value value = parsed("{\"a\":[1,2,3]}");
+    struct esk_slice key;
+    struct esk_json_iterator object = esk_json_each(&value);
+    assert_false(esk_json_next_element(&object, &value));
+    assert_true(esk_json_next_field(&object, &key, &value));
+    struct esk_json_iterator array = esk_json_each(&value);
+    assert_false(esk_json_next_field(&array, &key, &value));
+}
+
 static void containers_are_visited_in_order(void **state) {
     (void)state;
     struct esk_json_value root =
@@ -337,6 +348,7 @@ int main(void) {
         cmocka_unit_test(strings_are_strict_unicode),
         cmocka_unit_test(nesting_is_bounded_exactly),
         cmocka_unit_test(duplicate_keys_are_found_in_small_and_large_objects),
+        cmocka_unit_test(objects_have_no_elements_and_arrays_no_fields),
         cmocka_unit_test(containers_are_visited_in_order),
         cmocka_unit_test(a_document_is_used_again_and_trimmed),
         cmocka_unit_test(parser_and_validator_agree_on_every_small_change),

@@ -404,7 +404,7 @@ void esk_json_document_trim(esk_json_document *document, size_t keep_bytes) {
 }
 
 esk_json_iterator esk_json_each(const esk_json_value *value) {
-    esk_json_iterator iterator = {{0, 0}, {0, 0}};
+    esk_json_iterator iterator = {{0, 0}, {0, 0}, value->type};
     if (value->type == ESK_JSON_ARRAY) {
         dom::array array = load<dom::array>(value->container);
         store(array.begin(), iterator.at);
@@ -418,7 +418,7 @@ esk_json_iterator esk_json_each(const esk_json_value *value) {
 }
 
 bool esk_json_next_element(esk_json_iterator *iterator, esk_json_value *value) {
-    if (iterator->at[1] == iterator->end[1]) {
+    if (iterator->type != ESK_JSON_ARRAY || iterator->at[1] == iterator->end[1]) {
         return false;
     }
     dom::array::iterator at = load<dom::array::iterator>(iterator->at);
@@ -430,7 +430,7 @@ bool esk_json_next_element(esk_json_iterator *iterator, esk_json_value *value) {
 
 bool esk_json_next_field(esk_json_iterator *iterator, struct esk_slice *key,
                          esk_json_value *value) {
-    if (iterator->at[1] == iterator->end[1]) {
+    if (iterator->type != ESK_JSON_OBJECT || iterator->at[1] == iterator->end[1]) {
         return false;
     }
     dom::object::iterator at = load<dom::object::iterator>(iterator->at);
@@ -450,9 +450,6 @@ size_t esk_json_count(const esk_json_value *value) {
 
 bool esk_json_find(const esk_json_value *object, const char *key, esk_json_value *value) {
     esk_json_iterator fields = esk_json_each(object);
-    if (object->type != ESK_JSON_OBJECT) {
-        return false;
-    }
     const struct esk_slice wanted = esk_slice_text(key);
     struct esk_slice name;
     while (esk_json_next_field(&fields, &name, value)) {
