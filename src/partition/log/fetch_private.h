@@ -56,14 +56,12 @@ enum esk_err eski_fetch_cold(struct eski_fetch *fetch);
 uint64_t eski_read_content(uint64_t size, uint64_t count, uint64_t wanted);
 void eski_fetch_destroy(struct eski_fetch *fetch);
 
-/* --- read.c --- */
+/* --- read_state.c --- */
 
 void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t position, uint64_t size,
                    uint64_t records, uint64_t content, uint64_t next_offset);
 bool eski_read_satisfied(const struct esk_read *read);
 void eski_read_finish(struct esk_read *read, enum esk_err err);
-/* Goes on, as far as a turn allows; in the partition's loop. */
-void eski_read_on(struct esk_read *read);
 /* Up to how many bytes the loop may have copied in this turn; more for one that has begun. */
 uint64_t eski_read_bytes_per_turn(const struct esk_read *read);
 /* Goes on in a mail to this shard, behind other reads. */

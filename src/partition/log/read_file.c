@@ -79,7 +79,7 @@ static void fetch_done(struct esk_mail *mail) {
     struct eski_fetch *fetch = ESK_CONTAINER(mail, struct eski_fetch, mail);
     struct esk_read *read = fetch->read;
     if (fetched(fetch)) {
-        eski_read_on(read);
+        eski_read_later(read->partition->shard, read);
     }
 }
 
@@ -153,7 +153,7 @@ static void away_back(struct esk_mail *mail) {
     if (fetch->err == ESK_ERR_AGAIN) {
         to_helper(fetch);
     } else if (fetched(fetch)) {
-        eski_read_on(read);
+        eski_read_later(read->partition->shard, read);
     }
     shard->reads.away--;
     eski_shard_step_stop(shard);

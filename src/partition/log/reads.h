@@ -14,6 +14,8 @@ struct eski_reads {
     size_t away;    /* with other loops */
 };
 
+void eski_reads_init(struct eski_reads *reads);
+
 struct eski_kept_files {
     struct esk_link recent; /* segments with an open file, the oldest first */
     unsigned count;

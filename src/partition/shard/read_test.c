@@ -35,7 +35,7 @@ static int setup_away(void **state) {
     setup_records(world, 2000);
     struct executor *executor = (struct executor *)world_worker_create(NULL, "reader", 1);
     reader = (struct esk_shard){.loop = &executor->loop};
-    esk_list_init(&reader.reads.later);
+    eski_reads_init(&reader.reads);
     world->reader = &reader;
     return 0;
 }

@@ -42,7 +42,7 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
     eski_producer_index_init(&made->producers, options->producer_bytes_max,
                              &made->metrics.producer_bytes);
     esk_list_init(&made->admission.waiting);
-    esk_list_init(&made->reads.later);
+    eski_reads_init(&made->reads);
     esk_list_init(&made->placer.line);
     esk_list_init(&made->files.recent);
     eski_mover_init(made);
