@@ -30,12 +30,14 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #define JOURNAL_BYTES (64u << 20)
 #define GATHER_BYTES (8u << 20)
+#define HUGE_PAGE (2u << 20)
 #define INPUT_BYTES (1u << 20)
 #define SEGMENT_BYTES (64u << 20)
 #define BEHIND_BYTES (64u << 20) /* written to the journal and not to a segment yet */
@@ -116,8 +118,11 @@ static void die(const char *what) {
 
 static void *allocate(size_t size) {
     void *bytes = NULL;
-    if (posix_memalign(&bytes, BLOCK, size) != 0) {
+    if (posix_memalign(&bytes, size < HUGE_PAGE ? BLOCK : HUGE_PAGE, size) != 0) {
         die("memory");
+    }
+    if (size >= HUGE_PAGE) {
+        madvise(bytes, size, MADV_HUGEPAGE); /* a device takes them faster */
     }
     return bytes;
 }

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Esker, durable, beside Kafka 4.4 without fsync, in turn, through Kafka's protocol and with the
 same cheap client. Between turns the disk is synced, so that nobody pays for the other's writes.
-Beside large batches stands the bare program, which makes each byte durable once."""
+Beside each case stands the bare program, which makes each byte durable once, in one file a thread,
+or sends it by sendfile; it speaks ES01."""
 import sys
+from statistics import median
 
 from lib import Run
-from peers.pair import Case, Pair
+from peers.pair import Case, Figures, Pair
 
 # The work, and the goals for Esker's rate and CPU time to Kafka's.
 PRODUCES = (
@@ -22,6 +24,19 @@ FETCHES = (
 )
 
 
+def tell_bound(pair: Pair, mode: str, brokers: tuple[Figures, Figures], **shape: object) -> None:
+    run, (ours, theirs) = pair.run, brokers
+    bare = run.bare(mode)
+    reports = [run.bare_load(bare, pair.esker.broker, "consume" if mode == "fetch" else "produce",
+                             warmup_seconds=0, **shape) for _ in range(3)]
+    run.end_bare(bare[0])
+    rate, cpu_us = (median(report[name] for report in reports)
+                    for name in ("records_per_second", "cpu_us_per_record"))
+    run.note(f"the bare program has {rate / theirs['records_per_second']:.2f} of Kafka's rate and "
+             f"{cpu_us / theirs['cpu_us']:.2f} of its CPU; Esker has "
+             f"{ours['records_per_second'] / rate:.2f} of that rate")
+
+
 def produce(pair: Pair, case: Case, rate_goal: float, cpu_goal: float | None) -> None:
     run = pair.run
     with pair.topic(case.partitions) as topic:
@@ -29,14 +44,8 @@ def produce(pair: Pair, case: Case, rate_goal: float, cpu_goal: float | None) ->
         pair.tell(f"produce, {case.name}", ours, theirs, rate_goal, cpu_goal)
         if case.records == 1:
             run.goal("p99 to Kafka's", ours["p99_ms"] / theirs["p99_ms"], 1)
-            return
-        bare = run.bare("direct")
-        rate = run.bare_load(bare, pair.esker.broker, "produce", topic=topic, warmup_seconds=0,
-                             connections=case.connections, in_flight=case.in_flight,
-                             records=case.records, size=case.size)["records_per_second"]
-        run.end_bare(bare[0])
-        run.note(f"the bare program: {rate:,.0f}/s, {rate / theirs['records_per_second']:.2f} of "
-                 f"Kafka; Esker has {ours['records_per_second'] / rate:.2f} of it")
+        tell_bound(pair, "direct", (ours, theirs), topic=topic, connections=case.connections,
+                   in_flight=case.in_flight, records=case.records, size=case.size)
 
 
 def fetch(pair: Pair, case: Case) -> None:
@@ -48,6 +57,8 @@ def fetch(pair: Pair, case: Case) -> None:
             "fetch", topic=topic, parts=case.partitions, conns=case.connections,
             secs=pair.run.seconds))
         pair.tell(f"fetch, {case.name}", ours, theirs, 1.3, 0.5)
+        tell_bound(pair, "fetch", (ours, theirs), topic=topic, connections=case.connections,
+                   max_records=10000, max_bytes=1 << 20)
 
 
 def main() -> int:

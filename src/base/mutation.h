@@ -40,6 +40,7 @@
     X(TRIM_BEFORE_DURABLE, "a trim is answered before it is durable")                              \
     X(RETENTION_BY_WALL_CLOCK, "the age of segments follows the machine's clock wherever it goes") \
     X(RANGE_UNSYNCED, "the journal refers to a range that is not synced")                          \
+    X(RANGE_STALE_EDGE, "a direct range begins with the last block of an earlier one")             \
     X(RANGE_NAME_UNSYNCED, "the journal refers to a file whose name is not synced")                \
     X(RANGE_LEAVES_HOLE, "a range leaves out the batches that the journal has before it")          \
     X(RANGE_BEFORE_ROLL, "a range is written before its segment's first entry is durable")         \
@@ -79,6 +80,7 @@
     X(PARTITIONS_ADDED, "a topic serves with more partitions")                                     \
     X(BATCH_PLACED, "the journal gets a reference in the place of a batch")                        \
     X(RANGE_GIVEN_UP, "the batches of a range without room take the journal")                      \
+    X(RANGE_DIRECT, "a range goes around the page cache")                                          \
     X(RANGE_CHECKPOINT, "a range ends in a checkpoint")                                            \
     X(REMOVAL_AWAITS_RANGE, "a deleted topic's files wait for a range")                            \
     X(REPLAY_MOVES, "a replay that is short of memory moves a tail")                               \

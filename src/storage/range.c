@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Ranges go through the page cache: readers find them there, and need none of the disk's budget. */
+/* Writing a range, and what a recovery does with the last one. */
 #include "storage/range.h"
 
 #include "base/mutation.h"
@@ -13,8 +13,14 @@
 #define PART_BYTES (512u << 10) /* the device works on one while the next one is copied */
 
 enum esk_err esk_range_write(struct esk_segment *segment, uint64_t position,
-                             const struct esk_slice *slices, size_t count,
+                             const struct esk_slice *slices, size_t count, uint8_t *stage,
                              struct esk_error *error) {
+    enum esk_err err =
+        stage == NULL ? ESK_ERR_AGAIN
+                      : eski_range_write_direct(segment, position, slices, count, stage, error);
+    if (err != ESK_ERR_AGAIN) {
+        return err;
+    }
     const struct eski_append_pace pace = {.part_bytes = PART_BYTES,
                                           .sync = !ESK_MUTATED(RANGE_UNSYNCED)};
     return eski_segment_append(segment, position, slices, count, &pace, error);
@@ -56,5 +62,5 @@ enum esk_err esk_range_mend(struct esk_segment *segment, uint64_t bytes, struct 
     ESK_LOG(segment->storage->log, ESK_LOG_WARN, "segment-mended",
             "the last block of a segment was torn and is written anew from the journal",
             esk_field_text("file", segment->path));
-    return esk_range_write(segment, position, &edge, 1, error);
+    return esk_range_write(segment, position, &edge, 1, NULL, error);
 }

@@ -8,9 +8,11 @@
 #include "storage/segment.h"
 
 /* As esk_segment_append and esk_segment_sync in one, while producers wait: in large writes, and
- * what a recycled file has behind them is left to the next esk_segment_sync. */
+ * what a recycled file has behind them is left to the next esk_segment_sync. With a stage, a page
+ * of platform/huge_page.h, it goes around the page cache where it can; with NULL, through it. */
 enum esk_err esk_range_write(struct esk_segment *segment, uint64_t position,
-                             const struct esk_slice *slices, size_t count, struct esk_error *error);
+                             const struct esk_slice *slices, size_t count, uint8_t *stage,
+                             struct esk_error *error);
 
 /* Recovery: ESK_ERR_CORRUPT, naming the file, when it has fewer batch bytes. Changes nothing. */
 enum esk_err esk_range_check_end(struct esk_segment *segment, uint64_t bytes,

@@ -45,6 +45,7 @@ void esk_segment_release(struct esk_segment *segment) {
     }
     eski_segment_close_file(segment);
     eski_pool_detach(segment->storage->pool, segment);
+    free(segment->edge);
     free(segment->path);
     free(segment);
 }
@@ -246,6 +247,7 @@ static enum esk_err write_part(struct esk_segment *segment, struct esk_file *fil
                                struct esk_error *error) {
     unsigned tries = 0;
     enum esk_err err;
+    segment->edge_end = 0;
     do {
         err = esk_file_write(file, part, count, at, error);
     } while (esk_room_again(segment->storage, &tries, &err, error));

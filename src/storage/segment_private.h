@@ -23,6 +23,8 @@ struct esk_segment {
     uint32_t revision;
     uint64_t end_bytes; /* behind the last append through this handle, */
     bool recycled;      /* and then come bytes of the file's older use; the writer's, both */
+    uint8_t *edge;      /* the writer's too: the last block of a direct range, */
+    uint64_t edge_end;  /* which ended here; 0 after any other write */
     /* open_files.c's, guarded by its lock */
     struct esk_file *file; /* NULL: closed for now */
     unsigned users;        /* of file, right now */

@@ -51,6 +51,7 @@ struct eski_move {
     size_t slice_count;
     size_t ahead_count;    /* more of them, of a range's last run */
     uint64_t placed_index; /* of the entry of the last of those; 0: none */
+    uint8_t *stage;        /* for esk_range_write; the placer's */
     uint64_t end_offset;   /* of the last batch; 0 with no slices */
     bool complete;         /* reaches the checkpoint: false when part of the tail is left */
     uint64_t index, term;

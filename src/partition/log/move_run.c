@@ -26,7 +26,7 @@ static enum esk_err execute_run(struct eski_move *move, struct eski_run *run) {
     if (err == ESK_OK && run->ahead_count > 0) {
         return esk_range_write(run->file, run->ahead_position - run->bytes,
                                move->slices + run->first_slice, run->slice_count + run->ahead_count,
-                               &move->error);
+                               move->stage, &move->error);
     }
     if (err == ESK_OK && run->slice_count > 0) {
         err = esk_segment_append(run->file, run->position, move->slices + run->first_slice,

@@ -229,6 +229,7 @@ static void trim_run(struct esk_mail *mail) {
 static void trim(struct esk_shard *shard, bool idle) {
     if (idle && shard->mover.trim_due && !shard->stopping) {
         shard->mover.trim_due = false;
+        eski_placer_trim(&shard->placer);
         shard->mover.trim_mail.run = trim_run;
         esk_post(shard->writer, &shard->mover.trim_mail);
     }

@@ -17,11 +17,12 @@
 #include "model/record_batch.h"
 #include "partition/log/move_private.h"
 #include "partition/log/reference.h"
+#include "platform/huge_page.h"
 
-#define RANGES_OUT_MAX 8           /* of a shard, each in a thread: their flushes overlap */
-#define RANGE_BYTES_MAX (2u << 20) /* of held batches: the first of them waits for the last */
-#define RANGE_BATCHES_MAX 16       /* smaller batches than this part of a range begin none */
-#define SEGMENT_RANGES_MIN 4       /* a roll costs several syncs, and producers wait for them */
+#define CACHED_NS UINT64_C(600000000000) /* after a read: a consumer may pause for ten minutes */
+#define RANGE_BYTES_MAX (4u << 20)       /* of held batches: the first of them waits for the last */
+#define RANGE_BATCHES_MAX 16             /* smaller batches than this part of a range begin none */
+#define SEGMENT_RANGES_MIN 4 /* a roll costs several syncs, and producers wait for them */
 
 static struct eski_pending *pending_at(const struct esk_partition *partition,
                                        struct esk_link *link) {
@@ -76,6 +77,30 @@ static void refer(struct eski_pending *pending, const struct eski_segment *segme
     esk_counter_add(&pending->partition->shard->metrics.placed_bytes, pending->batch_bytes);
 }
 
+/* --- around the page cache, or through it --- */
+
+/* Fresh pages of the cache cost several times the CPU of a direct write. They pay when somebody
+ * reads them, and then there is no stage. */
+static uint8_t *take_stage(struct esk_partition *partition) {
+    struct eski_placer *placer = &partition->shard->placer;
+    struct eski_placing *placing = &partition->placing;
+    uint64_t now_ns = esk_loop_now_ns(partition->shard->loop);
+    if (placing->read_bytes != partition->bytes_out) {
+        placing->read_bytes = partition->bytes_out;
+        placing->cached_until_ns = now_ns + CACHED_NS;
+    }
+    if (now_ns < placing->cached_until_ns) {
+        return NULL;
+    }
+    return placer->stage_count > 0 ? placer->stages[--placer->stage_count] : esk_huge_page_create();
+}
+
+void eski_placer_trim(struct eski_placer *placer) {
+    while (placer->stage_count > 0) {
+        esk_huge_page_destroy(placer->stages[--placer->stage_count]);
+    }
+}
+
 /* --- ranges --- */
 
 static void give_turns(struct esk_mail *mail);
@@ -87,7 +112,7 @@ static void line_up(struct esk_partition *partition) {
     if (placing->held != NULL && !placing->out && esk_list_empty(&placing->turn)) {
         esk_list_append(&placer->line, &placing->turn);
     }
-    if (!placer->posted && !esk_list_empty(&placer->line) && placer->out < RANGES_OUT_MAX) {
+    if (!placer->posted && !esk_list_empty(&placer->line) && placer->out < ESKI_RANGES_OUT_MAX) {
         placer->posted = true;
         placer->mail.run = give_turns;
         esk_post(&partition->shard->loop->executor, &placer->mail);
@@ -99,6 +124,10 @@ static void range_done(struct esk_mail *mail) {
     struct esk_partition *partition = move->partition;
     struct esk_shard *shard = partition->shard;
     uint64_t placed_index = move->placed_index;
+    ESK_ASSERT(partition->placing.out && shard->placer.stage_count < ESKI_RANGES_OUT_MAX);
+    if (move->stage != NULL) {
+        shard->placer.stages[shard->placer.stage_count++] = move->stage;
+    }
     partition->placing.out = false;
     partition->placing.ended_ns = esk_loop_now_ns(shard->loop);
     shard->placer.out--;
@@ -130,11 +159,13 @@ static void range_done(struct esk_mail *mail) {
 static void start_range(struct esk_partition *partition, const struct eski_pending *last) {
     struct esk_shard *shard = partition->shard;
     if (shard->placer.workers == NULL) {
-        shard->placer.workers = esk_worker_create(shard->platform, "placer", RANGES_OUT_MAX);
+        shard->placer.workers = esk_worker_create(shard->platform, "placer", ESKI_RANGES_OUT_MAX);
     }
     partition->placing.out = true;
     shard->placer.out++;
-    eski_move_start(eski_move_create_range(partition, last), shard->placer.workers, range_done);
+    struct eski_move *move = eski_move_create_range(partition, last);
+    move->stage = take_stage(partition);
+    eski_move_start(move, shard->placer.workers, range_done);
 }
 
 /* --- turns --- */
@@ -197,7 +228,7 @@ static void give_turns(struct esk_mail *mail) {
     struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, placer.mail);
     struct esk_link *link;
     shard->placer.posted = false;
-    while (!shard->failed && shard->placer.out < RANGES_OUT_MAX &&
+    while (!shard->failed && shard->placer.out < ESKI_RANGES_OUT_MAX &&
            (link = esk_list_first(&shard->placer.line)) != NULL) {
         esk_list_remove(link);
         take_turn(ESK_CONTAINER(link, struct esk_partition, placing.turn));

@@ -7,19 +7,23 @@
 #include "base/list.h"
 #include "platform/executor.h"
 
+#define ESKI_RANGES_OUT_MAX 8 /* of a shard, each in a thread: their flushes overlap */
+
 struct esk_partition;
 struct esk_shard;
 struct eski_pending;
 
 /* Of a partition. */
 struct eski_placing {
-    struct esk_link *held;  /* first of its pending entries that the journal does not have yet */
-    struct esk_link turn;   /* in the shard's line */
-    uint64_t journal_bytes; /* of batches whose entries the journal has, until they are durable */
-    uint64_t ended_ns;      /* when its last range did */
-    bool out;               /* a range is being written */
-    bool streaming;         /* at its last turn it had enough for a range */
-    bool checkpoint_due;    /* the mover leaves the next one to a range */
+    struct esk_link *held;    /* first of its pending entries that the journal does not have yet */
+    struct esk_link turn;     /* in the shard's line */
+    uint64_t journal_bytes;   /* of batches whose entries the journal has, until they are durable */
+    uint64_t ended_ns;        /* when its last range did */
+    uint64_t read_bytes;      /* what readers had got by its last range */
+    uint64_t cached_until_ns; /* its ranges go through the page cache */
+    bool out;                 /* a range is being written */
+    bool streaming;           /* at its last turn it had enough for a range */
+    bool checkpoint_due;      /* the mover leaves the next one to a range */
 };
 
 /* Of a shard. */
@@ -29,6 +33,8 @@ struct eski_placer {
     unsigned out;                 /* ranges, */
     unsigned out_removed;         /* and of them, those of partitions that were removed since */
     struct esk_mail *removals;    /* of files; posted to the loop when those have ended */
+    uint8_t *stages[ESKI_RANGES_OUT_MAX]; /* that no range has now */
+    unsigned stage_count;
     struct esk_mail mail;
     bool posted;
 };
@@ -39,5 +45,7 @@ void eski_placer_take(struct eski_pending *pending);
 void eski_placer_durable(struct eski_pending *pending);
 /* Gives all that is held to the journal, whole; before a stop, or the removal of the partition. */
 void eski_placer_flush(struct esk_partition *partition);
+/* Gives back the memory that it keeps for the next ranges. */
+void eski_placer_trim(struct eski_placer *placer);
 
 #endif

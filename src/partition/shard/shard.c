@@ -71,6 +71,7 @@ void esk_shard_destroy(struct esk_shard *shard) {
     }
     if (shard->placer.workers != NULL) {
         esk_worker_destroy(shard->platform, shard->placer.workers);
+        eski_placer_trim(&shard->placer);
     }
     if (shard->writer != NULL) {
         esk_worker_destroy(shard->platform, shard->writer);
