@@ -4,6 +4,7 @@
 #define ESK_SERVER_CONNECTION_LISTENER_PRIVATE_H
 
 #include "server/connection/connection_private.h"
+#include "server/connection/endpoint.h"
 
 struct eski_listener {
     struct eski_listener *next;
@@ -13,13 +14,6 @@ struct eski_listener {
     bool is_paused; /* out of the epoll set: no descriptors, or connections_max reached */
 };
 
-struct eski_sockets {
-    uint32_t count;
-    int fds[ESK_SERVER_ADDRESSES_MAX];
-};
-enum esk_err eski_listener_open(const char *where, struct esk_server_addresses *addresses,
-                                struct eski_sockets *sockets, struct esk_error *error);
-void eski_sockets_close(struct eski_sockets *sockets);
 /* In shard 0: */
 int eski_listener_watch(struct eski_listener *listener); /* 0 or an errno value */
 void eski_listener_accept(struct eski_listener *listener);

@@ -187,8 +187,8 @@ static enum esk_err add_listener(struct esk_server *server, struct esk_door *doo
 
 enum esk_err esk_server_listen(struct esk_server *server, struct esk_door *door, const char *where,
                                struct esk_server_addresses *addresses, struct esk_error *error) {
-    struct eski_sockets sockets = {0};
-    enum esk_err err = eski_listener_open(where, addresses, &sockets, error);
+    struct esk_sockets sockets = {0};
+    enum esk_err err = esk_endpoint_listen(where, addresses, &sockets, error);
     for (uint32_t i = 0; i < sockets.count && err == ESK_OK; i++) {
         err = add_listener(server, door, sockets.fds[i], where, error);
     }

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From the text of an address to sockets. */
+#include "server/connection/endpoint.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define BACKLOG 4096 /* the kernel cuts it to net.core.somaxconn */
+#define PORT_TRIES 16
+
+/* Splits "HOST:PORT" or "[HOST]:PORT". */
+static bool split(const char *where, char *host, size_t host_bytes, const char **port) {
+    const char *colon = strrchr(where, ':');
+    if (!colon || colon == where) {
+        return false;
+    }
+    const char *start = where;
+    size_t size = (size_t)(colon - where);
+    if (*start == '[') {
+        if (size < 3 || start[size - 1] != ']') {
+            return false;
+        }
+        start++;
+        size -= 2;
+    } else if (memchr(start, ':', size)) {
+        return false; /* an IPv6 address needs brackets */
+    }
+    if (size >= host_bytes) {
+        return false;
+    }
+    memcpy(host, start, size);
+    host[size] = '\0';
+    char *end;
+    *port = colon + 1;
+    unsigned long number = strtoul(*port, &end, 10);
+    return **port >= '0' && **port <= '9' && *end == '\0' && number <= 65535;
+}
+
+static void describe(int fd, char address[ESK_SERVER_ADDRESS_BYTES]) {
+    struct sockaddr_storage bound = {0};
+    socklen_t size = sizeof bound;
+    char host[NI_MAXHOST] = "?";
+    char port[NI_MAXSERV] = "?";
+    if (getsockname(fd, (struct sockaddr *)&bound, &size) == 0) {
+        (void)getnameinfo((struct sockaddr *)&bound, size, host, sizeof host, port, sizeof port,
+                          NI_NUMERICHOST | NI_NUMERICSERV);
+    }
+    (void)snprintf(address, ESK_SERVER_ADDRESS_BYTES,
+                   bound.ss_family == AF_INET6 ? "[%.60s]:%.5s" : "%.60s:%.5s", host, port);
+}
+
+/* *number is what the system said. */
+static enum esk_err bind_to(const struct addrinfo *info, const char *where, int *fd, int *number,
+                            struct esk_error *error) {
+    *fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, info->ai_protocol);
+    if (*fd < 0) {
+        *number = errno;
+        return esk_fail_errno(error, esk_err_from_errno(errno), errno, "open a socket for %s",
+                              where);
+    }
+    int on = 1;
+    (void)setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (bind(*fd, info->ai_addr, info->ai_addrlen) == 0 && listen(*fd, BACKLOG) == 0) {
+        return ESK_OK;
+    }
+    *number = errno;
+    close(*fd);
+    *fd = -1;
+    enum esk_err err = *number == EADDRINUSE      ? ESK_ERR_CONFLICT
+                       : *number == EACCES        ? ESK_ERR_PERMISSION
+                       : *number == EADDRNOTAVAIL ? ESK_ERR_INVALID
+                                                  : ESK_ERR_IO;
+    return esk_fail_errno(error, err, *number, "listen at %s", where);
+}
+
+static void set_port(struct addrinfo *info, in_port_t port) {
+    if (info->ai_family == AF_INET6) {
+        ((struct sockaddr_in6 *)(void *)info->ai_addr)->sin6_port = port;
+    } else if (info->ai_family == AF_INET) {
+        ((struct sockaddr_in *)(void *)info->ai_addr)->sin_port = port;
+    }
+}
+
+static in_port_t port_of(int fd) {
+    struct sockaddr_storage bound = {0};
+    socklen_t size = sizeof bound;
+    (void)getsockname(fd, (struct sockaddr *)&bound, &size);
+    return bound.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&bound)->sin6_port
+                                       : ((struct sockaddr_in *)&bound)->sin_port;
+}
+
+/* Binds all addresses of a name, to one port. One that the machine lacks, IPv6 turned off say, does
+ * not count while there is another. */
+static enum esk_err bind_all(struct addrinfo *found, const char *where, bool picks_port,
+                             struct esk_sockets *sockets, struct esk_error *error) {
+    enum esk_err missing = ESK_OK;
+    sockets->count = 0;
+    for (struct addrinfo *at = found; at && sockets->count < ESK_SERVER_ADDRESSES_MAX;
+         at = at->ai_next) {
+        if (picks_port) {
+            set_port(at, sockets->count > 0 ? port_of(sockets->fds[0]) : 0);
+        }
+        int number = 0;
+        enum esk_err err = bind_to(at, where, &sockets->fds[sockets->count], &number, error);
+        if (err == ESK_OK) {
+            sockets->count++;
+        } else if (number == EADDRNOTAVAIL || number == EAFNOSUPPORT) {
+            missing = err;
+        } else {
+            esk_sockets_close(sockets);
+            return err;
+        }
+    }
+    return sockets->count > 0 ? ESK_OK : missing;
+}
+
+void esk_sockets_close(struct esk_sockets *sockets) {
+    while (sockets->count > 0) {
+        close(sockets->fds[--sockets->count]);
+    }
+}
+
+enum esk_err esk_endpoint_look_up(const char *where, struct addrinfo **found,
+                                  struct esk_error *error) {
+    char host[256];
+    const char *port;
+    if (!split(where, host, sizeof host, &port)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "'%s' is no address: it must be ADDR:PORT or [ADDR]:PORT", where);
+    }
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
+    int result = getaddrinfo(host, port, &hints, found);
+    if (result != 0 && strcasecmp(host, "localhost") == 0) {
+        /* Minimal systems have no hosts file; RFC 6761 gives the name to loopback all the same. */
+        hints.ai_flags = AI_NUMERICSERV;
+        result = getaddrinfo(NULL, port, &hints, found);
+    }
+    return result == 0 ? ESK_OK
+                       : esk_fail(error, ESK_ERR_INVALID, "'%s' is no address: %s", where,
+                                  gai_strerror(result));
+}
+
+enum esk_err esk_endpoint_listen(const char *where, struct esk_server_addresses *addresses,
+                                 struct esk_sockets *sockets, struct esk_error *error) {
+    struct addrinfo *found = NULL;
+    enum esk_err err = esk_endpoint_look_up(where, &found, error);
+    if (err) {
+        return err;
+    }
+    bool picks_port = strtoul(strrchr(where, ':') + 1, NULL, 10) == 0;
+    int tries = picks_port ? PORT_TRIES : 1;
+    do { /* the port picked for one address may be in use at the next */
+        err = bind_all(found, where, picks_port, sockets, error);
+    } while (err == ESK_ERR_CONFLICT && --tries > 0);
+    freeaddrinfo(found);
+    if (err == ESK_OK && addresses) {
+        addresses->count = sockets->count;
+        for (uint32_t i = 0; i < sockets->count; i++) {
+            describe(sockets->fds[i], addresses->texts[i]);
+        }
+    }
+    return err;
+}
