@@ -2,11 +2,12 @@
 /* What a program without a broker reaches on this machine with ES01's frames: the ceiling that the
  * ES01 door is measured against.
  *
- *   bench_es01_bare direct|sync|twice|fetch|copy ADDR:PORT FOLDER [THREADS]
+ *   bench_es01_bare direct|keep|sync|twice|fetch|copy ADDR:PORT FOLDER [THREADS]
  *
  * direct  appends the frames that arrive to a pre-written file, O_DIRECT|O_DSYNC, two writes in
  *         flight a thread, and answers each after its write
- * sync    the same with buffered writes and fdatasync, one at a time
+ * keep    direct, but the file grows where that one begins again: nothing is overwritten
+ * sync    direct, with buffered writes and fdatasync, one at a time
  * twice   sync, and behind it every byte once more into growing files that are written back and
  *         deleted, as segments are
  * fetch   answers each consume frame with max_bytes of records from a file, by sendfile; one frame
@@ -50,7 +51,7 @@
 #define COPY_BYTES (256u << 10) /* at once: they stay in the cache */
 #define SLOTS 2
 
-enum mode { DIRECT, SYNC, TWICE, FETCH, COPY };
+enum mode { DIRECT, KEEP, SYNC, TWICE, FETCH, COPY };
 
 static enum mode mode;
 static const char *folder;
@@ -151,7 +152,7 @@ static int open_journal(int thread, bool create) {
     char path[4096];
     path_of(path, sizeof(path), "journal", thread, 0);
     int flags = O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0);
-    int fd = open(path, mode == DIRECT ? flags | O_DIRECT | O_DSYNC : flags, 0600);
+    int fd = open(path, mode <= KEEP ? flags | O_DIRECT | O_DSYNC : flags, 0600);
     if (fd < 0) {
         die(path);
     }
@@ -205,9 +206,9 @@ static void *run_flusher(void *context) {
             pthread_cond_wait(&slot->changed, &slot->mutex);
         }
         pthread_mutex_unlock(&slot->mutex);
-        size_t size = mode == DIRECT ? (slot->size + BLOCK - 1) / BLOCK * BLOCK : slot->size;
+        size_t size = mode <= KEEP ? (slot->size + BLOCK - 1) / BLOCK * BLOCK : slot->size;
         write_all(slot->fd, slot->bytes, size, (off_t)slot->position);
-        if (mode != DIRECT && fdatasync(slot->fd) != 0) {
+        if (mode > KEEP && fdatasync(slot->fd) != 0) {
             die("fdatasync");
         }
         if (mode == TWICE) {
@@ -488,7 +489,7 @@ static void resume(struct thread *thread) {
 /* --- writes --- */
 
 static void start_writes(struct thread *thread) {
-    for (int i = 0; i < (mode == DIRECT ? SLOTS : 1); i++) {
+    for (int i = 0; i < (mode <= KEEP ? SLOTS : 1); i++) {
         struct slot *slot = &thread->slots[i];
         struct slot *gather = &thread->gather;
         if (gather->answer_count == 0 || slot->sequence != 0) {
@@ -498,7 +499,7 @@ static void start_writes(struct thread *thread) {
         struct answer *answers = slot->answers;
         size_t capacity = slot->answer_capacity;
         size_t size = (gather->size + BLOCK - 1) / BLOCK * BLOCK;
-        if (thread->position + size > JOURNAL_BYTES) {
+        if (mode != KEEP && thread->position + size > JOURNAL_BYTES) {
             thread->position = 0;
         }
         slot->bytes = gather->bytes;
@@ -648,15 +649,16 @@ static int listen_at(const char *where) {
 }
 
 int main(int count, char **arguments) {
-    static const char *const names[] = {"direct", "sync", "twice", "fetch", "copy"};
+    static const char *const names[] = {"direct", "keep", "sync", "twice", "fetch", "copy"};
     int found = -1;
-    for (int i = 0; count > 1 && i < 5; i++) {
+    for (int i = 0; count > 1 && i <= COPY; i++) {
         found = strcmp(arguments[1], names[i]) == 0 ? i : found;
     }
     int thread_count = count > 4 ? atoi(arguments[4]) : 2;
     if (count < 4 || found < 0 || thread_count < 1) {
-        fputs("usage: bench_es01_bare direct|sync|twice|fetch|copy ADDR:PORT FOLDER [THREADS]\n",
-              stderr);
+        fputs(
+            "usage: bench_es01_bare direct|keep|sync|twice|fetch|copy ADDR:PORT FOLDER [THREADS]\n",
+            stderr);
         return 2;
     }
     mode = (enum mode)found;

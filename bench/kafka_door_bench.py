@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Esker, durable, beside Kafka 4.4 without fsync, in turn, through Kafka's protocol and with the
 same cheap client. Between turns the disk is synced, so that nobody pays for the other's writes.
-Beside each case stands the bare program, which makes each byte durable once, in one file a thread,
+Beside each case stands the bare program, which keeps each byte, durably, in one file a thread,
 or sends it by sendfile; it speaks ES01."""
 import sys
 from statistics import median
@@ -44,7 +44,7 @@ def produce(pair: Pair, case: Case, rate_goal: float, cpu_goal: float | None) ->
         pair.tell(f"produce, {case.name}", ours, theirs, rate_goal, cpu_goal)
         if case.records == 1:
             run.goal("p99 to Kafka's", ours["p99_ms"] / theirs["p99_ms"], 1)
-        tell_bound(pair, "direct", (ours, theirs), topic=topic, connections=case.connections,
+        tell_bound(pair, "keep", (ours, theirs), topic=topic, connections=case.connections,
                    in_flight=case.in_flight, records=case.records, size=case.size)
 
 

@@ -14,6 +14,8 @@ struct eski_append_pace {
 enum esk_err eski_segment_append(struct esk_segment *segment, uint64_t position,
                                  const struct esk_slice *slices, size_t count,
                                  const struct eski_append_pace *pace, struct esk_error *error);
+/* As the sync of an append, if one left any due. */
+enum esk_err eski_segment_sync_appended(struct esk_segment *segment, struct esk_error *error);
 
 /* range_direct.c. ESK_ERR_AGAIN: nothing counts, and the append above may do better. */
 enum esk_err eski_range_write_direct(struct esk_segment *segment, uint64_t position,

@@ -3,7 +3,7 @@
  * is filled, the batches, and zeros, of which the first are the end mark.
  *
  * Linux fails a later sync when a direct write meets a dirty page. A file has one writer at a time,
- * and this one keeps off a file that is not synced. */
+ * and this one first syncs what the one before left. */
 #include "storage/range.h"
 
 #include "base/assert.h"
@@ -79,10 +79,10 @@ enum esk_err eski_range_write_direct(struct esk_segment *segment, uint64_t posit
                                      const struct esk_slice *slices, size_t count, uint8_t *stage,
                                      struct esk_error *error) {
     struct staging staging = {.bytes = stage};
-    if (segment->unsynced) {
-        return ESK_ERR_AGAIN;
+    enum esk_err err = eski_segment_sync_appended(segment, error);
+    if (err == ESK_OK) {
+        err = stage_edge(&staging, segment, position, error);
     }
-    enum esk_err err = stage_edge(&staging, segment, position, error);
     if (err == ESK_OK) {
         err = esk_file_open(segment->storage->platform, segment->path,
                             ESK_FILE_WRITE | ESK_FILE_DIRECT, &staging.file, error);

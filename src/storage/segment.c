@@ -338,6 +338,16 @@ enum esk_err eski_segment_append(struct esk_segment *segment, uint64_t position,
     return err;
 }
 
+enum esk_err eski_segment_sync_appended(struct esk_segment *segment, struct esk_error *error) {
+    struct esk_file *file;
+    enum esk_err err = eski_segment_use(segment, 0, &file, error);
+    if (err == ESK_OK) {
+        err = segment->unsynced ? sync_used(segment, file, error) : ESK_OK;
+        eski_segment_unuse(segment);
+    }
+    return err;
+}
+
 enum esk_err esk_segment_sync(struct esk_segment *segment, struct esk_error *error) {
     struct esk_file *file;
     enum esk_err err = eski_segment_use(segment, 0, &file, error);
