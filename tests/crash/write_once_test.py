@@ -95,11 +95,20 @@ def test_so_is_that_of_an_idempotent_kafka_producer(make_broker):
     assert broker.client().values("log") == [large(n) for n in range(3)]
 
 
+def test_ranges_before_and_after_a_first_reader_share_their_blocks(broker):
+    values = fill(broker, [large(0), "small", large(1) * 40, large(2)])
+    assert broker.client().values("log") == values
+    broker.client().produce("log", large(3))
+    broker.kill9()
+    broker.start().client().produce("log", large(4))
+    assert broker.client().values("log") == [*values, large(3), large(4)]
+
+
 def test_a_torn_last_block_is_mended_and_what_follows_is_cut(broker):
     values = fill(broker, [large(0), "small", large(1)])
     broker.kill9()
     path = segments(broker)[0]
-    whole = path.read_bytes()
+    whole = path.read_bytes().rstrip(b"\0") + bytes(1 + END_MARK)  # 1: the count of headers
     path.write_bytes(whole[:(len(whole) - END_MARK) // BLOCK * BLOCK] + b"\xee" * 5 * BLOCK)
     assert broker.start().client().values("log") == values
     assert broker.events("segment-mended")
