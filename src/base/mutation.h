@@ -61,7 +61,7 @@
     X(JOURNAL_ROLL, "a journal goes on in its next file")                                          \
     X(JOURNAL_UNPREPARED, "a journal write goes to blocks that were not written before")           \
     X(JOURNAL_RECYCLE, "a journal file is used again")                                             \
-    X(JOURNAL_CARRY, "checkpoints or uncommitted entries are copied to a file's head")             \
+    X(JOURNAL_CARRY, "states are copied to a file's head")                                         \
     X(JOURNAL_CUT, "recovery cuts a torn tail")                                                    \
     X(JOURNAL_DAMAGE, "recovery finds damage below durable_upto and refuses")                      \
     X(JOURNAL_BUFFERED, "the fallback without O_DIRECT is used")                                   \
@@ -117,12 +117,17 @@
     X(SEQUENCES_IN_LINE, "a produce waits for its turn at a producer")                             \
     X(RETRY_AWAITED, "a retry waits for its original, which is in flight")
 
+#ifdef ESK_MUTATIONS
+#include "base/mutation_cluster.h"
+
+#define ESK_ALL_MUTATIONS(X)                                                                       \
+    ESK_MUTATION_TABLE(X) ESK_GROUP_MUTATION_TABLE(X) ESK_CLUSTER_MUTATION_TABLE(X)
+#define ESK_ALL_REACHED(X) ESK_REACHED_TABLE(X) ESK_CLUSTER_REACHED_TABLE(X)
 #define ESK_MUTATION_NAME(name, text) ESK_MUTATION_##name,
 #define ESK_REACHED_NAME(name, text) ESK_REACHED_##name,
-enum esk_mutation { ESK_MUTATION_NONE, ESK_MUTATION_TABLE(ESK_MUTATION_NAME) ESK_MUTATION_COUNT };
-enum esk_reached { ESK_REACHED_TABLE(ESK_REACHED_NAME) ESK_REACHED_COUNT };
+enum esk_mutation { ESK_MUTATION_NONE, ESK_ALL_MUTATIONS(ESK_MUTATION_NAME) ESK_MUTATION_COUNT };
+enum esk_reached { ESK_ALL_REACHED(ESK_REACHED_NAME) ESK_REACHED_COUNT };
 
-#ifdef ESK_MUTATIONS
 extern enum esk_mutation esk_mutation_active;
 extern unsigned esk_reached_count[ESK_REACHED_COUNT];
 #define ESK_MUTATED(name) (esk_mutation_active == ESK_MUTATION_##name)

@@ -1,145 +1,191 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The engine for groups of one voter: terms, votes and commits as Raft has them when a node's own
- * vote is a majority. A start raises the term and votes for itself; once that is stored the node is
- * leader and its term's first entry is TERM; an index is committed when it is stored and belongs to
- * the leader's own term (earlier ones are committed with it: Raft 5.4.2).
- *
- * Life: created -> START -> STATE_STORED -> leader until destroyed. A submit before that is
- * ESK_ERR_UNAVAILABLE. Events for several voters are refused: ESK_ERR_UNSUPPORTED. */
-#include "consensus/consensus.h"
+/* The marks of a replica's log: last, stored, committed, applied. For a replica that is alone they
+ * are all of Raft, since its own vote is a majority: a campaign raises the term; once that is
+ * stored it leads, and its first entry is TERM; what is stored from there on is committed, and with
+ * it all before (Raft 5.4.2). Otherwise term, role and commit index are what peers.c finds. */
+#include "consensus/group_private.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 
 #include <stdlib.h>
 
-struct esk_group {
-    uint64_t term;
-    uint64_t last_index;
-    uint64_t term_first_index; /* of the TERM entry; commits begin here */
-    uint64_t persisted_index;
-    uint64_t commit_index;
-    struct esk_configuration configuration;
-    uint32_t node;
-    uint32_t voted_for;
-    enum esk_role role;
-    bool stored; /* term and vote */
-};
-
-struct esk_configuration esk_consensus_founders(uint32_t node) {
-    return (struct esk_configuration){.count = 1, .nodes = {node}};
+/* A leader submits a configuration when it has applied the one before. So all but the newest in a
+ * log are committed, and a replica that did not know might count votes by one that is two behind.
+ */
+static uint64_t commit_index_at_start(const struct esk_group_start *start) {
+    uint64_t commit_index = start->applied_index;
+    uint64_t newest_index = start->applied_index;
+    for (size_t i = 0; i < start->entry_count; i++) {
+        if (start->entries[i].kind == ESK_ENTRY_CONFIGURATION &&
+            !ESK_MUTATED(CONFIGURATION_FORGOTTEN)) {
+            commit_index = newest_index;
+            newest_index = start->applied_index + 1 + i;
+        }
+    }
+    return start->state->commit_index > commit_index ? start->state->commit_index : commit_index;
 }
 
-bool esk_consensus_can_serve(uint32_t node, const struct esk_configuration *voters) {
-    return voters->count == 1 && voters->nodes[0] == node;
-}
-
-struct esk_group *esk_group_create(uint32_t node, const struct esk_group_state *state,
-                                   uint64_t last_index, uint64_t last_term) {
-    ESK_ASSERT(node != 0);
-    ESK_ASSERT(state->configuration.count <= 1);
-    ESK_ASSERT(last_term <= state->term);
-    struct esk_group *group = esk_alloc_zeroed(1, sizeof(*group));
-    group->node = node;
-    group->term = state->term;
-    group->voted_for = state->voted_for;
-    group->configuration = esk_consensus_founders(node);
-    group->last_index = last_index;
-    group->persisted_index = last_index;
-    group->commit_index = state->checkpoint.applied_index; /* what was applied was committed */
-    ESK_ASSERT(group->commit_index <= last_index);
+struct esk_group *esk_group_create(const struct esk_group_start *start) {
+    const struct esk_group_state *state = start->state;
+    ESK_ASSERT(state->replica != 0);
+    ESK_ASSERT(start->applied_term <= state->term);
+    struct esk_group *group = esk_alloc(sizeof(*group));
+    *group = (struct esk_group){
+        .replica = state->replica,
+        .term = state->term,
+        .last_index = start->applied_index + start->entry_count,
+        .stored_index = start->applied_index + start->entry_count,
+        .commit_index = start->applied_index,
+        .applied_index = start->applied_index,
+        .configuration_index = state->configuration.index,
+    };
+    if (!esk_group_state_is_alone(state) || start->entry_count > 0) {
+        group->commit_index = commit_index_at_start(start);
+        eski_peers_create(group, (struct eski_raft_start){.voted_for = state->voted_for,
+                                                          .applied_term = start->applied_term,
+                                                          .configuration = &state->configuration,
+                                                          .entries = start->entries,
+                                                          .entry_count = start->entry_count});
+    }
     return group;
 }
 
 void esk_group_destroy(struct esk_group *group) {
+    if (group->peers != NULL) {
+        eski_peers_destroy(group->peers);
+    }
     free(group);
 }
 
-static void start(struct esk_group *group, struct esk_update *update) {
-    ESK_ASSERT(group->role == ESK_ROLE_FOLLOWER && !group->stored);
-    group->term++;
-    group->voted_for = group->node;
-    group->role = ESK_ROLE_CANDIDATE;
-    update->store_state = true;
+/* --- what is to be done --- */
+
+static uint64_t committed_here(const struct esk_group *group) {
+    return group->commit_index < group->stored_index ? group->commit_index : group->stored_index;
 }
 
-static void state_stored(struct esk_group *group, struct esk_update *update) {
-    ESK_ASSERT(group->role == ESK_ROLE_CANDIDATE);
-    group->stored = true;
-    group->role = ESK_ROLE_LEADER;
-    group->term_first_index = ++group->last_index;
-    update->append_term_entry = true;
-    update->first_index = update->last_index = group->last_index;
-}
-
-static enum esk_err submit(struct esk_group *group, uint32_t count, struct esk_update *update) {
-    ESK_ASSERT(count > 0);
-    if (group->role != ESK_ROLE_LEADER) {
-        return ESK_ERR_UNAVAILABLE;
+void esk_group_update(struct esk_group *group, struct esk_update *update) {
+    struct eski_peers *peers = group->peers;
+    if (peers != NULL && group->role == ESK_ROLE_LEADER &&
+        peers->told_stored_index != group->stored_index) {
+        eski_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_NONE});
     }
-    update->append = true;
-    update->first_index = group->last_index + 1;
-    group->last_index += count;
-    update->last_index = group->last_index;
-    return ESK_OK;
+    *update = (struct esk_update){.apply_index = committed_here(group)};
+    if (group->append_index != 0) {
+        update->append_index = group->append_index;
+        update->append_count = (uint32_t)(group->last_index + 1 - group->append_index);
+        update->append_term_entry = group->role == ESK_ROLE_LEADER;
+    }
+    update->store_state = group->store_state;
+    group->store_state = false;
+    group->append_index = 0;
 }
 
-static void persisted(struct esk_group *group, uint64_t index, uint64_t term) {
-    ESK_ASSERT(group->role == ESK_ROLE_LEADER);
-    ESK_ASSERT(index <= group->last_index && term <= group->term);
-    if (index > group->persisted_index) {
-        group->persisted_index = index;
-    }
-    if (term == group->term && index >= group->term_first_index && index > group->commit_index) {
-        group->commit_index = index;
+void esk_group_fill_state(const struct esk_group *group, struct esk_group_state *state) {
+    state->replica = group->replica;
+    state->term = group->term;
+    state->voted_for = group->peers != NULL ? group->peers->voted_for : group->replica;
+    state->commit_index = committed_here(group);
+    state->configuration = esk_group_configuration(group);
+    if (ESK_MUTATED(VOTE_FORGOTTEN)) {
+        state->voted_for = 0;
     }
 }
 
-enum esk_err esk_group_step(struct esk_group *group, const struct esk_event *event,
-                            struct esk_update *update) {
-    enum esk_err err = ESK_OK;
-    *update = (struct esk_update){.store_state = false};
-    switch (event->kind) {
-    case ESK_EVENT_START:
-        start(group, update);
-        break;
-    case ESK_EVENT_STATE_STORED:
-        state_stored(group, update);
-        break;
-    case ESK_EVENT_SUBMIT:
-        err = submit(group, event->count, update);
-        break;
-    case ESK_EVENT_PERSISTED:
-        persisted(group, event->index, event->term);
-        break;
-    case ESK_EVENT_TIMEOUT:
-        break; /* nobody else to hear of: heartbeats and elections are for several voters */
-    case ESK_EVENT_SNAPSHOT:
-        ESK_ASSERT(event->index <= group->commit_index);
-        break;
-    case ESK_EVENT_MESSAGE:
-    case ESK_EVENT_CONFIGURATION:
-        err = ESK_ERR_UNSUPPORTED;
-        break;
+/* --- the log --- */
+
+bool esk_group_can_submit(const struct esk_group *group) {
+    return eski_group_is_established(group) && (group->peers == NULL || !group->peers->hands_over);
+}
+
+uint64_t esk_group_submit(struct esk_group *group) {
+    ESK_ASSERT(esk_group_can_submit(group));
+    if (group->peers != NULL) {
+        group->peers->entries.asked++;
     }
-    update->term = group->term;
-    update->voted_for = group->voted_for;
-    update->commit_index = group->commit_index;
-    update->role = group->role;
-    update->leader = esk_group_leader(group);
-    return err;
+    return ++group->last_index;
+}
+
+void esk_group_entry_stored(struct esk_group *group) {
+    struct eski_peers *peers = group->peers;
+    if (peers == NULL) {
+        ESK_ASSERT(group->stored_index < group->last_index);
+        group->commit_index = ++group->stored_index;
+        return;
+    }
+    ESK_ASSERT(peers->entries.stored < peers->entries.asked);
+    if (++peers->entries.stored > peers->entries_before_cut) {
+        group->stored_index = group->last_index - (peers->entries.asked - peers->entries.stored);
+    }
+    if (ESK_MUTATED(UNSTORED_COUNTS)) {
+        group->stored_index = group->last_index;
+    }
+}
+
+void esk_group_state_stored(struct esk_group *group) {
+    struct eski_peers *peers = group->peers;
+    if (peers == NULL) {
+        ESK_ASSERT(group->role == ESK_ROLE_CANDIDATE);
+        group->role = ESK_ROLE_LEADER;
+        group->append_index = group->term_index = ++group->last_index;
+        return;
+    }
+    ESK_ASSERT(peers->states.stored < peers->states.asked);
+    if (++peers->states.stored == peers->configuration_state) {
+        peers->stored_configuration_index = peers->configuration.index;
+    }
+}
+
+void esk_group_applied(struct esk_group *group, uint64_t index) {
+    ESK_ASSERT(index >= group->applied_index);
+    ESK_ASSERT(index <= committed_here(group));
+    group->applied_index = index;
+}
+
+void esk_group_forget(struct esk_group *group, uint64_t index) {
+    ESK_ASSERT(index <= group->applied_index);
+    if (group->peers != NULL && index > group->peers->forgotten_index) {
+        group->peers->forgotten_index = index;
+    }
+}
+
+/* --- look-ups --- */
+
+struct esk_configuration esk_group_configuration(const struct esk_group *group) {
+    if (group->peers != NULL) {
+        return group->peers->configuration;
+    }
+    struct esk_configuration configuration = esk_configuration_of_one(group->replica);
+    configuration.index = group->configuration_index;
+    return configuration;
+}
+
+bool esk_group_is_alone(const struct esk_group *group) {
+    return group->peers == NULL;
+}
+
+bool esk_group_is_lost(const struct esk_group *group) {
+    return group->peers != NULL && group->peers->raft == NULL;
 }
 
 enum esk_role esk_group_role(const struct esk_group *group) {
     return group->role;
 }
 
-uint32_t esk_group_leader(const struct esk_group *group) {
-    return group->role == ESK_ROLE_LEADER ? group->node : 0;
+uint64_t esk_group_replica(const struct esk_group *group) {
+    return group->replica;
 }
 
-struct esk_configuration esk_group_voters(const struct esk_group *group) {
-    return group->configuration;
+uint64_t esk_group_leader_replica(const struct esk_group *group) {
+    if (group->role == ESK_ROLE_LEADER) {
+        return group->replica;
+    }
+    return group->peers != NULL ? group->peers->leader : 0;
+}
+
+uint32_t esk_group_leader(const struct esk_group *group) {
+    return esk_replica_node(esk_group_leader_replica(group));
 }
 
 uint64_t esk_group_term(const struct esk_group *group) {
@@ -152,12 +198,4 @@ uint64_t esk_group_last_index(const struct esk_group *group) {
 
 uint64_t esk_group_commit_index(const struct esk_group *group) {
     return group->commit_index;
-}
-
-size_t esk_group_replicas(const struct esk_group *group, struct esk_consensus_replica *replicas,
-                          size_t count) {
-    if (count > 0) {
-        replicas[0] = (struct esk_consensus_replica){group->node, true, group->persisted_index};
-    }
-    return group->configuration.count;
 }

@@ -1,171 +1,172 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Consensus of one voter, tested against the seam alone: events in, updates out. */
+/* The seam, one rule at a time. tests/sim/group_scenario.c has them in any order. */
 #include "consensus/consensus.h"
 
-#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <time.h>
 
 #include <cmocka.h>
 
-#define NODE 3
-#define GROUP_BYTES_MAX 1536
-#define SUBMIT_NS_MAX 1000 /* thread CPU time; it takes some 10 */
+static const struct esk_configuration one = {.count = 1, .replicas = {1}};
+static const struct esk_configuration three = {.count = 3, .replicas = {1, 2, 3}};
 
-static struct esk_update step(struct esk_group *group, struct esk_event event) {
+/* Replica 1 in term 4, with 10 entries applied. */
+static struct esk_group *create_in(const struct esk_configuration *configuration) {
+    const struct esk_group_state state = {.replica = 1, .term = 4, .configuration = *configuration};
+    return esk_group_create(
+        &(struct esk_group_start){.state = &state, .applied_index = 10, .applied_term = 4});
+}
+
+static struct esk_update update_of(struct esk_group *group) {
     struct esk_update update;
-    assert_int_equal(esk_group_step(group, &event, &update), ESK_OK);
+    esk_group_update(group, &update);
     return update;
 }
 
-static struct esk_group *create(uint64_t term, uint64_t applied, uint64_t last_index) {
-    const struct esk_group_state state = {
-        .group_id = 7, .term = term, .voted_for = NODE, .checkpoint = {.applied_index = applied}};
-    return esk_group_create(NODE, &state, last_index, term);
-}
-
-static struct esk_group *create_leader(void) {
-    struct esk_group *group = create(0, 0, 0);
-    step(group, (struct esk_event){.kind = ESK_EVENT_START});
-    step(group, (struct esk_event){.kind = ESK_EVENT_STATE_STORED});
-    step(group, (struct esk_event){.kind = ESK_EVENT_PERSISTED, .index = 1, .term = 1});
+static struct esk_group *lead_alone(void) {
+    struct esk_group *group = create_in(&one);
+    esk_group_campaign(group);
+    assert_true(update_of(group).store_state);
+    assert_int_equal(esk_group_leader(group), 0);
+    esk_group_state_stored(group);
+    struct esk_update update = update_of(group);
+    assert_true(update.append_term_entry);
+    assert_int_equal(update.append_index, 11);
+    esk_group_entry_stored(group);
+    assert_false(esk_group_can_submit(group));
+    esk_group_applied(group, update_of(group).apply_index);
     return group;
 }
 
-static void start_raises_the_term_and_votes_for_itself(void **unused) {
+static void one_alone_commits_what_it_has_stored(void **unused) {
     (void)unused;
-    struct esk_group *group = create(4, 10, 12);
-    struct esk_update update = step(group, (struct esk_event){.kind = ESK_EVENT_START});
+    struct esk_group *group = lead_alone();
+    assert_int_equal(esk_group_term(group), 5);
+    assert_int_equal(esk_group_submit(group), 12);
+    assert_int_equal(esk_group_submit(group), 13);
+    assert_int_equal(update_of(group).apply_index, 11);
+    esk_group_entry_stored(group);
+    assert_int_equal(update_of(group).apply_index, 12);
+    assert_true(esk_group_is_alone(group));
+    esk_group_destroy(group);
+}
+
+static void one_alone_gets_a_learner_and_keeps_term_and_entries(void **unused) {
+    (void)unused;
+    struct esk_group *group = lead_alone();
+    struct esk_configuration next;
+    esk_group_submit(group);
+    assert_true(esk_group_approach(group, &three, 1, &next));
+    assert_int_equal(next.index, 13);
+    assert_int_equal(next.learners, 2);
+    assert_int_equal(esk_group_submit(group), 14);
+    esk_group_entry_stored(group);
+    esk_group_entry_stored(group);
+    assert_int_equal(update_of(group).apply_index, 13);
+    esk_group_configure(group, &next);
+    assert_true(update_of(group).store_state);
+    assert_int_equal(esk_group_term(group), 5);
+    assert_true(esk_group_can_submit(group));
+    esk_group_destroy(group);
+}
+
+static void a_follower_answers_when_term_and_entries_are_stored(void **unused) {
+    (void)unused;
+    struct esk_group *group = create_in(&three);
+    const struct esk_entry entries[] = {{.term = 5}, {.term = 5}};
+    struct esk_message message = {
+        2, 1, 5, 10, 4, .commit_index = 12, .count = 2, .kind = ESK_RAFT_APPEND};
+    esk_group_receive(group, &message, entries);
+    struct esk_update update = update_of(group);
     assert_true(update.store_state);
-    assert_int_equal(update.term, 5);
-    assert_int_equal(update.voted_for, NODE);
-    assert_int_equal(update.role, ESK_ROLE_CANDIDATE);
-    assert_int_equal(update.leader, 0);
-    assert_int_equal(update.commit_index, 10);
-    assert_false(update.append);
+    assert_int_equal(update.append_count, 2);
+    assert_int_equal(update.apply_index, 10);
+    esk_group_state_stored(group);
+    esk_group_entry_stored(group);
+    assert_false(esk_group_message(group, &message));
+    esk_group_entry_stored(group);
+    assert_true(esk_group_message(group, &message));
+    assert_int_equal(message.index, 12);
+    assert_int_equal(update_of(group).apply_index, 12);
     esk_group_destroy(group);
 }
 
-static void stored_state_makes_a_leader_whose_first_entry_is_its_term(void **unused) {
+static void a_replica_that_lacks_what_it_confirmed_is_lost(void **unused) {
     (void)unused;
-    struct esk_group *group = create(4, 10, 12);
-    step(group, (struct esk_event){.kind = ESK_EVENT_START});
-    struct esk_update update = step(group, (struct esk_event){.kind = ESK_EVENT_STATE_STORED});
-    assert_true(update.append_term_entry);
-    assert_false(update.store_state);
-    assert_int_equal(update.first_index, 13);
-    assert_int_equal(update.role, ESK_ROLE_LEADER);
-    assert_int_equal(update.leader, NODE);
-    assert_int_equal(esk_group_last_index(group), 13);
+    struct esk_group *group = create_in(&three);
+    struct esk_message message = {2, 1, 4, .commit_index = 11, .kind = ESK_RAFT_HEARTBEAT};
+    esk_group_receive(group, &message, NULL);
+    assert_true(esk_group_is_lost(group));
+    esk_group_campaign(group);
+    assert_false(esk_group_message(group, &message));
     esk_group_destroy(group);
 }
 
-static void submit_is_refused_before_the_term_is_stored(void **unused) {
+static void a_panic_of_the_library_loses_the_replica_only(void **unused) {
     (void)unused;
-    struct esk_group *group = create(0, 0, 0);
-    const struct esk_event submit = {.kind = ESK_EVENT_SUBMIT, .count = 1};
-    struct esk_update update;
-    assert_int_equal(esk_group_step(group, &submit, &update), ESK_ERR_UNAVAILABLE);
-    assert_false(update.append);
-    step(group, (struct esk_event){.kind = ESK_EVENT_START});
-    assert_int_equal(esk_group_step(group, &submit, &update), ESK_ERR_UNAVAILABLE);
-    assert_int_equal(esk_group_last_index(group), 0);
-    step(group, (struct esk_event){.kind = ESK_EVENT_STATE_STORED});
-    assert_int_equal(esk_group_step(group, &submit, &update), ESK_OK);
-    assert_int_equal(update.first_index, 2);
+    const struct esk_group_state state = {
+        .replica = 1, .term = 4, .commit_index = 9, .configuration = three};
+    struct esk_group *group = esk_group_create(&(struct esk_group_start){.state = &state});
+    assert_true(esk_group_is_lost(group));
+    assert_int_equal(update_of(group).apply_index, 0);
     esk_group_destroy(group);
 }
 
-static void submit_gives_consecutive_indexes_and_commits_nothing(void **unused) {
+static void all_configurations_but_the_newest_are_committed_at_a_start(void **unused) {
     (void)unused;
-    struct esk_group *group = create_leader();
-    struct esk_update update =
-        step(group, (struct esk_event){.kind = ESK_EVENT_SUBMIT, .count = 3});
-    assert_true(update.append);
-    assert_int_equal(update.first_index, 2);
-    assert_int_equal(update.last_index, 4);
-    assert_int_equal(update.commit_index, 1);
-    update = step(group, (struct esk_event){.kind = ESK_EVENT_SUBMIT, .count = 1});
-    assert_int_equal(update.first_index, 5);
+    const struct esk_group_state state = {.replica = 1, .term = 4, .configuration = three};
+    const struct esk_entry entries[] = {{.term = 4},
+                                        {.term = 4, .kind = ESK_ENTRY_CONFIGURATION},
+                                        {.term = 4, .kind = ESK_ENTRY_CONFIGURATION}};
+    struct esk_group *group = esk_group_create(&(struct esk_group_start){&state, 0, 0, entries, 3});
+    assert_int_equal(update_of(group).apply_index, 2);
     esk_group_destroy(group);
 }
 
-static void commit_follows_what_is_persisted_in_the_own_term(void **unused) {
+static void messages_have_the_golden_bytes(void **unused) {
     (void)unused;
-    struct esk_group *group = create(4, 10, 12);
-    step(group, (struct esk_event){.kind = ESK_EVENT_START});
-    step(group, (struct esk_event){.kind = ESK_EVENT_STATE_STORED});
-    struct esk_event persisted = {.kind = ESK_EVENT_PERSISTED, .index = 12, .term = 4};
-    assert_int_equal(step(group, persisted).commit_index, 10); /* an earlier term's alone: no */
-    persisted.index = 13;
-    persisted.term = 5;
-    assert_int_equal(step(group, persisted).commit_index, 13); /* takes the earlier ones along */
-    persisted.index = 12;
-    assert_int_equal(step(group, persisted).commit_index, 13); /* never back */
-    struct esk_consensus_replica replica;
-    assert_int_equal(esk_group_replicas(group, &replica, 1), 1);
-    assert_int_equal(replica.node, NODE);
-    assert_true(replica.voter);
-    assert_int_equal(replica.match_index, 13);
-    esk_group_destroy(group);
-}
-
-static void events_of_several_voters_are_refused_or_do_nothing(void **unused) {
-    (void)unused;
-    struct esk_group *group = create_leader();
-    const struct esk_event message = {.kind = ESK_EVENT_MESSAGE};
-    const struct esk_event configuration = {.kind = ESK_EVENT_CONFIGURATION};
-    struct esk_update update;
-    assert_int_equal(esk_group_step(group, &message, &update), ESK_ERR_UNSUPPORTED);
-    assert_int_equal(esk_group_step(group, &configuration, &update), ESK_ERR_UNSUPPORTED);
-    update = step(group, (struct esk_event){.kind = ESK_EVENT_TIMEOUT});
-    assert_false(update.store_state || update.append || update.truncate);
-    assert_int_equal(update.message_count, 0);
-    assert_int_equal(update.term, 1);
-    esk_group_destroy(group);
-}
-
-static uint64_t thread_ns(void) {
-    struct timespec time;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    return (uint64_t)time.tv_sec * 1000000000u + (uint64_t)time.tv_nsec;
-}
-
-static void a_group_is_small_and_a_submit_is_fast(void **unused) {
-    (void)unused;
-    enum { ROUNDS = 100000 };
-    struct esk_group *group = create_leader();
-    assert_true(malloc_usable_size(group) <= GROUP_BYTES_MAX);
-    uint64_t begin = thread_ns();
-    for (uint64_t i = 0; i < ROUNDS; i++) {
-        struct esk_update update;
-        struct esk_event event = {.kind = ESK_EVENT_SUBMIT, .count = 1};
-        (void)esk_group_step(group, &event, &update);
-        event = (struct esk_event){
-            .kind = ESK_EVENT_PERSISTED, .index = update.last_index, .term = update.term};
-        (void)esk_group_step(group, &event, &update);
+    uint8_t golden[256], bytes[256];
+    FILE *file = fopen("tests/golden/consensus-v1.bin", "rb");
+    assert_non_null(file);
+    size_t size = fread(golden, 1, sizeof(golden), file);
+    fclose(file);
+    struct esk_message message = {1,
+                                  0x500000002,
+                                  6,
+                                  300,
+                                  5,
+                                  299,
+                                  .configuration_index = 90,
+                                  .count = 3,
+                                  .kind = ESK_RAFT_APPEND};
+    const struct esk_group_snapshot snapshot = {1, 6, 300, 5, {90, 2, 2, {1, 0x500000002}}};
+    struct esk_writer writer = esk_writer(bytes, sizeof(bytes));
+    esk_message_write(&writer, &message);
+    esk_group_snapshot_write(&writer, &snapshot);
+    assert_int_equal(esk_writer_size(&writer), size);
+    assert_memory_equal(bytes, golden, size);
+    struct esk_group_snapshot read;
+    for (size_t part = 0; part <= size; part++) {
+        struct esk_reader reader = esk_reader(esk_slice(golden, part));
+        esk_message_read(&reader, &message);
+        esk_group_snapshot_read(&reader, &read);
+        assert_int_equal(reader.failed, part < size);
     }
-    uint64_t each = (thread_ns() - begin) / ROUNDS;
-    assert_int_equal(esk_group_commit_index(group), ROUNDS + 1);
-    print_message("submit and persisted: %llu ns, group: %zu bytes\n", (unsigned long long)each,
-                  malloc_usable_size(group));
-    assert_true(each < SUBMIT_NS_MAX);
-    esk_group_destroy(group);
+    assert_memory_equal(&read, &snapshot, sizeof(read));
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(start_raises_the_term_and_votes_for_itself),
-        cmocka_unit_test(stored_state_makes_a_leader_whose_first_entry_is_its_term),
-        cmocka_unit_test(submit_is_refused_before_the_term_is_stored),
-        cmocka_unit_test(submit_gives_consecutive_indexes_and_commits_nothing),
-        cmocka_unit_test(commit_follows_what_is_persisted_in_the_own_term),
-        cmocka_unit_test(events_of_several_voters_are_refused_or_do_nothing),
-        cmocka_unit_test(a_group_is_small_and_a_submit_is_fast),
+        cmocka_unit_test(one_alone_commits_what_it_has_stored),
+        cmocka_unit_test(one_alone_gets_a_learner_and_keeps_term_and_entries),
+        cmocka_unit_test(a_follower_answers_when_term_and_entries_are_stored),
+        cmocka_unit_test(a_replica_that_lacks_what_it_confirmed_is_lost),
+        cmocka_unit_test(a_panic_of_the_library_loses_the_replica_only),
+        cmocka_unit_test(all_configurations_but_the_newest_are_committed_at_a_start),
+        cmocka_unit_test(messages_have_the_golden_bytes),
     };
     return cmocka_run_group_tests_name("group", tests, NULL, NULL);
 }

@@ -102,7 +102,12 @@ static bool begin_write(struct eski_write_slot *slot) {
 }
 
 void eski_slot_post(struct eski_write_slot *slot) {
+    struct esk_journal *journal = slot->journal;
     slot->busy = true;
+    if (journal->slots_busy++ == 0) {
+        atomic_store_explicit(&journal->unfinished_since_ns, esk_loop_now_ns(journal->options.loop),
+                              memory_order_relaxed);
+    }
     if (!begin_write(slot)) {
         post_to_worker(slot);
     }
@@ -120,10 +125,11 @@ struct eski_write_slot *eski_slot_free(struct esk_journal *journal) {
 /* --- in the loop --- */
 
 size_t eski_append_size(const struct esk_journal_append *append) {
-    if (eski_is_forget(append)) {
-        return ESKI_RECORD_HEADER_BYTES;
+    if (eski_is_own(append)) {
+        return append->entry.payload.size > 0 ? append->entry.payload.size
+                                              : ESKI_RECORD_HEADER_BYTES;
     }
-    return append->state ? eski_state_record_size(append->state)
+    return append->state ? eski_state_record_size(append->state, append->part)
                          : ESKI_ENTRY_HEADER_BYTES + append->entry.payload.size;
 }
 
@@ -158,7 +164,7 @@ static void reserve(struct eski_write_slot *slot, size_t size) {
 static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
                           const struct esk_journal_append *append) {
     const struct esk_slice *payload = &append->entry.payload;
-    at = eski_entry_encode(at, append->group_id, &append->entry);
+    at = eski_entry_encode(at, append->group_id, &append->entry, append->commit_index);
     if (payload->size >= ESKI_COPY_BYTES_MIN && slot->copy_count < ESKI_COPIES_MAX) {
         slot->copies[slot->copy_count++] = (struct eski_copy){at, *payload};
     } else if (payload->size > 0) {
@@ -166,12 +172,23 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *s
     }
     struct eski_journal_group *group = eski_group_obtain(&journal->groups, append->group_id);
     (void)eski_group_enter(&journal->groups, group, append->entry.index, journal->current);
+    uint64_t before = append->entry.index - 1;
+    eski_group_commit(group, append->commit_index < before ? append->commit_index : before);
     return at + payload->size;
 }
 
 static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
-                           const struct esk_journal_append *append) {
-    if (eski_is_forget(append)) {
+                           const struct esk_journal_append *append, uint32_t *records) {
+    struct esk_slice payload = append->entry.payload;
+    if (eski_is_own(append) && payload.size > 0) {
+        for (struct esk_reader rest = esk_reader(payload); esk_reader_left(&rest) > 0; ++*records) {
+            (void)eski_carried_enter(journal, &rest);
+        }
+        memcpy(at, payload.data, payload.size);
+        return at + payload.size;
+    }
+    ++*records;
+    if (eski_is_own(append)) {
         struct eski_journal_group *group = eski_group_find(&journal->groups, append->group_id);
         if (group) {
             eski_group_remove(&journal->groups, group);
@@ -179,10 +196,9 @@ static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *
         return eski_forget_encode(at, append->group_id);
     }
     if (append->state) {
-        struct eski_journal_group *group = eski_group_obtain(&journal->groups, append->group_id);
-        at = eski_state_encode(at, append->state);
-        eski_group_store(&journal->groups, group, append->state, journal->current);
-        return at;
+        ESK_ASSERT(append->state->group_id == append->group_id);
+        eski_group_store(&journal->groups, append->state, append->part, journal->current);
+        return eski_state_encode(at, append->state, append->part);
     }
     return put_entry(journal, slot, at, append);
 }
@@ -196,8 +212,8 @@ static uint8_t *put_carried(struct esk_journal *journal, uint8_t *at, size_t byt
         struct eski_journal_group *group =
             ESK_CONTAINER(file->states.next, struct eski_journal_group, link);
         struct esk_group_state state = group->state;
-        at = eski_state_encode(at, &state);
-        eski_group_store(&journal->groups, group, &state, journal->current);
+        at = eski_state_encode(at, &state, ESK_STATE_WHOLE);
+        eski_group_store(&journal->groups, &state, ESK_STATE_WHOLE, journal->current);
         (*records)++;
         ESK_REACHED(JOURNAL_CARRY);
     }
@@ -229,12 +245,12 @@ static struct eski_frame *frame_push(struct esk_journal *journal) {
 
 /* Moves `count` appends from the queue into the frame. */
 static uint8_t *put_queue(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,
-                          size_t count) {
+                          size_t count, uint32_t *records) {
     struct eski_frame *frame = slot->frame;
     for (size_t i = 0; i < count; i++) {
         struct esk_link *link = esk_list_first(&journal->queue);
         struct esk_journal_append *append = ESK_CONTAINER(link, struct esk_journal_append, link);
-        at = put_append(journal, slot, at, append);
+        at = put_append(journal, slot, at, append, records);
         frame->records += append->records;
         frame->strict = frame->strict || append->strict;
         journal->built_position = append->position;
@@ -294,8 +310,8 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
     *slot->frame = (struct eski_frame){.strict = journal->want_empty};
     slot->copy_count = 0;
     journal->want_empty = false;
-    uint32_t records = (uint32_t)count;
-    uint8_t *at = put_queue(journal, slot, slot->buffer + ESKI_FRAME_HEADER_BYTES, count);
+    uint32_t records = 0;
+    uint8_t *at = put_queue(journal, slot, slot->buffer + ESKI_FRAME_HEADER_BYTES, count, &records);
     at = put_carried(journal, at, carried, &records);
     frame_finish(journal, slot, at, records);
     if (count > 0) {

@@ -79,6 +79,8 @@ void eski_flushed(struct eski_write_slot *slot) {
         journal->syncing = false;
     }
     journal->active_ns = esk_loop_now_ns(journal->options.loop);
+    atomic_store_explicit(&journal->unfinished_since_ns,
+                          --journal->slots_busy > 0 ? journal->active_ns : 0, memory_order_relaxed);
     if (journal->failed) {
         eski_settle(journal);
         return;

@@ -116,6 +116,7 @@ struct eski_journal_group {
     struct eski_hold *last;
     uint64_t placed_index; /* recovery: see esk_journal_recovery_placed */
     bool has_state;
+    bool carrying; /* entries, which are in no frame yet */
 };
 
 struct eski_groups {
@@ -128,9 +129,11 @@ void eski_groups_fini(struct eski_groups *groups);
 struct eski_journal_group *eski_group_find(const struct eski_groups *groups, uint64_t id);
 struct eski_journal_group *eski_group_obtain(struct eski_groups *groups, uint64_t id);
 void eski_group_remove(struct eski_groups *groups, struct eski_journal_group *group);
-/* The newest state, lying in file; entries up to its checkpoint no longer hold files. */
-void eski_group_store(struct eski_groups *groups, struct eski_journal_group *group,
-                      const struct esk_group_state *state, struct eski_file *file);
+/* The newest state, or a part of it; entries up to its checkpoint no longer hold files. A group
+ * needs the file of its last whole state: files go in order, so the parts behind it stay too. */
+void eski_group_store(struct eski_groups *groups, const struct esk_group_state *state,
+                      enum esk_state_part part, struct eski_file *file);
+void eski_group_commit(struct eski_journal_group *group, uint64_t commit_index);
 /* An entry in file. True when it cuts off earlier ones of its group. */
 bool eski_group_enter(struct eski_groups *groups, struct eski_journal_group *group, uint64_t index,
                       struct eski_file *file);

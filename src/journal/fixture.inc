@@ -106,7 +106,7 @@ static struct entry *append_state(struct fixture *f, uint64_t group, uint64_t te
         .group_id = group,
         .term = term,
         .voted_for = 1,
-        .configuration = {1, {1}},
+        .configuration = esk_configuration_of_one(1),
         .checkpoint = {.applied_index = applied, .segment_timestamp_ms = -1},
     };
     entry->append.state = &entry->state;

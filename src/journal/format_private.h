@@ -4,21 +4,18 @@
 #ifndef ESK_JOURNAL_FORMAT_PRIVATE_H
 #define ESK_JOURNAL_FORMAT_PRIVATE_H
 
-#include "base/bytes.h"
-#include "base/error.h"
-#include "model/entry.h"
-#include "model/group_state.h"
+#include "journal/journal.h"
 #include "model/limits.h"
 
 #include <stdbool.h>
 
 #define ESKI_BLOCK_BYTES 4096u /* unit of every write; what O_DIRECT asks for */
-#define ESKI_FORMAT_VERSION 1u
+#define ESKI_FORMAT_VERSION 2u
 #define ESKI_FRAME_BYTES_MAX (24u << 20) /* one largest entry and what is carried beside it */
 #define ESKI_FRAME_HEADER_BYTES 72u
 #define ESKI_RECORD_HEADER_BYTES 16u
 #define ESKI_ENTRY_HEADER_BYTES 32u /* the record's header, index and term */
-#define ESKI_STATE_BYTES_MAX (16u + 16u + 4u * ESK_VOTERS_MAX + 104u)
+#define ESKI_STATE_BYTES_MAX (16u + 16u + 24u + ESK_CONFIGURATION_BYTES_MAX + 104u)
 
 struct eski_file_header {
     uint64_t file;          /* the number in its name; frames repeat it */
@@ -57,19 +54,28 @@ bool eski_frame_header_decode(const uint8_t *block, struct eski_frame_header *he
 /* Whether the checksum over header.size bytes holds. */
 bool eski_frame_intact(const uint8_t *frame, const struct eski_frame_header *header);
 
+/* On disk each part of a state has a kind of its own. */
 enum eski_record_kind { ESKI_RECORD_ENTRY = 1, ESKI_RECORD_STATE = 2, ESKI_RECORD_FORGET = 3 };
 
 struct eski_record {
     enum eski_record_kind kind;
     uint64_t group_id;
     struct esk_entry entry; /* payload borrowed from the frame */
+    uint64_t commit_index;  /* that came with it; 0: none */
     struct esk_group_state state;
+    enum esk_state_part part; /* of the state */
 };
 
-size_t eski_state_record_size(const struct esk_group_state *state);
+static inline bool eski_is_whole(enum esk_state_part part) {
+    return part == ESK_STATE_WHOLE || part == ESK_STATE_INSTALL;
+}
+
+size_t eski_state_record_size(const struct esk_group_state *state, enum esk_state_part part);
 /* Each returns the end of what it wrote; an entry's payload follows and is the caller's to copy. */
-uint8_t *eski_entry_encode(uint8_t *at, uint64_t group_id, const struct esk_entry *entry);
-uint8_t *eski_state_encode(uint8_t *at, const struct esk_group_state *state);
+uint8_t *eski_entry_encode(uint8_t *at, uint64_t group_id, const struct esk_entry *entry,
+                           uint64_t commit_index);
+uint8_t *eski_state_encode(uint8_t *at, const struct esk_group_state *state,
+                           enum esk_state_part part);
 uint8_t *eski_forget_encode(uint8_t *at, uint64_t group_id);
 
 /* The next record of an intact frame. ESK_ERR_VERSION for a kind that this version does not know,

@@ -2,19 +2,20 @@
 /* The format against a golden file that another program wrote, and every bit of its headers. */
 #include "journal/fixture.inc"
 
-#define GOLDEN "tests/golden/journal-v1.bin"
 #define GOLDEN_BYTES 16384
 #define FIRST ESKI_BLOCK_BYTES
 #define SECOND (2 * ESKI_BLOCK_BYTES)
 
-static uint8_t golden[GOLDEN_BYTES];
+static uint8_t golden[GOLDEN_BYTES], golden_1[GOLDEN_BYTES];
 
 static const struct eski_file_header file_header = {0x1f, 5, 0x1d, 0x1d, 0x7000, 0x123};
 static const struct esk_group_state catalogue = {
     .group_id = 0,
     .term = 6,
     .voted_for = 1,
-    .configuration = {1, {1}},
+    .replica = 1,
+    .commit_index = 40,
+    .configuration = {.count = 1, .replicas = {1}},
     .checkpoint = {.applied_index = 40,
                    .applied_term = 5,
                    .segment_timestamp_ms = -1,
@@ -24,17 +25,26 @@ static const struct esk_group_state partition = {
     .group_id = 7,
     .term = 6,
     .voted_for = 1,
-    .configuration = {3, {1, 2, 3}},
+    .replica = 0x500000002,
+    .install_index = 100,
+    .commit_index = 100,
+    .configuration = {90, 3, 4, {1, 0x500000002, 3}},
+    .clock = {1700000000000, -5, 0x123456, 1699999999999},
     .checkpoint = {100, 5, 5000, 1000, 4000, 65536, 67108864, 1700000000123, 99},
 };
 
-static int load(void **unused) {
-    (void)unused;
-    FILE *file = fopen(GOLDEN, "rb");
+static void load_file(const char *path, uint8_t *bytes) {
+    FILE *file = fopen(path, "rb");
     assert_non_null(file);
-    assert_int_equal(fread(golden, 1, sizeof(golden), file), sizeof(golden));
+    assert_int_equal(fread(bytes, 1, GOLDEN_BYTES, file), GOLDEN_BYTES);
     assert_int_equal(fgetc(file), EOF);
     fclose(file);
+}
+
+static int load(void **unused) {
+    (void)unused;
+    load_file("tests/golden/journal-v1.bin", golden_1);
+    load_file("tests/golden/journal-v2.bin", golden);
     return 0;
 }
 
@@ -50,10 +60,12 @@ static void encoding_gives_the_golden_bytes(void **unused) {
     eski_file_header_encode(&file_header, bytes);
     uint8_t *at = bytes + FIRST + ESKI_FRAME_HEADER_BYTES;
     at = eski_forget_encode(at, 9);
-    at = eski_state_encode(at, &catalogue);
-    at = eski_state_encode(at, &partition);
+    at = eski_state_encode(at, &catalogue, ESK_STATE_WHOLE);
+    at = eski_state_encode(at, &catalogue, ESK_STATE_CONSENSUS);
+    at = eski_state_encode(at, &catalogue, ESK_STATE_CHECKPOINT);
+    at = eski_state_encode(at, &partition, ESK_STATE_INSTALL);
     seal(bytes + FIRST, at,
-         (struct eski_frame_header){ESKI_BLOCK_BYTES, 0, 0, 3, 0x1f, FIRST, 5, 0x124, 0x123, 0x1f});
+         (struct eski_frame_header){ESKI_BLOCK_BYTES, 0, 0, 5, 0x1f, FIRST, 5, 0x124, 0x123, 0x1f});
     char payload[6301] = "";
     for (size_t i = 0; i < 300; i++) {
         memcpy(payload + 21 * i, "a batch would be here", 21);
@@ -62,9 +74,9 @@ static void encoding_gives_the_golden_bytes(void **unused) {
     const struct esk_entry other_term = {101, 6, ESK_ENTRY_TERM, {NULL, 0}};
     const struct esk_entry batch = {102, 6, ESK_ENTRY_BATCH, esk_slice(payload, 6300)};
     at = bytes + SECOND + ESKI_FRAME_HEADER_BYTES;
-    at = eski_entry_encode(at, 0, &term);
-    at = eski_entry_encode(at, 7, &other_term);
-    at = eski_entry_encode(at, 7, &batch);
+    at = eski_entry_encode(at, 0, &term, 0);
+    at = eski_entry_encode(at, 7, &other_term, 100);
+    at = eski_entry_encode(at, 7, &batch, 102);
     memcpy(at, payload, 6300);
     seal(bytes + SECOND, at + 6300,
          (struct eski_frame_header){2 * ESKI_BLOCK_BYTES, 0, 0, 3, 0x1f, SECOND, 5, 0x125, 0x124,
@@ -72,31 +84,28 @@ static void encoding_gives_the_golden_bytes(void **unused) {
     assert_memory_equal(bytes, golden, sizeof(bytes));
 }
 
-static void a_state_may_have_a_clock(void **unused) {
+static void a_state_of_version_1_may_have_a_clock(void **unused) {
     (void)unused;
-    uint8_t bytes[ESKI_STATE_BYTES_MAX];
-    struct esk_group_state state = partition;
+    uint8_t bytes[16 + 92 + 32] = {0};
     struct eski_record record;
-    state.clock = (struct esk_group_clock){1700000000000, -5, 0x123456, 1699999999999};
-    const uint8_t *end = eski_state_encode(bytes, &state);
-    size_t size = (size_t)(end - bytes);
-    assert_int_equal(size, eski_state_record_size(&partition) + 32);
-    assert_int_equal(size, eski_state_record_size(&state));
-    struct esk_reader reader = esk_reader(esk_slice(bytes, size));
+    memcpy(bytes, golden_1 + FIRST + ESKI_FRAME_HEADER_BYTES + 16, 16 + 92);
+    esk_store_u32(bytes, 92 + 32);
+    esk_store_u64(bytes + sizeof(bytes) - 8, 1234);
+    struct esk_reader reader = esk_reader(esk_slice(bytes, sizeof(bytes)));
     assert_int_equal(eski_record_decode(&reader, &record, NULL), ESK_OK);
-    assert_memory_equal(&record.state.clock, &state.clock, sizeof(state.clock));
-    assert_int_equal(record.state.checkpoint.snapshot_index, 99);
-    esk_store_u32(bytes, (uint32_t)(size - ESKI_RECORD_HEADER_BYTES - 8)); /* part of a clock */
-    reader = esk_reader(esk_slice(bytes, size - 8));
+    assert_int_equal(record.state.clock.segment_begun_ms, 1234);
+    assert_int_equal(record.state.checkpoint.snapshot_index, 40);
+    assert_true(esk_group_state_is_alone(&record.state));
+    esk_store_u32(bytes, 92 + 24); /* part of a clock */
+    reader = esk_reader(esk_slice(bytes, sizeof(bytes) - 8));
     assert_int_equal(eski_record_decode(&reader, &record, NULL), ESK_ERR_CORRUPT);
 }
 
-static void the_golden_file_is_recovered(void **unused) {
-    (void)unused;
+static void assert_recovered(const uint8_t *content, const struct esk_group_state *expected) {
     struct fixture f;
     struct esk_file *file;
     fixture_init(&f);
-    struct esk_slice bytes = esk_slice(golden, sizeof(golden));
+    struct esk_slice bytes = esk_slice(content, GOLDEN_BYTES);
     char *path = eski_path(FOLDER, 0x1f, "journal");
     enum esk_err err =
         esk_file_open(&f.fake.platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, &f.error);
@@ -109,12 +118,24 @@ static void the_golden_file_is_recovered(void **unused) {
     assert_entries(&f, "0/41: 7/101: 7/102:a batch would be herea batch would be he ");
     assert_int_equal(esk_journal_recovery_count(f.recovery), 2);
     const struct esk_group_state *state = esk_journal_recovery_state(f.recovery, 1);
-    assert_memory_equal(&state->checkpoint, &partition.checkpoint, sizeof(state->checkpoint));
-    assert_int_equal(state->configuration.count, 3);
-    assert_int_equal(state->configuration.nodes[2], 3);
+    assert_memory_equal(state, expected, sizeof(*state));
     assert_int_equal(f.recovery->generation, 5);
     assert_int_equal(f.recovery->sequence, 0x125);
     fixture_fini(&f);
+}
+
+static void the_golden_files_are_recovered(void **unused) {
+    (void)unused;
+    struct esk_group_state state = partition;
+    state.commit_index = 101; /* came with the last entry */
+    assert_recovered(golden, &state);
+    state = (struct esk_group_state){.group_id = 7,
+                                     .replica = 1,
+                                     .term = 6,
+                                     .voted_for = 1,
+                                     .configuration = {.count = 3, .replicas = {1, 2, 3}},
+                                     .checkpoint = partition.checkpoint};
+    assert_recovered(golden_1, &state);
 }
 
 static void every_flipped_bit_of_a_file_header_is_noticed(void **unused) {
@@ -153,8 +174,8 @@ static void names_are_sixteen_digits(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(encoding_gives_the_golden_bytes),
-        cmocka_unit_test(a_state_may_have_a_clock),
-        cmocka_unit_test(the_golden_file_is_recovered),
+        cmocka_unit_test(a_state_of_version_1_may_have_a_clock),
+        cmocka_unit_test(the_golden_files_are_recovered),
         cmocka_unit_test(every_flipped_bit_of_a_file_header_is_noticed),
         cmocka_unit_test(every_flipped_bit_of_a_frame_is_noticed),
         cmocka_unit_test(names_are_sixteen_digits),

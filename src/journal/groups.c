@@ -76,9 +76,14 @@ void eski_group_remove(struct eski_groups *groups, struct eski_journal_group *gr
     free(group);
 }
 
-void eski_group_store(struct eski_groups *groups, struct eski_journal_group *group,
-                      const struct esk_group_state *state, struct eski_file *file) {
-    ESK_ASSERT(state->group_id == group->state.group_id);
+void eski_group_commit(struct eski_journal_group *group, uint64_t commit_index) {
+    if (commit_index > group->state.commit_index) {
+        group->state.commit_index = commit_index;
+    }
+}
+
+static void store_whole(struct eski_journal_group *group, const struct esk_group_state *state,
+                        struct eski_file *file) {
     group->state = *state;
     group->has_state = true;
     group->state_file = file;
@@ -86,8 +91,30 @@ void eski_group_store(struct eski_groups *groups, struct eski_journal_group *gro
     if (file) {
         esk_list_append(&file->states, &group->link);
     }
-    bool all = ESK_MUTATED(RECYCLE_BEFORE_SYNC);
-    release_upto(groups, group, all ? UINT64_MAX : state->checkpoint.applied_index);
+}
+
+void eski_group_store(struct eski_groups *groups, const struct esk_group_state *state,
+                      enum esk_state_part part, struct eski_file *file) {
+    struct eski_journal_group *group = eski_is_whole(part)
+                                           ? eski_group_obtain(groups, state->group_id)
+                                           : eski_group_find(groups, state->group_id);
+    if (!group) {
+        return; /* forgotten; or in a recovery, a whole one is to come */
+    }
+    if (eski_is_whole(part)) {
+        store_whole(group, state, file);
+    } else if (part == ESK_STATE_CONSENSUS) {
+        group->state.term = state->term;
+        group->state.voted_for = state->voted_for;
+        group->state.configuration = state->configuration;
+        eski_group_commit(group, state->commit_index);
+    } else {
+        group->state.checkpoint = state->checkpoint;
+        group->state.clock = state->clock;
+    }
+    bool all = (part == ESK_STATE_INSTALL && !ESK_MUTATED(INSTALL_KEEPS_ENTRIES)) ||
+               ESK_MUTATED(RECYCLE_BEFORE_SYNC);
+    release_upto(groups, group, all ? UINT64_MAX : group->state.checkpoint.applied_index);
 }
 
 bool eski_group_enter(struct eski_groups *groups, struct eski_journal_group *group, uint64_t index,

@@ -23,34 +23,39 @@ static void assert_in_loop(const struct esk_journal *journal) {
 
 void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *append) {
     assert_in_loop(journal);
-    ESK_ASSERT(!journal->closing || eski_is_forget(append));
-    ESK_ASSERT(append->state || append->entry.payload.size <= ESK_ENTRY_BYTES_MAX);
+    ESK_ASSERT(!journal->closing || eski_is_own(append));
+    ESK_ASSERT(append->state || append->entry.payload.size <= ESK_ENTRY_BYTES_MAX ||
+               eski_is_own(append));
     journal->position += eski_append_size(append);
     append->position = journal->position;
     esk_list_append(&journal->queue, &append->link);
     eski_build_schedule(journal);
 }
 
-static void forget_persisted(struct esk_journal_append *append) {
+static void own_persisted(struct esk_journal_append *append) {
     (void)append;
 }
 
-static void forget_durable(struct esk_journal_append *append) {
+static void own_durable(struct esk_journal_append *append) {
     free(append);
 }
 
-bool eski_is_forget(const struct esk_journal_append *append) {
-    return append->persisted == forget_persisted;
+bool eski_is_own(const struct esk_journal_append *append) {
+    return append->persisted == own_persisted;
+}
+
+void eski_append_own(struct esk_journal *journal, struct esk_journal_append *append) {
+    append->strict = true;
+    append->persisted = own_persisted;
+    append->durable = own_durable;
+    esk_journal_append(journal, append);
 }
 
 void esk_journal_forget(struct esk_journal *journal, uint64_t group_id) {
     assert_in_loop(journal);
     struct esk_journal_append *append = esk_alloc_zeroed(1, sizeof(*append));
     append->group_id = group_id;
-    append->strict = true;
-    append->persisted = forget_persisted;
-    append->durable = forget_durable;
-    esk_journal_append(journal, append);
+    eski_append_own(journal, append);
     uint64_t interval_ns = journal->options.erase_interval_ms * UINT64_C(1000000);
     if (interval_ns > 0 && journal->erase_at_ns == 0) {
         uint64_t soon = esk_loop_now_ns(journal->options.loop) + interval_ns / ERASE_SOON;
@@ -82,6 +87,10 @@ bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err) 
 
 uint64_t esk_journal_no_room_count(const struct esk_journal *journal) {
     return journal->no_room_count;
+}
+
+uint64_t esk_journal_unfinished_since_ns(const struct esk_journal *journal) {
+    return atomic_load_explicit(&journal->unfinished_since_ns, memory_order_relaxed);
 }
 
 bool esk_journal_is_erasing(const struct esk_journal *journal) {
@@ -253,12 +262,12 @@ static bool is_finished(const struct esk_journal *journal) {
 }
 
 /* What the journal allocated itself and nobody was told about. */
-static void forgets_free(struct esk_link *appends) {
+static void own_appends_free(struct esk_link *appends) {
     struct esk_link *next;
     for (struct esk_link *link = appends->next; link != appends; link = next) {
         struct esk_journal_append *append = ESK_CONTAINER(link, struct esk_journal_append, link);
         next = link->next;
-        if (eski_is_forget(append)) {
+        if (eski_is_own(append)) {
             free(append);
         }
     }
@@ -275,8 +284,8 @@ static void finish(struct esk_journal *journal) {
         free(journal->slots[i].buffer);
     }
     esk_worker_destroy(journal->options.platform, journal->helper);
-    forgets_free(&journal->queue);
-    forgets_free(&journal->pending);
+    own_appends_free(&journal->queue);
+    own_appends_free(&journal->pending);
     eski_groups_fini(&journal->groups);
     eski_files_destroy(&journal->files);
     eski_files_destroy(&journal->retiring);

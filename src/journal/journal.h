@@ -94,6 +94,11 @@ enum esk_err esk_journal_recovery_replay(struct esk_journal_recovery *recovery, 
                                                                struct esk_error *error),
                                          void *context, struct esk_error *error);
 
+/* Copies an entry of another journal, which esk_journal_open is to write behind the states: a
+ * change of layout takes along what is not committed. A group's come in order of index. */
+void esk_journal_recovery_add(struct esk_journal_recovery *recovery, uint64_t group_id,
+                              const struct esk_entry *entry);
+
 /* Frees it without opening (a layout change, a refused start). */
 void esk_journal_recovery_destroy(struct esk_journal_recovery *recovery);
 
@@ -109,14 +114,24 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
 
 /* --- running: in the loop --- */
 
+/* What an append stores of its state. A part counts only for a group that has a whole one. */
+enum esk_state_part {
+    ESK_STATE_WHOLE,
+    ESK_STATE_CONSENSUS,  /* term, vote, commit index, configuration */
+    ESK_STATE_CHECKPOINT, /* checkpoint and clock */
+    ESK_STATE_INSTALL,    /* the whole, and all earlier entries of the group are void */
+};
+
 /* One append, part of the submitter's memory; the journal's from append until `durable` ran. */
 struct esk_journal_append {
     struct esk_link link;
     uint64_t group_id;
     struct esk_entry entry; /* kind, index, term, payload; the payload is borrowed likewise */
     const struct esk_group_state *state; /* instead of an entry, when not NULL: stored as newest */
-    uint32_t records;                    /* counted by metrics and flush_every_records */
-    bool strict;                         /* persisted means durable, whatever the flush setting */
+    uint64_t commit_index; /* with an entry: raises the stored one, at most to the entry before */
+    uint32_t records;      /* counted by metrics and flush_every_records */
+    uint8_t part;          /* of the state: enum esk_state_part */
+    bool strict;           /* persisted means durable, whatever the flush setting */
     /* persisted: written by the flush policy (durable when strict): consensus may count it.
      * durable: on the device, with everything appended earlier. Each is called once, in the order
      * of appending, persisted first; with `failed` called instead nothing more comes. */
@@ -129,11 +144,23 @@ struct esk_journal_append {
  * mails that have arrived were handled. Never fails. */
 void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *append);
 
+/* Whether the entry holds an older file than the current one, and is not being carried. */
+bool esk_journal_should_carry(const struct esk_journal *journal, uint64_t group_id, uint64_t index);
+/* Copies a group's entries, up to the last that it has appended, and stores them again, all or
+ * none: what waits for a majority then holds no old file. false: they are more than a frame takes.
+ */
+bool esk_journal_carry(struct esk_journal *journal, uint64_t group_id,
+                       const struct esk_entry *entries, size_t count);
+
 /* Whether produces may be admitted: not over held_bytes_max, not out of disk. *err tells why not:
  * ESK_ERR_AGAIN (wait for room) or ESK_ERR_NO_SPACE. */
 bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err);
 /* How often the disk had no room for it: while it is full, that is tried again and again. */
 uint64_t esk_journal_no_room_count(const struct esk_journal *journal);
+
+/* Since when, by the monotonic clock, it waits for a write without any ending; 0: it waits for
+ * none. A write that found no room has ended. Any thread. */
+uint64_t esk_journal_unfinished_since_ns(const struct esk_journal *journal);
 
 /* From 0 (empty) to 1 (held_bytes_max): sets the pace of checkpoints. */
 double esk_journal_fullness(const struct esk_journal *journal);

@@ -11,7 +11,7 @@
 #define ESKI_COPIES_MAX 24                /* large payloads of a frame, copied by its flusher */
 #define ESKI_COPY_BYTES_MIN (64u << 10)   /* from here on the flusher copies, not the loop */
 #define ESKI_BEGIN_BYTES_MAX (128u << 10) /* frames that the loop writes: 20 us of CPU at most */
-#define ESKI_CARRY_BYTES (64u << 10)      /* states carried in one frame: some 450, 30 us */
+#define ESKI_CARRY_BYTES (64u << 10)      /* states carried in one frame: some 350, 30 us */
 
 /* A frame that is built and not yet written in order. */
 struct eski_frame {
@@ -121,6 +121,8 @@ struct esk_journal {
     uint64_t timer_due_ns; /* 0: not running */
     uint64_t active_ns;    /* last completion */
     uint64_t retry_at_ns;  /* no room: 0: no retry */
+    atomic_uint_fast64_t unfinished_since_ns;
+    unsigned slots_busy;
     uint64_t held_bytes;
     bool had_room;
     bool failed;
@@ -146,8 +148,13 @@ void eski_deliver(struct esk_journal *journal);
 void eski_sync_start(struct esk_journal *journal);            /* when it is time */
 uint64_t eski_sync_due_ns(const struct esk_journal *journal); /* UINT64_MAX: no time set */
 
+/* carry.c: the next of these entry records is to lie in the current file; returns its bytes. */
+struct esk_slice eski_carried_enter(struct esk_journal *journal, struct esk_reader *records);
+
 /* journal.c */
-bool eski_is_forget(const struct esk_journal_append *append);
+/* The journal's own appends, which it frees: a forget, or with a payload, records to carry. */
+void eski_append_own(struct esk_journal *journal, struct esk_journal_append *append);
+bool eski_is_own(const struct esk_journal_append *append);
 void eski_journal_fail(struct esk_journal *journal, const struct esk_error *error);
 void eski_settle(struct esk_journal *journal); /* after anything completed; may free it */
 void eski_room_update(struct esk_journal *journal);

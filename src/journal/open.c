@@ -20,6 +20,7 @@ struct head {
     size_t size;
     uint8_t *at; /* in the frame being written; NULL: none is */
     uint32_t records;
+    struct esk_slice entries;        /* records that are to follow the states */
     struct eski_frame_header header; /* of the next frame */
 };
 
@@ -55,10 +56,11 @@ static void head_need(struct head *head, size_t size) {
     head->records++;
 }
 
-static size_t head_bytes_max(const struct esk_group_state *states, size_t count, size_t forgets) {
-    size_t bytes = forgets * ESKI_RECORD_HEADER_BYTES;
+static size_t head_bytes_max(const struct esk_group_state *states, size_t count,
+                             size_t other_bytes) {
+    size_t bytes = other_bytes;
     for (size_t i = 0; i < count; i++) {
-        bytes += eski_state_record_size(&states[i]);
+        bytes += eski_state_record_size(&states[i], ESK_STATE_WHOLE);
     }
     size_t frames = bytes / (HEAD_FRAME_BYTES / 2) + 1;
     return bytes + frames * (2 * (size_t)ESKI_BLOCK_BYTES);
@@ -69,8 +71,7 @@ static uint64_t *adopt_states(struct esk_journal *journal, const struct esk_grou
                               size_t count, size_t *forgets) {
     struct eski_groups *groups = &journal->groups;
     for (size_t i = 0; i < count; i++) {
-        struct eski_journal_group *group = eski_group_obtain(groups, states[i].group_id);
-        eski_group_store(groups, group, &states[i], journal->current);
+        eski_group_store(groups, &states[i], ESK_STATE_WHOLE, journal->current);
     }
     uint64_t *ids = esk_alloc((groups->map.count + 1) * sizeof(*ids));
     size_t position = 0;
@@ -110,7 +111,8 @@ static void adopt_files(struct esk_journal *journal, struct esk_journal_recovery
 
 static void build_head(struct esk_journal *journal, const struct esk_group_state *states,
                        size_t count, const uint64_t *forgotten, size_t forgets, struct head *head) {
-    head->bytes = eski_aligned_alloc(head_bytes_max(states, count, forgets));
+    head->bytes = eski_aligned_alloc(
+        head_bytes_max(states, count, forgets * ESKI_RECORD_HEADER_BYTES + head->entries.size));
     head->header = (struct eski_frame_header){
         .file = journal->current->number,
         .position = ESKI_BLOCK_BYTES,
@@ -124,8 +126,14 @@ static void build_head(struct esk_journal *journal, const struct esk_group_state
         head->at = eski_forget_encode(head->at, forgotten[i]);
     }
     for (size_t i = 0; i < count; i++) {
-        head_need(head, eski_state_record_size(&states[i]));
-        head->at = eski_state_encode(head->at, &states[i]);
+        head_need(head, eski_state_record_size(&states[i], ESK_STATE_WHOLE));
+        head->at = eski_state_encode(head->at, &states[i], ESK_STATE_WHOLE);
+    }
+    for (struct esk_reader rest = esk_reader(head->entries); esk_reader_left(&rest) > 0;) {
+        struct esk_slice record = eski_carried_enter(journal, &rest);
+        head_need(head, record.size);
+        memcpy(head->at, record.data, record.size);
+        head->at += record.size;
     }
     if (!head->at) {
         head_begin(head); /* a generation has at least one frame */
@@ -270,7 +278,7 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
     struct esk_journal_recovery *recovery = *taken;
     *taken = NULL;
     struct esk_journal *journal = create(options, recovery);
-    struct head head = {.bytes = NULL};
+    struct head head = {.entries = esk_buffer_slice(&recovery->added)};
     size_t forgets;
     uint64_t spare = 0;
     uint64_t *forgotten = adopt_states(journal, states, count, &forgets);

@@ -3,6 +3,7 @@
 #ifndef ESK_JOURNAL_RECOVERY_PRIVATE_H
 #define ESK_JOURNAL_RECOVERY_PRIVATE_H
 
+#include "base/memory.h"
 #include "journal/files_private.h"
 
 /* An entry that replaced earlier ones from index on. */
@@ -31,6 +32,7 @@ struct esk_journal_recovery {
     struct eski_journal_group **sorted; /* those with a state, by id */
     size_t sorted_count;
     struct esk_u64_map cutoffs; /* by group id */
+    struct esk_buffer added;    /* records for the head of the next generation */
     uint64_t generation;        /* the newest; 0: a new journal */
     uint64_t sequence;          /* of the last frame that counts */
     uint64_t oldest_file;       /* as that frame has it */

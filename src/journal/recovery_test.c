@@ -176,7 +176,7 @@ static void newer_formats_are_refused(void **unused) {
     struct disk_file *file = newest_file(&f);
     uint8_t header[ESKI_BLOCK_BYTES];
     memcpy(header, file->device.data, sizeof(header));
-    esk_store_u32(file->device.data + 8, 2);
+    esk_store_u32(file->device.data + 8, ESKI_FORMAT_VERSION + 1);
     reseal_file_header(file->device.data);
     assert_refused(ESK_ERR_VERSION, file->path, 0);
     memcpy(file->device.data, header, sizeof(header));

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -40,6 +41,38 @@ static bool is_cut_off(const struct esk_journal_recovery *recovery, uint64_t gro
     return false;
 }
 
+static void take_entry(struct esk_journal_recovery *recovery, struct eski_file *file,
+                       uint64_t ordinal, const struct eski_record *record) {
+    struct eski_journal_group *group = eski_group_obtain(&recovery->groups, record->group_id);
+    if (eski_group_enter(&recovery->groups, group, record->entry.index, file)) {
+        cutoffs_add(recovery, record->group_id, ordinal, record->entry.index);
+    }
+    eski_group_commit(group, record->commit_index);
+    if (record->entry.kind == ESK_ENTRY_PLACED) {
+        group->placed_index = record->entry.index;
+    } else if (record->entry.index <= group->placed_index) {
+        group->placed_index = record->entry.index - 1;
+    }
+}
+
+static void take_record(struct esk_journal_recovery *recovery, struct eski_file *file,
+                        uint64_t ordinal, const struct eski_record *record) {
+    if (record->kind == ESKI_RECORD_ENTRY) {
+        take_entry(recovery, file, ordinal, record);
+        return;
+    }
+    struct eski_journal_group *group = eski_group_find(&recovery->groups, record->group_id);
+    bool voids = record->kind == ESKI_RECORD_FORGET ||
+                 (record->part == ESK_STATE_INSTALL && !ESK_MUTATED(INSTALL_KEEPS_ENTRIES));
+    if (group && voids) { /* a group that was forgotten may come back, with another replica */
+        cutoffs_add(recovery, record->group_id, ordinal, 0);
+        eski_group_remove(&recovery->groups, group);
+    }
+    if (record->kind == ESKI_RECORD_STATE) {
+        eski_group_store(&recovery->groups, &record->state, record->part, NULL);
+    }
+}
+
 enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, struct eski_file *file,
                                       const struct eski_frame_header *header, const uint8_t *frame,
                                       struct esk_error *error) {
@@ -51,31 +84,7 @@ enum esk_err eski_recovery_take_frame(struct esk_journal_recovery *recovery, str
         if (err != ESK_OK) {
             return err;
         }
-        struct eski_journal_group *group;
-        switch (record.kind) {
-        case ESKI_RECORD_ENTRY:
-            group = eski_group_obtain(&recovery->groups, record.group_id);
-            if (eski_group_enter(&recovery->groups, group, record.entry.index, file)) {
-                cutoffs_add(recovery, record.group_id, header->sequence << ORDINAL_BITS | i,
-                            record.entry.index);
-            }
-            if (record.entry.kind == ESK_ENTRY_PLACED) {
-                group->placed_index = record.entry.index;
-            } else if (record.entry.index <= group->placed_index) {
-                group->placed_index = record.entry.index - 1;
-            }
-            break;
-        case ESKI_RECORD_STATE:
-            group = eski_group_obtain(&recovery->groups, record.group_id);
-            eski_group_store(&recovery->groups, group, &record.state, NULL);
-            break;
-        case ESKI_RECORD_FORGET:
-            group = eski_group_find(&recovery->groups, record.group_id);
-            if (group) {
-                eski_group_remove(&recovery->groups, group);
-            }
-            break;
-        }
+        take_record(recovery, file, header->sequence << ORDINAL_BITS | i, &record);
     }
     if (esk_reader_left(&reader) != 0) {
         return esk_fail(error, ESK_ERR_CORRUPT, "%zu bytes behind the last record",
@@ -250,6 +259,7 @@ void esk_journal_recovery_destroy(struct esk_journal_recovery *recovery) {
     for (size_t i = 0; i < recovery->file_count; i++) {
         eski_file_destroy(recovery->files[i]);
     }
+    esk_buffer_fini(&recovery->added);
     free(recovery->files);
     free(recovery->voids);
     free(recovery->spares);

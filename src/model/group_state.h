@@ -1,18 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is remembered of one Raft group besides its entries: the hard state of Raft (term, vote,
- * configuration) and the checkpoint, up to which the applied state is durable in files of its own.
- * The journal stores it as one entry kind, always whole: the newest one counts. Plain data. */
+/* What a replica remembers of its Raft group besides the entries: the state of consensus, and the
+ * checkpoint, up to which the applied state is durable in files of its own. The journal stores
+ * either without touching the other. Plain data. */
 #ifndef ESK_MODEL_GROUP_STATE_H
 #define ESK_MODEL_GROUP_STATE_H
 
-#include <stdint.h>
+#include "base/bytes.h"
 
-#define ESK_VOTERS_MAX 7 /* Raft needs 2f+1; nobody runs more than f=3 */
+#define ESK_REPLICAS_MAX 16 /* learners too: the catalogue has one on every node */
+#define ESK_CONFIGURATION_BYTES_MAX (9u + 9u * ESK_REPLICAS_MAX)
 
+/* A replica's id names its node. The serial tells it from the group's earlier replicas there: one
+ * that lost its data never returns under its id. 0 is the serial of a single broker's. */
+static inline uint64_t esk_replica_id(uint32_t node, uint32_t serial) {
+    return (uint64_t)serial << 32 | node;
+}
+
+static inline uint32_t esk_replica_node(uint64_t replica) {
+    return (uint32_t)replica;
+}
+
+/* The replicas of a group. Without any: not known yet, to one that waits for its first install. */
 struct esk_configuration {
+    uint64_t index; /* of the entry that made it; 0: the founders */
     uint32_t count;
-    uint32_t nodes[ESK_VOTERS_MAX];
+    uint32_t learners; /* bit i: replicas[i] does not vote */
+    uint64_t replicas[ESK_REPLICAS_MAX];
 };
+
+struct esk_configuration esk_configuration_of_one(uint64_t replica);
+int esk_configuration_find(const struct esk_configuration *configuration,
+                           uint64_t replica); /* its place; -1: none */
+bool esk_configuration_has_voter(const struct esk_configuration *configuration, uint64_t replica);
+uint32_t esk_configuration_voter_count(const struct esk_configuration *configuration);
+/* Adds the replica, for which there must be room, or changes whether it votes. */
+void esk_configuration_put(struct esk_configuration *configuration, uint64_t replica, bool votes);
+void esk_configuration_remove(struct esk_configuration *configuration, uint64_t replica);
+
+/* Its bytes in states, in snapshots, and as the payload of ESK_ENTRY_CONFIGURATION. The reader
+ * fails at too many replicas, an id of 0 or one that comes twice, and learners alone. */
+size_t esk_configuration_size(const struct esk_configuration *configuration);
+void esk_configuration_write(struct esk_writer *writer,
+                             const struct esk_configuration *configuration);
+void esk_configuration_read(struct esk_reader *reader, struct esk_configuration *configuration);
 
 struct esk_checkpoint {
     uint64_t applied_index; /* entries up to it are in segments or in the snapshot, durably */
@@ -36,11 +66,23 @@ struct esk_group_clock {
 
 struct esk_group_state {
     uint64_t group_id;
+    uint64_t replica;       /* this one */
+    uint64_t install_index; /* of its last install; 0: it had none */
+
+    /* of consensus */
     uint64_t term;
-    uint32_t voted_for; /* node id, 0: nobody */
-    struct esk_configuration configuration;
+    uint64_t voted_for;    /* a replica; 0: nobody */
+    uint64_t commit_index; /* at least so much is committed, and so is the checkpoint */
+    struct esk_configuration configuration; /* the newest that was applied when it was stored */
+
+    /* of the checkpoint */
     struct esk_checkpoint checkpoint;
     struct esk_group_clock clock;
 };
+
+/* Whether the group has no other replica. Then all that it stored is committed. */
+static inline bool esk_group_state_is_alone(const struct esk_group_state *state) {
+    return state->configuration.count == 1 && state->configuration.replicas[0] == state->replica;
+}
 
 #endif

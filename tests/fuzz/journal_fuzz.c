@@ -32,7 +32,7 @@ static void fuzz_header(const uint8_t *bytes, size_t size) {
     uint8_t again[ESKI_BLOCK_BYTES];
     if (size >= sizeof(again) && eski_file_header_decode(bytes, &header, NULL) == ESK_OK) {
         eski_file_header_encode(&header, again);
-        ESK_ASSERT(memcmp(again, bytes, 12) == 0 && memcmp(again + 16, bytes + 16, 48) == 0);
+        ESK_ASSERT(memcmp(again, bytes, 8) == 0 && memcmp(again + 16, bytes + 16, 48) == 0);
     }
 }
 
@@ -40,11 +40,12 @@ static void check_record(const struct eski_record *record, const uint8_t *bytes,
     uint8_t again[ESKI_STATE_BYTES_MAX];
     const uint8_t *end = again;
     if (record->kind == ESKI_RECORD_ENTRY) {
-        end = eski_entry_encode(again, record->group_id, &record->entry);
+        end = eski_entry_encode(again, record->group_id, &record->entry, record->commit_index);
         ESK_ASSERT(record->entry.payload.size == size - ESKI_ENTRY_HEADER_BYTES);
-    } else if (record->kind == ESKI_RECORD_STATE) {
-        end = eski_state_encode(again, &record->state);
-        ESK_ASSERT(eski_state_record_size(&record->state) == size);
+    } else if (record->kind == ESKI_RECORD_STATE &&
+               bytes[4] != ESKI_RECORD_STATE) { /* not of version 1 */
+        end = eski_state_encode(again, &record->state, record->part);
+        ESK_ASSERT(eski_state_record_size(&record->state, record->part) == size);
     }
     size_t length = (size_t)(end - again);
     ESK_ASSERT(length <= size);

@@ -32,13 +32,14 @@ target_compile_definitions(sim_platform PUBLIC ESK_MUTATIONS=1)
 target_include_directories(sim_platform PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(sim_platform PUBLIC sim_base)
 
-sim_library(sim_journal "journal;consensus" sim_base)
+sim_library(sim_journal "journal;consensus" "sim_base;esk_raft")
 sim_library(sim_schema "wire/json;schema" "sim_base;simdjson")
 set(partition producers log cleaning search recovery shard)
 list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;${partition}" sim_journal)
 sim_library(sim_broker "security;catalogue;groups;broker" "sim_partition;sim_schema;gnutls")
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
+    group_replica.c group_scenario.c
     broker_classic.c
     broker_clients.c broker_members.c broker_model.c broker_scan.c broker_scenario.c
     broker_numbered.c broker_writers.c)
@@ -57,11 +58,13 @@ foreach(test image_test world_test)
 endforeach()
 
 add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
+add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)
 add_test(NAME sim.seeds COMMAND esk_sim --scenario broker --seeds 2000)
 add_test(NAME sim.same_seed_same_run COMMAND esk_sim --scenario broker --twice 50)
 add_test(NAME sim.mutations COMMAND esk_sim --mutations 4000)
 set_tests_properties(sim.journal_seeds sim.seeds sim.same_seed_same_run sim.mutations PROPERTIES
     TIMEOUT 1800 LABELS sim)
+set_tests_properties(sim.group_seeds PROPERTIES TIMEOUT 1800 LABELS sim)
 # It tests the simulation, not the broker, and takes minutes.
 set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
 set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first

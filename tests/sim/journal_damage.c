@@ -261,7 +261,8 @@ static void note_references(const struct found *found, const struct found_frame 
             known = known != NULL ? known : esk_alloc(sizeof(*known));
             *known = record.entry;
             esk_u64_map_put(last, record.group_id, known);
-        } else if (known != NULL && record.state.checkpoint.applied_index >= known->index) {
+        } else if (known != NULL && record.kind == ESKI_RECORD_STATE &&
+                   record.state.checkpoint.applied_index >= known->index) {
             esk_u64_map_remove(last, record.group_id);
             free(known);
         }

@@ -103,7 +103,7 @@ static bool same_state(const struct esk_group_state *a, const struct esk_group_s
     const struct esk_checkpoint *x = &a->checkpoint, *y = &b->checkpoint;
     return a->group_id == b->group_id && a->term == b->term && a->voted_for == b->voted_for &&
            a->configuration.count == b->configuration.count &&
-           a->configuration.nodes[0] == b->configuration.nodes[0] &&
+           a->configuration.replicas[0] == b->configuration.replicas[0] &&
            x->applied_index == y->applied_index && x->applied_term == y->applied_term &&
            x->next_offset == y->next_offset && x->log_start_offset == y->log_start_offset &&
            x->segment_offset == y->segment_offset && x->segment_bytes == y->segment_bytes &&

@@ -185,7 +185,7 @@ static struct esk_group_state make_state(struct js *js, uint64_t group_id, uint6
     struct js_group *group = &js->groups[group_id - 1];
     struct sim_random *random = &js->run->random;
     struct esk_group_state state = {.group_id = group_id, .term = group->term, .voted_for = 1};
-    state.configuration = (struct esk_configuration){1, {1}};
+    state.configuration = esk_configuration_of_one(1);
     group->applied = applied;
     state.checkpoint = (struct esk_checkpoint){
         .applied_index = applied,

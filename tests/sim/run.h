@@ -49,6 +49,7 @@ void sim_run_plan_faults(struct sim_run *run);
 
 /* The scenarios. */
 void sim_journal_scenario(struct sim_run *run);
+void sim_group_scenario(struct sim_run *run);
 void sim_broker_scenario(struct sim_run *run);
 
 #endif

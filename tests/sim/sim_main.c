@@ -11,7 +11,7 @@
 #define SEEDS_DEFAULT 2000
 
 static const char *const usage =
-    "esk_sim [--scenario broker|journal] [--first S] [--jobs J] and one of\n"
+    "esk_sim [--scenario broker|journal|group] [--first S] [--jobs J] and one of\n"
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
     "  --twice N       runs N seeds twice and compares the hashes of all that happened\n"
@@ -19,8 +19,8 @@ static const char *const usage =
     "  --mutation NAME breaks one rule in what is run\n";
 
 #define TEXT_OF(name, text) #name,
-static const char *const mutation_names[] = {"NONE", ESK_MUTATION_TABLE(TEXT_OF)};
-static const char *const reached_names[] = {ESK_REACHED_TABLE(TEXT_OF)};
+static const char *const mutation_names[] = {"NONE", ESK_ALL_MUTATIONS(TEXT_OF)};
+static const char *const reached_names[] = {ESK_ALL_REACHED(TEXT_OF)};
 static const char *const count_names[] = {
     "FAULT_READ",
     "FAULT_WRITE",
@@ -49,8 +49,11 @@ _Static_assert(sizeof(count_names) / sizeof(*count_names) == SIM_COUNT_COUNT, "a
 struct scenario {
     const char *name;
     sim_scenario run;
-    const enum esk_reached *reaches; /* NULL: all */
+    const enum esk_reached *reaches;
     size_t reach_count;
+    const enum esk_mutation *notices;
+    size_t notice_count;
+    bool meets_all_faults; /* of the world */
 };
 
 static const enum esk_reached journal_reaches[] = {
@@ -61,10 +64,24 @@ static const enum esk_reached journal_reaches[] = {
     ESK_REACHED_JOURNAL_NO_SPACE,    ESK_REACHED_RELAXED_FLUSH,     ESK_REACHED_JOURNAL_WRITE_AGAIN,
     ESK_REACHED_JOURNAL_END_GIVEN,   ESK_REACHED_JOURNAL_ERASE,
 };
+static const enum esk_mutation journal_notices[] = {
+    ESK_MUTATION_ANSWER_BEFORE_DURABLE, ESK_MUTATION_LATER_BEFORE_EARLIER,
+    ESK_MUTATION_FAILED_SYNC_TOLD_ONCE, ESK_MUTATION_NO_GENERATION,
+    ESK_MUTATION_RECOVER_FROM_CACHE,    ESK_MUTATION_NO_CRC_CHECK,
+    ESK_MUTATION_TORN_TAIL_NOT_CUT,     ESK_MUTATION_DAMAGE_AS_TORN_TAIL,
+    ESK_MUTATION_RECYCLE_BEFORE_SYNC,   ESK_MUTATION_NO_FOLDER_SYNC,
+};
+static const enum esk_reached group_reaches[] = {ESK_REACHED_ENTRIES_REPLACED,
+                                                 ESK_REACHED_GROUP_GETS_PEERS};
+static const enum esk_mutation group_notices[] = {ESK_GROUP_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_reached broker_reaches[] = {ESK_REACHED_TABLE(ESK_REACHED_NAME)};
+static const enum esk_mutation broker_notices[] = {ESK_MUTATION_TABLE(ESK_MUTATION_NAME)};
+
+#define LIST(array) array, sizeof(array) / sizeof(*array)
 static const struct scenario scenarios[] = {
-    {"journal", sim_journal_scenario, journal_reaches,
-     sizeof(journal_reaches) / sizeof(*journal_reaches)},
-    {"broker", sim_broker_scenario, NULL, ESK_REACHED_COUNT},
+    {"journal", sim_journal_scenario, LIST(journal_reaches), LIST(journal_notices), true},
+    {"group", sim_group_scenario, LIST(group_reaches), LIST(group_notices), false},
+    {"broker", sim_broker_scenario, LIST(broker_reaches), LIST(broker_notices), true},
 };
 #define SCENARIO_COUNT (sizeof(scenarios) / sizeof(*scenarios))
 
@@ -106,12 +123,12 @@ static bool tally_add(void *context, uint64_t seed, const struct sim_result *res
 
 static unsigned states_print(const struct tally *tally, const struct scenario *scenario) {
     unsigned missed = 0;
-    for (size_t i = 0; i < SIM_COUNT_COUNT; i++) {
+    for (size_t i = 0; i < SIM_COUNT_COUNT && scenario->meets_all_faults; i++) {
         printf("  %-24s %u\n", count_names[i], tally->counts[i]);
         missed += tally->counts[i] == 0;
     }
     for (size_t i = 0; i < scenario->reach_count; i++) {
-        size_t which = scenario->reaches ? scenario->reaches[i] : i;
+        size_t which = scenario->reaches[i];
         printf("  %-24s %u\n", reached_names[which], tally->reached[which]);
         missed += tally->reached[which] == 0;
     }
@@ -144,21 +161,30 @@ static int run_twice(const struct scenario *scenario, uint64_t first, uint64_t c
     return tallies[0].hash == tallies[1].hash ? 0 : 1;
 }
 
-/* Whether the journal alone can notice it. */
-static bool in_journal(unsigned mutation) {
-    return mutation <= ESK_MUTATION_NO_FOLDER_SYNC; /* they come first in the table */
+static bool can_notice(const struct scenario *scenario, unsigned mutation) {
+    for (size_t i = 0; i < scenario->notice_count; i++) {
+        if (scenario->notices[i] == mutation) {
+            return true;
+        }
+    }
+    return false;
 }
 
-static int run_mutations(uint64_t first, uint64_t count, unsigned jobs) {
+/* named: only the rules that this scenario is for; NULL: all. */
+static int run_mutations(const struct scenario *named, uint64_t first, uint64_t count,
+                         unsigned jobs) {
     int survivors = 0;
     unsigned only = esk_mutation_active;
     for (unsigned m = ESK_MUTATION_NONE + 1; m < ESK_MUTATION_COUNT; m++) {
-        if (only != ESK_MUTATION_NONE && m != only) {
+        if ((only != ESK_MUTATION_NONE && m != only) || (named && !can_notice(named, m))) {
             continue;
         }
         esk_mutation_active = (enum esk_mutation)m;
         bool found = false;
-        for (size_t s = in_journal(m) ? 0 : 1; s < SCENARIO_COUNT && !found; s++) {
+        for (size_t s = 0; s < SCENARIO_COUNT && !found; s++) {
+            if (!can_notice(&scenarios[s], m)) {
+                continue;
+            }
             struct tally tally = {.quiet = true, .scenario = scenarios[s].name};
             sim_run_seeds(scenarios[s].run, first, count, jobs, tally_add, &tally);
             found = tally.failures > 0;
@@ -222,7 +248,7 @@ int main(int argc, char **argv) {
     unsigned jobs = (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     bool trace = false;
     int mode = 'n', option;
-    const struct scenario *scenario = &scenarios[SCENARIO_COUNT - 1];
+    const struct scenario *named = NULL;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         uint64_t number = optarg ? strtoull(optarg, NULL, 10) : 0;
         if (option == 'n' || option == 't' || option == 'm') {
@@ -241,18 +267,19 @@ int main(int argc, char **argv) {
             fputs(usage, stdout);
             return 0;
         } else if (!(option == 'b' && mutation_set(optarg)) &&
-                   !(option == 'c' && (scenario = scenario_of(optarg)))) {
+                   !(option == 'c' && (named = scenario_of(optarg)))) {
             fputs(usage, stderr);
             return 2;
         }
     }
+    const struct scenario *scenario = named ? named : scenario_of("broker");
     switch (mode) {
     case 's':
         return run_seed(scenario, seed, trace);
     case 't':
         return run_twice(scenario, first, count, jobs);
     case 'm':
-        return run_mutations(first, count, jobs);
+        return run_mutations(named, first, count, jobs);
     default:
         return run_seeds(scenario, first, count, jobs);
     }

@@ -31,7 +31,8 @@ static void fill(struct esk_broker_shard *shard, struct esk_raft_group *group) {
     group->applied_index = figures.applied_index;
     const struct esk_group *consensus = esk_partition_consensus(partition);
     group->leader = esk_group_leader(consensus);
-    group->replica_count = (uint32_t)esk_group_replicas(consensus, group->replicas, ESK_VOTERS_MAX);
+    group->replica_count =
+        (uint32_t)esk_group_replicas(consensus, group->replicas, ESK_REPLICAS_MAX);
 }
 
 static enum eski_visited fill_some(struct eski_visits *visits, struct esk_broker_shard *shard) {

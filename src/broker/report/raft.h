@@ -19,7 +19,7 @@ struct esk_raft_group {
     uint64_t term, last_index, commit_index, applied_index;
     uint32_t leader; /* node id, 0: unknown */
     uint32_t replica_count;
-    struct esk_consensus_replica replicas[ESK_VOTERS_MAX];
+    struct esk_consensus_replica replicas[ESK_REPLICAS_MAX];
 };
 
 struct esk_raft_listing {

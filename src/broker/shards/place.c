@@ -11,8 +11,8 @@ uint32_t esk_broker_node(const struct esk_broker_shard *shard) {
 }
 
 struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t group_id) {
-    struct esk_configuration voters = esk_consensus_founders(esk_broker_node(shard));
-    return (struct esk_place){.leader = voters.nodes[0],
+    struct esk_configuration voters = esk_configuration_of_one(esk_broker_node(shard));
+    return (struct esk_place){.leader = esk_broker_node(shard),
                               .voters = voters,
                               .shard = eski_owner(shard->broker, group_id)->index};
 }

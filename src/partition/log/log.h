@@ -24,7 +24,6 @@ struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t 
 static inline struct eski_segment *eski_segment_open_one(const struct esk_partition *partition) {
     return partition->segments[partition->segment_count - 1];
 }
-uint64_t eski_partition_term(const struct esk_partition *partition); /* recovery: the stored one */
 /* Notes an entry at a journal position, for the order of checkpoints. */
 void eski_mover_note(struct esk_partition *partition, uint64_t journal_position);
 void eski_mover_note_tail(struct esk_partition *partition);

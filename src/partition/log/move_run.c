@@ -169,10 +169,6 @@ enum esk_err eski_move_finish(struct eski_move *move, bool *checkpoint,
         *checkpoint = true;
         *state = (struct esk_group_state){
             .group_id = partition->group_id,
-            .term = eski_partition_term(partition),
-            .voted_for = partition->shard->options.node,
-            .configuration = partition->group == NULL ? partition->recovered.configuration
-                                                      : esk_group_voters(partition->group),
             .checkpoint = move->checkpoint,
             .clock = eski_clock_mark(partition, &move->checkpoint),
         };

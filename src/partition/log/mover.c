@@ -80,6 +80,7 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->state = *state;
     checkpoint->append.group_id = partition->group_id;
     checkpoint->append.state = &checkpoint->state;
+    checkpoint->append.part = ESK_STATE_CHECKPOINT;
     checkpoint->append.strict = true;
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;

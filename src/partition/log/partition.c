@@ -284,10 +284,6 @@ void eski_partition_check(const struct esk_partition *partition) {
     }
 }
 
-uint64_t eski_partition_term(const struct esk_partition *partition) {
-    return partition->group == NULL ? partition->recovered.term : esk_group_term(partition->group);
-}
-
 int32_t esk_partition_leader_epoch(const struct esk_partition *partition) {
     return (int32_t)esk_group_term(partition->group);
 }

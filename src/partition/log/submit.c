@@ -78,6 +78,7 @@ static void apply_committed(struct esk_partition *partition, uint64_t commit_ind
         esk_block_release(pending->entry.block);
         pending->entry.block = NULL;
         pending->applied = true;
+        esk_group_applied(partition->group, pending->append.entry.index);
         eski_pending_answer(pending, err);
         if (term && !partition->removed) {
             began_serving(partition);
@@ -104,11 +105,6 @@ static void on_persisted(struct esk_journal_append *append) {
     if (partition->shard->failed) {
         return;
     }
-    const struct esk_event event = {
-        .kind = ESK_EVENT_PERSISTED,
-        .index = append->entry.index,
-        .term = append->entry.term,
-    };
     struct esk_update update;
     partition->shard->admission.persisted++;
     eski_partition_retain(partition);
@@ -116,8 +112,9 @@ static void on_persisted(struct esk_journal_append *append) {
         eski_mover_note(partition, append->position);
         note_active(partition->shard);
     }
-    ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
-    apply_committed(partition, update.commit_index);
+    esk_group_entry_stored(partition->group);
+    esk_group_update(partition->group, &update);
+    apply_committed(partition, update.apply_index);
     eski_partition_release(partition);
 }
 
@@ -169,12 +166,8 @@ static void queue(struct eski_pending *pending) {
 /* Gives the entry its index; trailer: bytes behind its batch. */
 static void append(struct eski_pending *pending, size_t trailer) {
     struct esk_partition *partition = pending->partition;
-    const struct esk_event event = {.kind = ESK_EVENT_SUBMIT, .count = 1};
-    struct esk_update update;
-    ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
-    ESK_ASSERT(update.append && update.first_index == update.last_index);
     struct esk_entry *entry = &pending->entry.entry;
-    entry->index = update.first_index;
+    entry->index = esk_group_submit(partition->group);
     entry->term = esk_group_term(partition->group);
     if (pending->entry.block != NULL) {
         entry->payload =
@@ -331,13 +324,13 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
 /* --- the first entry of a term --- */
 
 void eski_partition_begin(struct esk_partition *partition) {
-    const struct esk_event event = {.kind = ESK_EVENT_STATE_STORED};
     struct esk_update update;
-    ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
+    esk_group_state_stored(partition->group);
+    esk_group_update(partition->group, &update);
     ESK_ASSERT(update.append_term_entry);
     struct eski_pending *pending = pending_create(partition, ESK_ENTRY_TERM, NULL);
     pending->append.strict = true;
-    pending->entry.entry.index = update.first_index;
+    pending->entry.entry.index = update.append_index;
     pending->entry.entry.term = esk_group_term(partition->group);
     queue(pending);
 }

@@ -221,8 +221,10 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
 }
 
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error) {
-    partition->group = esk_group_create(partition->shard->options.node, &partition->recovered,
-                                        partition->applied_index, partition->applied_term);
+    const struct esk_group_start start = {.state = &partition->recovered,
+                                          .applied_index = partition->applied_index,
+                                          .applied_term = partition->applied_term};
+    partition->group = esk_group_create(&start);
     if (partition->machine != NULL) {
         return ESK_OK;
     }
@@ -298,7 +300,7 @@ static enum esk_err recover_windows(struct esk_partition *partition, struct esk_
 static enum esk_err check_state(const struct esk_shard *shard, const struct esk_group_state *state,
                                 struct esk_error *error) {
     const struct esk_checkpoint *checkpoint = &state->checkpoint;
-    if (!esk_consensus_can_serve(shard->options.node, &state->configuration)) {
+    if (state->replica != shard->options.node || !esk_group_state_is_alone(state)) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "group %016llx has other voters than this node, which this program does "
                         "not know",
@@ -320,7 +322,8 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
                                          struct esk_error *error) {
     struct esk_group_state state = {
         .group_id = spec->group_id,
-        .configuration = esk_consensus_founders(shard->options.node),
+        .replica = shard->options.node,
+        .configuration = esk_configuration_of_one(shard->options.node),
         .checkpoint = {.segment_timestamp_ms = -1,
                        .segment_limit_bytes = spec->settings.segment_bytes},
     };

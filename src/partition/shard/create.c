@@ -35,26 +35,26 @@ static void found(struct esk_shard *shard, const struct esk_partition_spec *spec
     struct esk_partition *partition = eski_partition_create(shard, spec);
     const struct esk_group_state nothing = {
         .group_id = spec->group_id,
-        .configuration = esk_consensus_founders(shard->options.node),
+        .replica = shard->options.node,
+        .configuration = esk_configuration_of_one(shard->options.node),
         .checkpoint = {.segment_timestamp_ms = -1,
                        .segment_limit_bytes = spec->settings.segment_bytes},
     };
     partition->creation = creation;
     eski_clock_begin(partition, &nothing.clock);
     partition->checkpoint = nothing.checkpoint;
-    partition->group = esk_group_create(shard->options.node, &nothing, 0, 0);
+    partition->group = esk_group_create(&(struct esk_group_start){.state = &nothing});
     partition->submit_segment_limit = spec->settings.segment_bytes;
     if (spec->machine == NULL) {
         eski_segment_add(partition, 0)->begun_ms = esk_partition_time_ms(partition);
     }
-    const struct esk_event event = {.kind = ESK_EVENT_START};
     struct esk_update update;
-    ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
+    esk_group_campaign(partition->group);
+    esk_group_update(partition->group, &update);
     struct founding *founding = esk_alloc_zeroed(1, sizeof(*founding));
     founding->partition = partition;
     founding->state = nothing;
-    founding->state.term = update.term;
-    founding->state.voted_for = update.voted_for;
+    esk_group_fill_state(partition->group, &founding->state);
     founding->state.clock = eski_clock_mark(partition, &nothing.checkpoint);
     founding->append.group_id = spec->group_id;
     founding->append.state = &founding->state;

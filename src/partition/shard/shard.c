@@ -87,18 +87,16 @@ void esk_shard_destroy(struct esk_shard *shard) {
 
 /* Raises a group's term; state is what the journal is to store. */
 static void raise_term(struct esk_partition *partition, struct esk_group_state *state) {
-    const struct esk_event event = {.kind = ESK_EVENT_START};
     struct esk_update update;
-    ESK_ASSERT(esk_group_step(partition->group, &event, &update) == ESK_OK);
+    esk_group_campaign(partition->group);
+    esk_group_update(partition->group, &update);
     ESK_ASSERT(update.store_state);
     *state = (struct esk_group_state){
         .group_id = partition->group_id,
-        .term = update.term,
-        .voted_for = update.voted_for,
-        .configuration = esk_group_voters(partition->group),
         .checkpoint = partition->checkpoint,
         .clock = eski_clock_mark(partition, &partition->checkpoint),
     };
+    esk_group_fill_state(partition->group, state);
 }
 
 enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {

@@ -110,7 +110,7 @@ struct eski_replicas eski_replicas_of(struct esk_kafka_call *call, uint64_t grou
     const struct esk_place place = esk_broker_place(call->broker, group_id);
     int32_t *nodes = esk_kafka_alloc(call, place.voters.count, sizeof(*nodes));
     for (uint32_t i = 0; i < place.voters.count; i++) {
-        nodes[i] = (int32_t)place.voters.nodes[i];
+        nodes[i] = (int32_t)esk_replica_node(place.voters.replicas[i]);
     }
     return (struct eski_replicas){(int32_t)place.leader, (int32_t)place.voters.count, nodes};
 }

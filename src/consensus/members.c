@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who is in a group, and the way from one configuration to another. Each step changes one replica,
+ * so any two majorities before and after it meet; it counts when it is applied, and the next one is
+ * submitted after that. No step is taken that would leave the group without a live majority. */
+#include "consensus/group_private.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+
+static struct esk_consensus_replica describe_replica(const struct esk_group *group,
+                                                     uint32_t place) {
+    const struct eski_peers *peers = group->peers;
+    uint64_t id = peers != NULL ? peers->configuration.replicas[place] : group->replica;
+    struct esk_consensus_replica replica = {
+        .id = id,
+        .node = esk_replica_node(id),
+        .voter = peers == NULL || esk_configuration_has_voter(&peers->configuration, id),
+    };
+    if (peers == NULL || id == group->replica) {
+        replica.match_index = group->stored_index;
+        replica.is_current = group->stored_index == group->last_index &&
+                             (peers == NULL || peers->states.stored == peers->states.asked);
+    } else if (group->role == ESK_ROLE_LEADER) {
+        const struct eski_peer *peer = &peers->heard[place];
+        struct eski_raft_progress progress = eski_raft_progress(peers->raft, id);
+        replica.match_index = progress.match_index;
+        replica.is_behind = peer->answered && progress.next_index <= peers->forgotten_index;
+        replica.is_current = peer->stored_configuration &&
+                             progress.match_index == group->last_index &&
+                             progress.commit_index == group->commit_index;
+    }
+    return replica;
+}
+
+size_t esk_group_replicas(const struct esk_group *group, struct esk_consensus_replica *replicas,
+                          size_t count) {
+    uint32_t all = group->peers != NULL ? group->peers->configuration.count : 1;
+    for (uint32_t i = 0; i < all && i < count; i++) {
+        replicas[i] = describe_replica(group, i);
+    }
+    return all;
+}
+
+void esk_group_configure(struct esk_group *group, const struct esk_configuration *configuration) {
+    struct eski_peers *peers = group->peers;
+    ESK_ASSERT(peers != NULL);
+    esk_group_applied(group, configuration->index);
+    if (configuration->index <= peers->configuration.index) {
+        return;
+    }
+    esk_group_forget(group, 1); /* who joins does not know the founders, and cannot begin there */
+    peers->configuration = *configuration;
+    memset(peers->heard, 0, sizeof(peers->heard));
+    peers->configuration_state =
+        ESK_MUTATED(CONFIGURATION_FORGOTTEN) ? 0 : eski_peers_ask_state(group);
+    eski_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_CONFIGURE,
+                                                   .configuration = configuration});
+    if (group->role != ESK_ROLE_FOLLOWER &&
+        !esk_configuration_has_voter(configuration, group->replica) &&
+        !ESK_MUTATED(REMOVED_LEADER_STAYS)) {
+        esk_group_drop_leader(group);
+    }
+    esk_group_heartbeat(group);
+}
+
+/* --- the next step --- */
+
+/* It lives, has the last change, and gets the rest by appends. */
+static bool keeps_up(const struct esk_group *group, uint32_t live, uint64_t id) {
+    const struct eski_peers *peers = group->peers;
+    int place = esk_configuration_find(&peers->configuration, id);
+    if (place < 0 || id == group->replica) {
+        return place >= 0;
+    }
+    struct esk_consensus_replica replica = describe_replica(group, (uint32_t)place);
+    return (live >> place & 1) != 0 && !replica.is_behind &&
+           replica.match_index >= peers->configuration.index;
+}
+
+static uint32_t count_keeping_up(const struct esk_group *group, uint32_t live,
+                                 const struct esk_configuration *configuration) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        uint64_t id = configuration->replicas[i];
+        count += esk_configuration_has_voter(configuration, id) && keeps_up(group, live, id);
+    }
+    return count;
+}
+
+/* Whether each voter of one votes in the other. */
+static bool has_voters_of(const struct esk_configuration *whole,
+                          const struct esk_configuration *part) {
+    for (uint32_t i = 0; i < part->count; i++) {
+        uint64_t id = part->replicas[i];
+        if (esk_configuration_has_voter(part, id) && !esk_configuration_has_voter(whole, id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool change_learners(struct esk_configuration *next,
+                            const struct esk_configuration *wanted) {
+    for (uint32_t i = 0; i < next->count; i++) {
+        uint64_t id = next->replicas[i];
+        if (!esk_configuration_has_voter(next, id) && esk_configuration_find(wanted, id) < 0) {
+            esk_configuration_remove(next, id);
+            return true;
+        }
+    }
+    for (uint32_t i = 0; i < wanted->count && next->count < ESK_REPLICAS_MAX; i++) {
+        if (esk_configuration_find(next, wanted->replicas[i]) < 0) {
+            esk_configuration_put(next, wanted->replicas[i], false);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Two voters fail more often than one, so one stays alone until a third can follow the second. */
+static bool add_voter(const struct esk_group *group, uint32_t live, struct esk_configuration *next,
+                      const struct esk_configuration *wanted) {
+    if (esk_configuration_voter_count(next) == 1 && esk_configuration_voter_count(wanted) >= 3 &&
+        count_keeping_up(group, live, wanted) < 3) {
+        return false;
+    }
+    for (uint32_t i = 0; i < wanted->count; i++) {
+        uint64_t id = wanted->replicas[i];
+        if (esk_configuration_has_voter(wanted, id) && !esk_configuration_has_voter(next, id) &&
+            keeps_up(group, live, id)) {
+            esk_configuration_put(next, id, true);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A voter goes as a learner first: so it still hears that its vote is gone, and does not campaign.
+ */
+static bool demote_voter(const struct esk_group *group, uint32_t live,
+                         struct esk_configuration *next, const struct esk_configuration *wanted) {
+    for (uint32_t i = 0; i < next->count; i++) {
+        uint64_t id = next->replicas[i];
+        if (id == group->replica || !esk_configuration_has_voter(next, id) ||
+            esk_configuration_has_voter(wanted, id)) {
+            continue;
+        }
+        struct esk_configuration rest = *next;
+        esk_configuration_put(&rest, id, false);
+        if (2 * count_keeping_up(group, live, &rest) > esk_configuration_voter_count(&rest)) {
+            *next = rest;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool submit_configuration(struct esk_group *group, struct esk_configuration *next) {
+    if (group->peers == NULL) {
+        ESK_REACHED(GROUP_GETS_PEERS);
+        const struct esk_configuration alone = esk_group_configuration(group);
+        eski_peers_create(
+            group, (struct eski_raft_start){.voted_for = group->replica, .configuration = &alone});
+    }
+    eski_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_SUBMIT_CONFIGURATION});
+    next->index = group->peers->change_index = group->append_index;
+    group->append_index = 0;
+    return next->index != 0;
+}
+
+bool esk_group_approach(struct esk_group *group, const struct esk_configuration *wanted,
+                        uint32_t live, struct esk_configuration *next) {
+    ESK_ASSERT(esk_configuration_voter_count(wanted) > 0);
+    const struct eski_peers *peers = group->peers;
+    if (!esk_group_can_submit(group) ||
+        (peers != NULL && peers->change_index > group->applied_index &&
+         !ESK_MUTATED(TWO_CHANGES_AT_ONCE))) {
+        return false;
+    }
+    *next = esk_group_configuration(group);
+    if (change_learners(next, wanted)) {
+        return submit_configuration(group, next);
+    }
+    if (peers == NULL) {
+        return false;
+    }
+    if (!has_voters_of(next, wanted)) {
+        return add_voter(group, live, next, wanted) && submit_configuration(group, next);
+    }
+    return demote_voter(group, live, next, wanted) && submit_configuration(group, next);
+}
+
+/* Until then a voter that restarts may still need the vote of one that was removed. */
+static bool is_stored_by_majority(const struct esk_group *group) {
+    const struct eski_peers *peers = group->peers;
+    const struct esk_configuration *configuration = &peers->configuration;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        uint64_t id = configuration->replicas[i];
+        bool stored = id == group->replica
+                          ? peers->stored_configuration_index == configuration->index
+                          : peers->heard[i].stored_configuration;
+        count += stored && esk_configuration_has_voter(configuration, id);
+    }
+    return 2 * count > esk_configuration_voter_count(configuration);
+}
+
+bool esk_group_has_reached(const struct esk_group *group, const struct esk_configuration *wanted) {
+    struct esk_configuration now = esk_group_configuration(group);
+    if (!eski_group_is_established(group) || now.count != wanted->count ||
+        !has_voters_of(&now, wanted) || !has_voters_of(wanted, &now)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < now.count; i++) {
+        if (esk_configuration_find(wanted, now.replicas[i]) < 0) {
+            return false;
+        }
+    }
+    return group->peers == NULL ||
+           (group->peers->change_index <= group->applied_index && is_stored_by_majority(group));
+}

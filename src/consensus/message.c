@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages as bytes. Numbers are bounded when they are read, so that nobody overflows with them. */
+#include "consensus/message.h"
+
+enum { REJECTS = 1, TAKES_OVER = 2 };
+
+#define NUMBER_MAX (UINT64_C(1) << 62) /* of an index or a term */
+
+void esk_message_write(struct esk_writer *writer, const struct esk_message *message) {
+    const uint64_t numbers[] = {
+        message->from,        message->to,
+        message->term,        message->index,
+        message->log_term,    message->commit_index,
+        message->commit_term, message->hint_index,
+        message->round,       message->configuration_index,
+        message->count,
+    };
+    esk_write_u8(writer, message->kind);
+    esk_write_u8(writer, (uint8_t)((message->rejects ? REJECTS : 0) |
+                                   (message->takes_over ? TAKES_OVER : 0)));
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        esk_write_uvarint(writer, numbers[i]);
+    }
+}
+
+static uint64_t read_between(struct esk_reader *reader, uint64_t least, uint64_t most) {
+    uint64_t number = esk_read_uvarint(reader);
+    reader->failed |= number < least || number > most;
+    return number;
+}
+
+void esk_message_read(struct esk_reader *reader, struct esk_message *message) {
+    uint8_t kind = esk_read_u8(reader);
+    uint8_t flags = esk_read_u8(reader);
+    reader->failed |= kind < ESK_RAFT_APPEND || kind > ESK_RAFT_TAKE_OVER;
+    reader->failed |= flags > (REJECTS | TAKES_OVER);
+    *message = (struct esk_message){
+        .kind = kind, .rejects = flags & REJECTS, .takes_over = flags & TAKES_OVER};
+    message->from = read_between(reader, 1, UINT64_MAX);
+    message->to = read_between(reader, 1, UINT64_MAX);
+    message->term = read_between(reader, 1, NUMBER_MAX);
+    message->index = read_between(reader, 0, NUMBER_MAX);
+    message->log_term = read_between(reader, 0, message->term);
+    /* The library gives entries that it lacks term 0, so that would match anywhere. */
+    reader->failed |= kind == ESK_RAFT_APPEND && message->index > 0 && message->log_term == 0;
+    message->commit_index = read_between(reader, 0, NUMBER_MAX);
+    message->commit_term = read_between(reader, 0, message->term);
+    message->hint_index = read_between(reader, 0, NUMBER_MAX);
+    message->round = read_between(reader, 0, NUMBER_MAX);
+    message->configuration_index = read_between(reader, 0, NUMBER_MAX);
+    message->count =
+        (uint32_t)read_between(reader, 0, kind == ESK_RAFT_APPEND ? ESK_MESSAGE_ENTRIES_MAX : 0);
+}
+
+void esk_group_snapshot_write(struct esk_writer *writer,
+                              const struct esk_group_snapshot *snapshot) {
+    esk_write_uvarint(writer, snapshot->leader);
+    esk_write_uvarint(writer, snapshot->term);
+    esk_write_uvarint(writer, snapshot->index);
+    esk_write_uvarint(writer, snapshot->log_term);
+    esk_configuration_write(writer, &snapshot->configuration);
+}
+
+void esk_group_snapshot_read(struct esk_reader *reader, struct esk_group_snapshot *snapshot) {
+    snapshot->leader = read_between(reader, 1, UINT64_MAX);
+    snapshot->term = read_between(reader, 1, NUMBER_MAX);
+    snapshot->index = read_between(reader, 1, NUMBER_MAX);
+    snapshot->log_term = read_between(reader, 1, snapshot->term);
+    esk_configuration_read(reader, &snapshot->configuration);
+    reader->failed |= snapshot->configuration.index > snapshot->index;
+}

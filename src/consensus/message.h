@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the replicas of a group say to each other, and its bytes (docs/consensus.md). Entries and
+ * the files of a snapshot travel beside them, framed by the caller. Pure functions. */
+#ifndef ESK_CONSENSUS_MESSAGE_H
+#define ESK_CONSENSUS_MESSAGE_H
+
+#include "model/group_state.h"
+
+enum esk_raft_kind { /* bytes between nodes: numbers are never used again */
+                     ESK_RAFT_APPEND = 1,
+                     ESK_RAFT_APPEND_ANSWER = 2,
+                     ESK_RAFT_HEARTBEAT = 3,
+                     ESK_RAFT_HEARTBEAT_ANSWER = 4,
+                     ESK_RAFT_PRE_VOTE = 5,
+                     ESK_RAFT_PRE_VOTE_ANSWER = 6,
+                     ESK_RAFT_VOTE = 7,
+                     ESK_RAFT_VOTE_ANSWER = 8,
+                     ESK_RAFT_TAKE_OVER = 9,
+};
+
+/* An append carries the entries index + 1 .. index + count. Its sender may shorten it, or split it:
+ * index and log_term are those of the entry before a part's first one. */
+struct esk_message {
+    uint64_t from, to; /* replicas */
+    uint64_t term;
+    uint64_t index, log_term;
+    uint64_t commit_index, commit_term;
+    uint64_t hint_index;          /* a rejected append: where the logs may agree */
+    uint64_t round;               /* heartbeats and their answers: see esk_group_confirm */
+    uint64_t configuration_index; /* of the newest one that the sender has stored */
+    uint32_t count;
+    uint8_t kind;
+    bool rejects;
+    bool takes_over; /* a vote that the leader itself asked for */
+};
+
+#define ESK_MESSAGE_BYTES_MAX 112u
+#define ESK_MESSAGE_ENTRIES_MAX 1024u
+
+void esk_message_write(struct esk_writer *writer, const struct esk_message *message);
+void esk_message_read(struct esk_reader *reader, struct esk_message *message); /* may fail it */
+
+/* What consensus has to know of the applied state that a leader sends in the place of entries. */
+struct esk_group_snapshot {
+    uint64_t leader, term;
+    uint64_t index, log_term; /* of the last entry in it */
+    struct esk_configuration configuration;
+};
+
+#define ESK_GROUP_SNAPSHOT_BYTES_MAX (40u + ESK_CONFIGURATION_BYTES_MAX)
+
+void esk_group_snapshot_write(struct esk_writer *writer, const struct esk_group_snapshot *snapshot);
+void esk_group_snapshot_read(struct esk_reader *reader, struct esk_group_snapshot *snapshot);
+
+#endif

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages wait here, in order, for the writes that they vouch for: all for term, vote and install;
+ * those of a replica that does not lead for its entries too. A leader sends entries while it writes
+ * them, and counts itself only afterwards. Any message may be lost, so the bound drops them. */
+#include "consensus/group_private.h"
+
+#include "base/memory.h"
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define HELD_MAX 1024u       /* more than a leader has in flight to all its followers */
+#define NOT_KNOWN UINT64_MAX /* until the step that made the message is over */
+
+void eski_outbox_add(void *context, const struct esk_message *message) {
+    struct eski_peers *peers = context;
+    if (peers->held_end == peers->held_capacity && peers->held_first > 0) {
+        peers->held_end -= peers->held_first;
+        memmove(peers->held, peers->held + peers->held_first,
+                peers->held_end * sizeof(*peers->held));
+        peers->held_first = 0;
+    }
+    if (peers->held_end == HELD_MAX) {
+        return;
+    }
+    if (peers->held_end == peers->held_capacity) {
+        peers->held_capacity = peers->held_capacity == 0 ? 2 : 2 * peers->held_capacity;
+        peers->held = esk_realloc(peers->held, peers->held_capacity * sizeof(*peers->held));
+    }
+    peers->held[peers->held_end++] =
+        (struct eski_held_message){.message = *message, .states = NOT_KNOWN};
+}
+
+void eski_outbox_hold(struct esk_group *group) {
+    struct eski_peers *peers = group->peers;
+    bool leads = group->role == ESK_ROLE_LEADER;
+    bool hasty = leads ? ESK_MUTATED(LEADS_BEFORE_TERM_STORED) : ESK_MUTATED(VOTES_BEFORE_STORED);
+    for (uint32_t i = peers->held_end;
+         i-- > peers->held_first && peers->held[i].states == NOT_KNOWN;) {
+        peers->held[i].states = hasty ? 0 : peers->vote_state;
+        peers->held[i].entries =
+            leads || ESK_MUTATED(CONFIRMS_BEFORE_STORED) ? 0 : peers->entries.asked;
+    }
+}
+
+void eski_outbox_shrink(struct eski_peers *peers) {
+    if (peers->held_first == peers->held_end) {
+        free(peers->held);
+        peers->held = NULL;
+        peers->held_first = peers->held_end = peers->held_capacity = 0;
+    }
+}
+
+/* The first message, if it may leave. */
+static const struct esk_message *first_released(const struct eski_peers *peers) {
+    if (peers->held_first == peers->held_end) {
+        return NULL;
+    }
+    const struct eski_held_message *held = &peers->held[peers->held_first];
+    bool stored = held->entries <= peers->entries.stored && held->states <= peers->states.stored;
+    return stored ? &held->message : NULL;
+}
+
+static bool confirms_entries(const struct esk_message *message) {
+    return message != NULL && message->kind == ESK_RAFT_APPEND_ANSWER && !message->rejects;
+}
+
+/* Its entries may be gone or replaced, or the next message says more. */
+static bool is_outdated(const struct esk_group *group, const struct esk_message *message) {
+    if (message->kind == ESK_RAFT_APPEND) {
+        return (message->term != group->term && !ESK_MUTATED(SENDS_REPLACED_ENTRIES)) ||
+               message->index < group->peers->forgotten_index;
+    }
+    const struct esk_message *next = first_released(group->peers);
+    return confirms_entries(message) && confirms_entries(next) && next->to == message->to &&
+           next->term == message->term && next->index >= message->index;
+}
+
+bool esk_group_message(struct esk_group *group, struct esk_message *message) {
+    struct eski_peers *peers = group->peers;
+    if (peers == NULL) {
+        return false;
+    }
+    if (peers->told_last_index != group->last_index) {
+        eski_peers_step(group, (struct eski_raft_step){.action = ESKI_ACTION_NONE});
+    }
+    const struct esk_message *first;
+    while ((first = first_released(peers)) != NULL) {
+        peers->held_first++;
+        if (!is_outdated(group, first)) {
+            *message = *first;
+            message->configuration_index = peers->stored_configuration_index;
+            return true;
+        }
+    }
+    return false;
+}

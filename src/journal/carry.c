@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Entries that are stored a second time, since they are not committed and so no checkpoint can take
+ * them: out of an old file, or out of another journal. They are ordinary records, and the first one
+ * replaces all from its index on. That loses nothing, because all count together or not at all:
+ * they share a frame, or a file's head. */
+#include "journal/journal_private.h"
+
+#include "base/assert.h"
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define CARRIED_BYTES_MAX (ESKI_FRAME_BYTES_MAX - ESKI_CARRY_BYTES - ESKI_BLOCK_BYTES)
+
+struct carry {
+    struct esk_journal_append append; /* first: the journal frees its own by it */
+    uint8_t records[];
+};
+
+static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entry *entry) {
+    at = eski_entry_encode(at, group_id, entry, 0);
+    if (entry->payload.size > 0) {
+        memcpy(at, entry->payload.data, entry->payload.size);
+    }
+    return at + entry->payload.size;
+}
+
+bool esk_journal_should_carry(const struct esk_journal *journal, uint64_t group_id,
+                              uint64_t index) {
+    const struct eski_journal_group *group = eski_group_find(&journal->groups, group_id);
+    const struct eski_hold *hold = group && !group->carrying ? group->first : NULL;
+    while (hold && hold->index_max < index) {
+        hold = hold->next;
+    }
+    return hold && hold->file != journal->current;
+}
+
+bool esk_journal_carry(struct esk_journal *journal, uint64_t group_id,
+                       const struct esk_entry *entries, size_t count) {
+    ESK_ASSERT(count > 0);
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += ESKI_ENTRY_HEADER_BYTES + entries[i].payload.size;
+    }
+    if (size > CARRIED_BYTES_MAX) {
+        return false;
+    }
+    ESK_REACHED(ENTRIES_CARRIED);
+    struct carry *carry = esk_alloc(sizeof(*carry) + size);
+    uint8_t *at = carry->records;
+    for (size_t i = 0; i < count; i++) {
+        at = copy_entry(at, group_id, &entries[i]);
+    }
+    carry->append = (struct esk_journal_append){.group_id = group_id,
+                                                .entry.payload = esk_slice(carry->records, size)};
+    eski_group_obtain(&journal->groups, group_id)->carrying = true;
+    eski_append_own(journal, &carry->append);
+    return true;
+}
+
+void esk_journal_recovery_add(struct esk_journal_recovery *recovery, uint64_t group_id,
+                              const struct esk_entry *entry) {
+    size_t size = ESKI_ENTRY_HEADER_BYTES + entry->payload.size;
+    copy_entry(esk_buffer_grow(&recovery->added, size), group_id, entry);
+    recovery->added.size += size;
+}
+
+struct esk_slice eski_carried_enter(struct esk_journal *journal, struct esk_reader *records) {
+    const uint8_t *start = records->at;
+    struct eski_record record;
+    ESK_ASSERT(eski_record_decode(records, &record, NULL) == ESK_OK);
+    struct eski_journal_group *group = eski_group_obtain(&journal->groups, record.group_id);
+    group->carrying = false;
+    (void)eski_group_enter(&journal->groups, group, record.entry.index, journal->current);
+    return esk_slice(start, (size_t)(records->at - start));
+}

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What groups of several replicas ask of a journal: parts of states, installs, carried entries. */
+#include "journal/fixture.inc"
+
+static struct fixture f;
+
+static int setup(void **unused) {
+    (void)unused;
+    fixture_open(&f, NULL, 0);
+    append_state(&f, 7, 1, 0);
+    append(&f, 7, 1, "a");
+    append(&f, 7, 2, "b");
+    append(&f, 7, 3, "c");
+    run_all(&f.fake);
+    return 0;
+}
+
+static int teardown(void **unused) {
+    (void)unused;
+    fixture_fini(&f);
+    return 0;
+}
+
+static void append_part(enum esk_state_part part, uint64_t term, uint64_t applied) {
+    struct entry *entry = entry_create(&f, 7);
+    entry->state =
+        (struct esk_group_state){.group_id = 7, .term = term, .checkpoint.applied_index = applied};
+    entry->append.state = &entry->state;
+    entry->append.part = (uint8_t)part;
+    esk_journal_append(f.journal, &entry->append);
+}
+
+static const struct esk_group_state *crash_and_find(void) {
+    run_all(&f.fake);
+    fixture_crash(&f);
+    fixture_recover(&f);
+    return esk_journal_recovery_find(f.recovery, 7);
+}
+
+/* Another group writes several files full, and holds none. */
+static void pass_files(void) {
+    for (int i = 0; i < 80; i++) {
+        append_state(&f, 8, 1, 0);
+        advance(&f.fake, 100000000);
+    }
+}
+
+static void a_part_of_a_state_leaves_the_other_one(void **unused) {
+    (void)unused;
+    append_part(ESK_STATE_CONSENSUS, 5, 0);
+    append_part(ESK_STATE_CHECKPOINT, 1, 3);
+    assert_int_equal(crash_and_find()->term, 5);
+    fixture_reopen(&f);
+    append_part(ESK_STATE_CONSENSUS, 6, 0);
+    pass_files();
+    const struct esk_group_state *state = crash_and_find();
+    assert_int_equal(state->term, 6);
+    assert_int_equal(state->checkpoint.applied_index, 3);
+}
+
+static void an_entry_brings_a_commit_index_below_its_own(void **unused) {
+    (void)unused;
+    append(&f, 7, 4, "d")->append.commit_index = 9;
+    append_part(ESK_STATE_CONSENSUS, 2, 0);
+    pass_files();
+    assert_int_equal(crash_and_find()->commit_index, 3);
+}
+
+static void an_install_voids_entries_above_its_index_too(void **unused) {
+    (void)unused;
+    append(&f, 8, 1, "holds the file");
+    append_part(ESK_STATE_INSTALL, 2, 1);
+    assert_int_equal(crash_and_find()->term, 2);
+    assert_entries(&f, "8/1:holds the file ");
+}
+
+static void a_forgotten_group_comes_back_empty(void **unused) {
+    (void)unused;
+    esk_journal_forget(f.journal, 7);
+    append_part(ESK_STATE_CHECKPOINT, 1, 2);
+    run_all(&f.fake);
+    assert_null(esk_journal_state(f.journal, 7));
+    append_state(&f, 7, 1, 0);
+    append(&f, 7, 1, "A");
+    crash_and_find();
+    assert_entries(&f, "7/1:A ");
+}
+
+static void carried_entries_let_old_files_go(void **unused) {
+    (void)unused;
+    const struct esk_entry entries[] = {{2, 1, ESK_ENTRY_BATCH, esk_slice_text("b")},
+                                        {3, 1, ESK_ENTRY_BATCH, esk_slice_text("c")}};
+    enum esk_err err;
+    assert_false(esk_journal_should_carry(f.journal, 7, 2));
+    append_part(ESK_STATE_CHECKPOINT, 1, 1);
+    pass_files();
+    assert_false(esk_journal_has_room(f.journal, &err));
+    assert_true(esk_journal_should_carry(f.journal, 7, 2));
+    assert_true(esk_journal_carry(f.journal, 7, entries, 2));
+    assert_false(esk_journal_should_carry(f.journal, 7, 2));
+    run_all(&f.fake);
+    assert_true(esk_journal_has_room(f.journal, &err));
+    pass_files();
+    assert_null(numbered_file(&f, 1));
+    crash_and_find();
+    assert_entries(&f, "7/2:b 7/3:c ");
+}
+
+static void entries_of_another_journal_are_there_after_the_open(void **unused) {
+    (void)unused;
+    static const uint8_t large[300000] = "large";
+    const struct esk_group_state state = {.group_id = 9, .checkpoint.applied_index = 4};
+    crash_and_find();
+    for (uint64_t index = 5; index <= 7; index++) {
+        const struct esk_entry entry = {index, 1, ESK_ENTRY_BATCH,
+                                        esk_slice(large, index == 6 ? sizeof(large) : 1)};
+        esk_journal_recovery_add(f.recovery, 9, &entry);
+    }
+    fixture_open_recovered(&f, &state, 1);
+    pass_files();
+    crash_and_find();
+    assert_entries(&f, "9/5:l 9/6:large 9/7:l ");
+}
+
+static void a_write_that_hangs_is_seen(void **unused) {
+    (void)unused;
+    advance(&f.fake, 100000000);
+    assert_int_equal(esk_journal_unfinished_since_ns(f.journal), 0);
+    append(&f, 7, 4, "d");
+    run_one(&f.fake.loop);
+    assert_int_equal(esk_journal_unfinished_since_ns(f.journal), esk_loop_now_ns(f.options.loop));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_part_of_a_state_leaves_the_other_one),
+        TEST(an_entry_brings_a_commit_index_below_its_own),
+        TEST(an_install_voids_entries_above_its_index_too),
+        TEST(a_forgotten_group_comes_back_empty),
+        TEST(carried_entries_let_old_files_go),
+        TEST(entries_of_another_journal_are_there_after_the_open),
+        TEST(a_write_that_hangs_is_seen),
+    };
+    return cmocka_run_group_tests_name("replicas", tests, NULL, NULL);
+}

@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Entries and letters are shared, and live as long as the run. */
+#include "group_replica.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct write {
+    struct esk_link link;
+    enum { ENTRY, STATE, CHECKPOINT, INSTALL } kind;
+    const struct gr_entry *entry;
+    struct esk_group_state state;
+    uint64_t applied_index;
+};
+
+static void expect(struct gr_group *all, const struct gr_replica *replica, bool holds,
+                   const char *otherwise) {
+    if (!holds) {
+        sim_run_fail(all->run, "replica %" PRIu64 " %s", replica->id, otherwise);
+    }
+}
+
+static uint64_t applied_term(const struct gr_group *all, uint64_t index) {
+    return index == 0 ? 0 : all->history.entries[index]->entry.term;
+}
+
+static void log_put(struct gr_log *log, const struct gr_entry *entry) {
+    uint64_t index = entry->entry.index;
+    ESK_ASSERT(index > log->base_index && index <= log->last_index + 1 && index < GR_ENTRIES);
+    log->entries[index] = entry;
+    log->last_index = index;
+}
+
+/* --- the disk --- */
+
+static void begin_write(struct gr_replica *replica, unsigned kind, const struct gr_entry *entry) {
+    struct write *write = esk_alloc(sizeof(*write));
+    *write = (struct write){.kind = kind, .entry = entry, .applied_index = replica->applied_index};
+    esk_group_fill_state(replica->group, &write->state);
+    esk_list_append(&replica->writes, &write->link);
+}
+
+static void append_entry(struct gr_replica *replica, const struct gr_entry *entry) {
+    log_put(&replica->log, entry);
+    begin_write(replica, ENTRY, entry);
+}
+
+static struct gr_entry *append_new(struct gr_replica *replica, uint64_t index, uint8_t kind) {
+    struct gr_entry *entry = esk_alloc_zeroed(1, sizeof(*entry));
+    entry->entry =
+        (struct esk_entry){.index = index, .term = esk_group_term(replica->group), .kind = kind};
+    append_entry(replica, entry);
+    return entry;
+}
+
+static unsigned end_write(struct gr_replica *replica, bool is_kept) {
+    struct write *write = ESK_CONTAINER(esk_list_first(&replica->writes), struct write, link);
+    unsigned kind = write->kind;
+    if (is_kept && kind == ENTRY) {
+        log_put(&replica->stored_log, write->entry);
+    } else if (is_kept && kind == CHECKPOINT) {
+        replica->stored_log.base_index = write->applied_index;
+    } else if (is_kept) {
+        replica->stored = write->state;
+    }
+    if (is_kept && kind == INSTALL) {
+        replica->stored_log.base_index = replica->stored_log.last_index = write->applied_index;
+    }
+    esk_list_remove(&write->link);
+    free(write);
+    return kind;
+}
+
+void gr_write(struct gr_group *all, struct gr_replica *replica) {
+    if (esk_list_empty(&replica->writes)) {
+        return;
+    }
+    unsigned kind = end_write(replica, true);
+    if (kind == ENTRY) {
+        esk_group_entry_stored(replica->group);
+    } else if (kind != CHECKPOINT) {
+        esk_group_state_stored(replica->group);
+    }
+    gr_update(all, replica);
+}
+
+void gr_crash(struct gr_group *all, struct gr_replica *replica) {
+    for (bool is_kept = true; !esk_list_empty(&replica->writes); end_write(replica, is_kept)) {
+        is_kept = is_kept && sim_one_in(&all->run->random, 2);
+    }
+    esk_group_destroy(replica->group);
+    replica->group = NULL;
+}
+
+void gr_start(struct gr_group *all, struct gr_replica *replica) {
+    static struct esk_entry entries[GR_ENTRIES];
+    struct gr_log *log = &replica->log;
+    *log = replica->stored_log;
+    uint64_t applied = replica->stored.configuration.index;
+    applied = applied > log->base_index ? applied : log->base_index;
+    replica->applied_index = replica->apply_index = log->base_index = applied;
+    for (uint64_t index = applied + 1; index <= log->last_index; index++) {
+        entries[index - applied - 1] = log->entries[index]->entry;
+    }
+    esk_list_init(&replica->writes);
+    replica->group = esk_group_create(&(struct esk_group_start){
+        &replica->stored, applied, applied_term(all, applied), entries, log->last_index - applied});
+    gr_update(all, replica);
+}
+
+/* --- the log --- */
+
+static void take_update(struct gr_group *all, struct gr_replica *replica,
+                        const struct gr_letter *letter) {
+    struct esk_update update;
+    esk_group_update(replica->group, &update);
+    expect(all, replica, !esk_group_is_lost(replica->group), "is lost");
+    expect(all, replica, update.apply_index >= replica->apply_index, "takes a commit back");
+    replica->apply_index = update.apply_index;
+    if (update.store_state) {
+        begin_write(replica, STATE, NULL);
+    }
+    if (update.append_term_entry) {
+        append_new(replica, update.append_index, ESK_ENTRY_TERM);
+        return;
+    }
+    for (uint64_t i = 0; i < update.append_count; i++) {
+        ESK_ASSERT(letter != NULL);
+        append_entry(replica, letter->entries[update.append_index + i - letter->message.index - 1]);
+    }
+    uint64_t round = esk_group_confirmed(replica->group);
+    expect(all, replica, replica->applied_index >= replica->round_floors[round], "reads the past");
+}
+
+void gr_update(struct gr_group *all, struct gr_replica *replica) {
+    take_update(all, replica, NULL);
+}
+
+void gr_submit(struct gr_replica *replica) {
+    if (esk_group_can_submit(replica->group)) {
+        append_new(replica, esk_group_submit(replica->group), ESK_ENTRY_BATCH);
+    }
+}
+
+void gr_approach(struct gr_group *all, struct gr_replica *replica,
+                 const struct esk_configuration *wanted) {
+    struct esk_configuration next = esk_group_configuration(replica->group);
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < next.count; i++) {
+        live |= (all->replicas[next.replicas[i]].group != NULL ? 1u : 0u) << i;
+    }
+    if (esk_group_approach(replica->group, wanted, live, &next)) {
+        append_new(replica, next.index, ESK_ENTRY_CONFIGURATION)->configuration = next;
+    }
+}
+
+static void apply_configuration(struct gr_group *all, struct gr_replica *replica,
+                                const struct esk_configuration *next) {
+    struct esk_configuration before = esk_group_configuration(replica->group);
+    unsigned changes = 0;
+    for (uint64_t id = 1; id <= GR_REPLICAS; id++) {
+        changes +=
+            esk_configuration_has_voter(&before, id) != esk_configuration_has_voter(next, id);
+    }
+    expect(all, replica, changes <= 1, "changes two voters at once");
+    esk_group_configure(replica->group, next);
+    gr_update(all, replica);
+}
+
+void gr_apply(struct gr_group *all, struct gr_replica *replica) {
+    while (replica->applied_index < replica->apply_index && !all->run->failed) {
+        uint64_t index = ++replica->applied_index;
+        const struct gr_entry *entry = replica->log.entries[index];
+        if (index > all->history.last_index) {
+            log_put(&all->history, entry);
+        }
+        expect(all, replica, entry == all->history.entries[index], "applies another entry");
+        if (entry->entry.kind == ESK_ENTRY_CONFIGURATION) {
+            apply_configuration(all, replica, &entry->configuration);
+        } else {
+            esk_group_applied(replica->group, index);
+        }
+    }
+}
+
+void gr_checkpoint(struct gr_group *all, struct gr_replica *replica) {
+    begin_write(replica, CHECKPOINT, NULL);
+    replica->log.base_index =
+        sim_between(&all->run->random, replica->log.base_index, replica->applied_index);
+    esk_group_forget(replica->group, replica->log.base_index);
+}
+
+void gr_confirm(struct gr_group *all, struct gr_replica *replica) {
+    uint64_t round = esk_group_confirm(replica->group);
+    ESK_ASSERT(round < GR_ROUNDS);
+    replica->round_floors[round] = round > 0 ? all->history.last_index : 0;
+}
+
+/* --- letters --- */
+
+static void post_letter(struct gr_group *all, const struct gr_letter *letter) {
+    size_t place = all->letter_count < GR_LETTERS ? all->letter_count++
+                                                  : sim_below(&all->run->random, GR_LETTERS);
+    all->letters[place] = letter;
+}
+
+static void check_promises(struct gr_group *all, const struct gr_replica *replica,
+                           const struct esk_message *message) {
+    ESK_ASSERT(message->term < GR_TERMS);
+    uint64_t *leader = &all->leaders[message->term];
+    uint64_t *vote = &all->votes[message->term][replica->id];
+    if (message->kind == ESK_RAFT_APPEND || message->kind == ESK_RAFT_HEARTBEAT) {
+        expect(all, replica, *leader == 0 || *leader == replica->id, "is a term's second leader");
+        *leader = replica->id;
+    }
+    if (message->kind == ESK_RAFT_VOTE ||
+        (message->kind == ESK_RAFT_VOTE_ANSWER && !message->rejects)) {
+        uint64_t chosen = message->kind == ESK_RAFT_VOTE ? replica->id : message->to;
+        expect(all, replica, *vote == 0 || *vote == chosen, "votes twice");
+        *vote = chosen;
+    }
+}
+
+void gr_send(struct gr_group *all, struct gr_replica *replica) {
+    struct esk_message message;
+    while (esk_group_message(replica->group, &message)) {
+        check_promises(all, replica, &message);
+        struct gr_letter *letter = esk_alloc(sizeof(*letter) + message.count * sizeof(void *));
+        uint8_t bytes[ESK_MESSAGE_BYTES_MAX];
+        struct esk_writer writer = esk_writer(bytes, sizeof(bytes));
+        esk_message_write(&writer, &message);
+        struct esk_reader reader = esk_reader(esk_slice(bytes, esk_writer_size(&writer)));
+        esk_message_read(&reader, &letter->message);
+        expect(all, replica, !reader.failed, "sends what cannot be read");
+        for (uint64_t i = 0; i < message.count; i++) {
+            uint64_t index = message.index + 1 + i;
+            letter->entries[i] = replica->log.entries[index];
+            expect(all, replica,
+                   index > replica->log.base_index && index <= replica->log.last_index &&
+                       letter->entries[i]->entry.term <= message.term,
+                   "sends an entry that is gone");
+        }
+        post_letter(all, letter);
+    }
+}
+
+void gr_send_snapshots(struct gr_group *all, struct gr_replica *replica) {
+    struct esk_consensus_replica others[ESK_REPLICAS_MAX];
+    size_t count = esk_group_replicas(replica->group, others, ESK_REPLICAS_MAX);
+    uint64_t index = replica->applied_index;
+    for (size_t i = 0; i < count; i++) {
+        struct esk_group_snapshot snapshot;
+        if (others[i].is_behind &&
+            esk_group_snapshot(replica->group, index, applied_term(all, index), &snapshot)) {
+            struct gr_letter *letter = esk_alloc(sizeof(*letter));
+            letter->message = (struct esk_message){.from = replica->id, .to = others[i].id};
+            letter->snapshot = snapshot;
+            post_letter(all, letter);
+        }
+    }
+}
+
+void gr_receive(struct gr_group *all, const struct gr_letter *letter) {
+    static struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX];
+    struct gr_replica *replica = &all->replicas[letter->message.to];
+    if (replica->group == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < letter->message.count; i++) {
+        entries[i] = letter->entries[i]->entry;
+    }
+    if (letter->message.kind != 0) {
+        esk_group_receive(replica->group, &letter->message, entries);
+    } else if (esk_group_install(replica->group, &letter->snapshot)) {
+        replica->applied_index = letter->snapshot.index;
+        replica->log.base_index = replica->log.last_index = letter->snapshot.index;
+        begin_write(replica, INSTALL, NULL);
+    }
+    take_update(all, replica, letter);
+}
