@@ -4,9 +4,11 @@
 #include "catalogue/catalogue.h"
 
 #include "base/list.h"
+#include "catalogue/groups_private.h"
 #include "catalogue/topics_private.h"
 
 void esk_catalogue_fini(struct esk_catalogue *catalogue) {
+    eski_cluster_dissolve(catalogue);
     eski_topics_fini(catalogue);
     esk_owners_fini(&catalogue->owners);
     esk_producers_fini(&catalogue->producers);
@@ -14,10 +16,43 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     esk_schemas_fini(&catalogue->schemas);
 }
 
+static enum esk_err apply_to_cluster(struct esk_catalogue *catalogue,
+                                     const struct esk_catalogue_change *change,
+                                     struct esk_error *error) {
+    switch (change->kind) {
+    case ESK_CATALOGUE_REVISED:
+        return esk_fail(error, ESK_ERR_CORRUPT, "a revision of the catalogue is inside another");
+    case ESK_CATALOGUE_GROUPS_PLACED:
+        return eski_placements_apply(catalogue, change->groups_placed.placements, error);
+    case ESK_CATALOGUE_REVISION_REACHED:
+        catalogue->revision = change->revision_reached.revision;
+        if (change->revision_reached.next_node > catalogue->nodes.next_id) {
+            catalogue->nodes.next_id = change->revision_reached.next_node;
+        }
+        return ESK_OK;
+    case ESK_CATALOGUE_CLUSTER_REFOUNDED:
+        eski_cluster_dissolve(catalogue);
+        catalogue->uuid =
+            esk_uuid(change->cluster_refounded.uuid_high, change->cluster_refounded.uuid_low);
+        esk_uuid_text(catalogue->uuid.bytes, catalogue->uuid_text);
+        return ESK_OK;
+    default:
+        return esk_nodes_apply(&catalogue->nodes, change, error);
+    }
+}
+
 static enum esk_err apply_change(struct esk_catalogue *catalogue,
                                  const struct esk_catalogue_change *change,
                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
     switch (change->kind) {
+    case ESK_CATALOGUE_REVISED:
+    case ESK_CATALOGUE_NODE_DESCRIBED:
+    case ESK_CATALOGUE_NODE_REMOVED:
+    case ESK_CATALOGUE_REVISION_REACHED:
+    case ESK_CATALOGUE_LEVEL_RAISED:
+    case ESK_CATALOGUE_GROUPS_PLACED:
+    case ESK_CATALOGUE_CLUSTER_REFOUNDED:
+        return apply_to_cluster(catalogue, change, error);
     case ESK_CATALOGUE_TOPIC_CREATED:
     case ESK_CATALOGUE_TOPIC_CONFIGURED:
     case ESK_CATALOGUE_TOPIC_DEFINED:
@@ -62,11 +97,55 @@ struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalo
                : NULL;
 }
 
+static enum esk_err apply_revision(struct esk_catalogue *catalogue,
+                                   const struct esk_catalogue_revised *revised,
+                                   struct esk_topic_cursor *cursor, struct esk_error *error) {
+    if (revised->revision != catalogue->revision + 1) {
+        return ESK_OK; /* another was faster, or it came twice */
+    }
+    enum esk_err err = ESK_OK;
+    if (revised->change.size > 0) {
+        struct esk_catalogue_change change;
+        err = esk_catalogue_decode(revised->change, &change, error);
+        err = err == ESK_OK ? apply_change(catalogue, &change, cursor, error) : err;
+    }
+    catalogue->revision++;
+    return err == ESK_OK ? eski_placements_apply(catalogue, revised->placements, error) : err;
+}
+
 enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_slice payload,
                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
     struct esk_catalogue_change change;
     enum esk_err err = esk_catalogue_decode(payload, &change, error);
+    if (err == ESK_OK && change.kind == ESK_CATALOGUE_REVISED) {
+        return apply_revision(catalogue, &change.revised, cursor, error);
+    }
     return err == ESK_OK ? apply_change(catalogue, &change, cursor, error) : err;
+}
+
+void esk_catalogue_install_begin(struct esk_catalogue *catalogue) {
+    esk_schemas_retire(&catalogue->schemas);
+    const struct esk_catalogue old = *catalogue;
+    esk_keys_init(&catalogue->keys);
+    catalogue->schemas.gone = NULL;
+    catalogue->schemas.gone_subjects = NULL;
+    esk_catalogue_fini(catalogue);
+    esk_catalogue_init(catalogue, old.first_topic_group);
+    catalogue->revised = old.revised;
+    catalogue->schemas.readers = old.schemas.readers;
+    catalogue->schemas.gone = old.schemas.gone;
+    catalogue->schemas.gone_subjects = old.schemas.gone_subjects;
+    catalogue->keys = old.keys;
+    esk_keys_install_begin(&catalogue->keys);
+}
+
+void esk_catalogue_install_end(struct esk_catalogue *catalogue) {
+    esk_keys_install_end(&catalogue->keys);
+    size_t position = 0;
+    void *topic;
+    while (esk_map_next(&catalogue->by_name, &position, NULL, &topic)) {
+        esk_topic_serve(topic);
+    }
 }
 
 /* --- group 0's machine --- */
@@ -74,13 +153,20 @@ enum esk_err esk_catalogue_apply(struct esk_catalogue *catalogue, struct esk_sli
 static enum esk_err machine_apply(struct esk_machine *machine, const struct esk_entry *entry,
                                   struct esk_error *error) {
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
-    return esk_catalogue_apply(catalogue, entry->payload, NULL, error);
+    uint64_t before = catalogue->revision;
+    enum esk_err err = esk_catalogue_apply(catalogue, entry->payload, NULL, error);
+    if (err == ESK_OK && catalogue->revised != NULL && catalogue->revision != before &&
+        entry->payload.data[0] == ESK_CATALOGUE_REVISED) {
+        catalogue->revised(catalogue, entry->payload);
+    }
+    return err;
 }
 
 static void machine_snapshot(struct esk_machine *machine,
                              void (*emit)(void *context, struct esk_slice payload), void *context) {
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
     eski_topics_snapshot(catalogue, emit, context);
+    eski_cluster_snapshot(catalogue, emit, context);
     esk_owners_snapshot(&catalogue->owners, emit, context);
     esk_producers_snapshot(&catalogue->producers, emit, context);
     esk_keys_snapshot(&catalogue->keys, emit, context);
@@ -93,7 +179,10 @@ void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_gr
     *catalogue = (struct esk_catalogue){
         .machine = {.ops = &machine_ops, .entry_kind = ESK_ENTRY_CATALOGUE},
         .next_group = first_topic_group,
+        .first_topic_group = first_topic_group,
     };
+    esk_nodes_init(&catalogue->nodes);
+    esk_u64_map_init(&catalogue->placements);
     esk_map_init(&catalogue->by_name);
     esk_map_init(&catalogue->by_uuid);
     esk_u64_map_init(&catalogue->by_id);

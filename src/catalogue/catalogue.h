@@ -8,7 +8,9 @@
 
 #include "base/map.h"
 #include "catalogue/keys.h"
+#include "catalogue/nodes.h"
 #include "catalogue/owners.h"
+#include "catalogue/placement.h"
 #include "catalogue/producers.h"
 #include "catalogue/schemas.h"
 #include "model/entries.h"
@@ -21,6 +23,7 @@
 
 #define ESK_CATALOGUE_GROUP 0    /* group id of the catalogue */
 #define ESK_FIRST_OFFSET_GROUP 1 /* the offset partitions' groups follow it */
+#define ESK_NO_GROUP UINT64_MAX
 
 /* Shared by the copies of one topic: the round-robin over its partitions, over all shards. */
 struct esk_topic_cursor {
@@ -61,6 +64,15 @@ struct esk_catalogue {
     struct esk_map by_uuid;     /* likewise */
     struct esk_u64_map by_id;   /* all */
     uint64_t next_group;
+    uint64_t first_topic_group;
+    struct esk_group_block *blocks; /* of the ids of live topics, ascending */
+    size_t block_count;
+    struct esk_u64_map placements;
+    struct esk_nodes nodes;
+    uint64_t revision; /* counts its changes */
+    /* Or NULL. Told by the machine of the payload of each new revision, or with none of an install.
+     */
+    void (*revised)(struct esk_catalogue *catalogue, struct esk_slice payload);
     struct esk_uuid uuid;                /* of the cluster */
     char uuid_text[ESK_UUID_TEXT_BYTES]; /* empty while it has none */
     struct esk_owners owners;
@@ -71,6 +83,11 @@ struct esk_catalogue {
 
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group);
 void esk_catalogue_fini(struct esk_catalogue *catalogue);
+
+/* Around the payloads of a snapshot that takes the place of the state. Keys that stay are not
+ * disturbed, and schemas last while they are read. */
+void esk_catalogue_install_begin(struct esk_catalogue *catalogue);
+void esk_catalogue_install_end(struct esk_catalogue *catalogue);
 
 /* What copies are to share with this catalogue, which has applied the change; mostly NULL. */
 struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
@@ -86,6 +103,16 @@ struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,
                                           const uint8_t uuid[ESK_UUID_BYTES]);
 /* Deleted ones too. */
 struct esk_topic *esk_catalogue_topic(const struct esk_catalogue *catalogue, uint64_t id);
+
+/* Groups: the catalogue's own, the offset partitions, and the partitions of live topics. */
+bool esk_catalogue_has_group(const struct esk_catalogue *catalogue, uint64_t group_id);
+struct esk_topic *esk_catalogue_topic_of(const struct esk_catalogue *catalogue,
+                                         uint64_t group_id); /* or NULL */
+uint64_t esk_catalogue_next_group(const struct esk_catalogue *catalogue,
+                                  uint64_t group_id); /* or ESK_NO_GROUP */
+/* Without replicas if there is no such group. */
+struct esk_placement esk_catalogue_placement(const struct esk_catalogue *catalogue,
+                                             uint64_t group_id);
 
 /* The live topics that serve, sorted by name; owned, free(). */
 const struct esk_topic **esk_catalogue_sorted(const struct esk_catalogue *catalogue, size_t *count);

@@ -107,6 +107,7 @@ static void write_verifiers(const struct esk_scram_verifier *verifiers, struct e
 
 struct esk_catalogue_change esk_keys_edition(const struct esk_key_description *description,
                                              struct esk_buffer *room) {
+    room->size = 0;
     (void)esk_buffer_grow(room, 1); /* a key may have neither grants nor verifiers */
     for (uint32_t i = 0; i < description->grant_count; i++) {
         const struct esk_grant *grant = &description->grants[i];
@@ -237,6 +238,16 @@ enum esk_err esk_keys_apply_created(struct esk_keys *keys,
                                     const struct esk_catalogue_key_created *created,
                                     struct esk_error *error) {
     uint64_t id = created->key_id;
+    if (esk_u64_map_remove(&keys->unconfirmed, id) != NULL) {
+        const struct esk_catalogue_key_edited edited = {
+            .key_id = id,
+            .produce_bytes_per_sec = created->produce_bytes_per_sec,
+            .consume_bytes_per_sec = created->consume_bytes_per_sec,
+            .grants = created->grants,
+            .verifiers = created->verifiers,
+        };
+        return esk_keys_apply_edited(keys, &edited, error);
+    }
     if (id == 0 || created->owner == 0 || esk_keys_find(keys, id) != NULL) {
         return misfit(error, "the id is taken or none", id);
     }
@@ -299,6 +310,25 @@ enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct e
     }
     withdraw_key(keys, key);
     return ESK_OK;
+}
+
+void esk_keys_install_begin(struct esk_keys *keys) {
+    size_t position = 0;
+    uint64_t id;
+    void *key;
+    while (esk_u64_map_next(&keys->by_id, &position, &id, &key)) {
+        esk_u64_map_put(&keys->unconfirmed, id, key);
+    }
+}
+
+void esk_keys_install_end(struct esk_keys *keys) {
+    size_t position = 0;
+    void *key;
+    while (esk_u64_map_next(&keys->unconfirmed, &position, NULL, &key)) {
+        withdraw_key(keys, key);
+    }
+    esk_u64_map_fini(&keys->unconfirmed);
+    esk_u64_map_init(&keys->unconfirmed);
 }
 
 void esk_keys_snapshot(const struct esk_keys *keys,

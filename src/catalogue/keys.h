@@ -14,8 +14,9 @@
 
 struct esk_keys {
     struct esk_u64_map by_id;
-    struct esk_u64_map by_hash; /* of the hash its first 8 bytes: no two keys have the same */
-    struct esk_map by_name;     /* one of each ring of namesakes */
+    struct esk_u64_map by_hash;     /* of the hash its first 8 bytes: no two keys have the same */
+    struct esk_map by_name;         /* one of each ring of namesakes */
+    struct esk_u64_map unconfirmed; /* during an install: keys that it has not named yet */
     uint32_t admins;
     struct esk_usage_registry *usages;
     bool shares_usages;
@@ -39,7 +40,7 @@ bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SEC
 /* All of them by id; owned, free(). */
 const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *count);
 
-/* The entry that makes this key; borrows from the description, and from `room`, an empty buffer
+/* The entry that makes this key; borrows from the description, and from `room`, a buffer
  * of the caller's. */
 struct esk_catalogue_change esk_keys_creation(const struct esk_key_description *description,
                                               struct esk_buffer *room);
@@ -57,6 +58,9 @@ enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
                                    const struct esk_catalogue_key_edited *edited,
                                    struct esk_error *error);
 enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error);
+/* Between these the creation of a key that is there edits it; at the end the others are revoked. */
+void esk_keys_install_begin(struct esk_keys *keys);
+void esk_keys_install_end(struct esk_keys *keys);
 /* Emits the payloads that make the same keys anew, in order of their ids. */
 void esk_keys_snapshot(const struct esk_keys *keys,
                        void (*emit)(void *context, struct esk_slice payload), void *context);

@@ -73,20 +73,31 @@ void esk_schemas_init(struct esk_schemas *schemas) {
     esk_list_init(&schemas->versions);
 }
 
-void esk_schemas_fini(struct esk_schemas *schemas) {
+void esk_schemas_retire(struct esk_schemas *schemas) {
     size_t position = 0;
     void *value;
     struct esk_link *link;
-    sweep(&schemas->readers);
     while (esk_map_next(&schemas->subjects, &position, NULL, &value)) {
-        free_subject(value);
+        ((struct esk_subject *)value)->next_gone = schemas->gone_subjects;
+        schemas->gone_subjects = value;
     }
     while ((link = esk_list_first(&schemas->versions)) != NULL) {
+        struct esk_schema *schema = ESK_CONTAINER(link, struct esk_schema, link);
         esk_list_remove(link);
-        free_schema(ESK_CONTAINER(link, struct esk_schema, link));
+        schema->next_same = schemas->gone;
+        schemas->gone = schema;
     }
-    free(schemas->by_id);
     esk_map_fini(&schemas->subjects);
+    esk_map_init(&schemas->subjects);
+    if (schemas->readers.count == 0) {
+        sweep(&schemas->readers);
+    }
+}
+
+void esk_schemas_fini(struct esk_schemas *schemas) {
+    esk_schemas_retire(schemas);
+    sweep(&schemas->readers);
+    free(schemas->by_id);
 }
 
 /* --- look-ups --- */

@@ -98,6 +98,8 @@ struct esk_schemas {
 
 void esk_schemas_init(struct esk_schemas *schemas);
 void esk_schemas_fini(struct esk_schemas *schemas);
+/* Before its end: all of it is `gone`, for those who still read. */
+void esk_schemas_retire(struct esk_schemas *schemas);
 
 /* The first version with that id, deleted ones too; NULL: there is none. */
 const struct esk_schema *esk_schemas_find(const struct esk_schemas *schemas, uint32_t id);

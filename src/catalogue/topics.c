@@ -3,6 +3,7 @@
 #include "catalogue/topics_private.h"
 
 #include "base/assert.h"
+#include "catalogue/groups_private.h"
 #include "model/limits.h"
 #include "model/names.h"
 
@@ -34,6 +35,7 @@ void eski_topics_fini(struct esk_catalogue *catalogue) {
     while (esk_u64_map_next(&catalogue->by_id, &position, &id, &topic)) {
         topic_destroy(topic);
     }
+    free(catalogue->blocks);
     esk_map_fini(&catalogue->by_name);
     esk_map_fini(&catalogue->by_uuid);
     esk_u64_map_fini(&catalogue->by_id);
@@ -115,6 +117,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
     esk_topic_cursor_retain(topic->cursor);
     esk_map_put(&catalogue->by_name, topic_name(topic), topic);
     esk_u64_map_put(&catalogue->by_id, id, topic);
+    eski_group_block_add(catalogue, id, topic);
     give_uuid(catalogue, topic, esk_uuid(defined->uuid_high, defined->uuid_low));
     uint64_t end = id + topic->partition_count;
     catalogue->next_group = end > catalogue->next_group ? end : catalogue->next_group;
@@ -145,6 +148,7 @@ static enum esk_err apply_added(struct esk_catalogue *catalogue,
         added->added_group <= UINT64_MAX - ADDED_GROUPS) {
         groups->added = added->added_group;
         catalogue->next_group = groups->added + ADDED_GROUPS;
+        eski_group_block_add(catalogue, groups->added, topic);
     } else if (groups->added == 0 || groups->added != added->added_group) {
         return misfit(error, "the group ids of added partitions are not its own",
                       added->first_group);
@@ -180,6 +184,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
         return misfit(error, "no such topic to delete", id);
     }
     topic->deleted = true;
+    eski_group_blocks_remove(catalogue, topic);
     esk_map_remove(&catalogue->by_uuid, esk_slice(topic->uuid.bytes, ESK_UUID_BYTES));
     esk_map_remove(&catalogue->by_name, topic_name(topic));
     return ESK_OK;

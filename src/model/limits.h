@@ -11,6 +11,8 @@
 #define ESK_TOPIC_NAME_BYTES_MAX 249 /* as in Kafka; POST /topics makes shorter ones only */
 #define ESK_TOPIC_PARTITIONS_MAX 10000
 
+#define ESK_NODES_MAX 15 /* of a cluster: each has a replica of the catalogue */
+
 /* Names. */
 #define ESK_ID_BYTES_MAX 200 /* groups and producers, from 1 */
 

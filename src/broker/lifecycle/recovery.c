@@ -59,7 +59,7 @@ static void shard_options(struct esk_broker *broker, uint32_t index, const char 
         .loop = given->loops[index % given->shard_count],
         .helpers = broker->helpers,
         .storage = &broker->storage,
-        .node = ESKI_NODE,
+        .node = broker->node,
         .journal =
             {
                 .folder = journal,
@@ -357,7 +357,7 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
 /* From here on this layout counts. */
 static enum esk_err store_layout(const struct esk_broker *broker, struct esk_error *error) {
     const struct eski_layout now = {broker->layout, broker->options.shard_count,
-                                    broker->options.offset_partitions, ESKI_NODE};
+                                    broker->options.offset_partitions, broker->node};
     return eski_layout_store(broker->options.platform, broker->data_folder, &now, error);
 }
 

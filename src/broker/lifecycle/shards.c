@@ -5,6 +5,7 @@
 #include "broker/lifecycle/start_private.h"
 
 #include "base/assert.h"
+#include "broker/shards/leaders_private.h"
 #include "observe/exposition.h"
 
 #include <stdlib.h>
@@ -17,6 +18,8 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         struct esk_broker_shard *shard = &broker->shards[i];
         shard->broker = broker;
         shard->index = i;
+        esk_list_init(&shard->revision_waits);
+        eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
         shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
         esk_list_init(&shard->changes);
@@ -30,6 +33,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
 void eski_shards_destroy(struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
+        eski_leaders_fini(shard);
         if (shard->log != NULL) {
             esk_shard_destroy(shard->log);
         }

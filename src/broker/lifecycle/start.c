@@ -152,6 +152,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     ESK_ASSERT(options->shard_count > 0);
     struct esk_broker *broker = esk_alloc_zeroed(1, sizeof(*broker));
     broker->options = *options;
+    broker->node = ESK_FIRST_NODE;
     broker->guard = esk_descriptors_guard_create(options->platform, relieve, broker);
     broker->options.platform = broker->guard;
     broker->data_folder = esk_text_copy(options->data_folder);

@@ -12,13 +12,20 @@
 #include "storage/pool.h"
 #include "storage/reserve.h"
 
-#define ESKI_NODE 1 /* this broker's id while there is one */
+#define ESKI_NS_PER_MS UINT64_C(1000000)
 
 struct esk_broker_shard {
     struct esk_broker *broker;
     uint32_t index;
     struct esk_loop *loop;
     struct esk_shard *log;
+    struct esk_courier *courier; /* NULL: the broker is alone */
+    struct eski_leaders *leaders;
+    struct eski_housing *housing;
+    struct eski_steward *steward;
+    uint64_t revision; /* of the catalogue, with all that follows from it on this node */
+    struct esk_link revision_waits;
+
     struct esk_catalogue catalogue; /* shard 0: group 0's machine; else a copy */
     struct esk_offsets **offsets;   /* by offset partition; NULL where another shard owns it */
     struct eski_coordinator *coordinator; /* of the groups in them */
@@ -51,6 +58,16 @@ struct esk_broker_shard {
 struct esk_broker {
     struct esk_broker_options options; /* its platform is the guard over the one that was given */
     struct esk_platform *guard;
+    uint32_t node;
+    uint64_t start;                 /* random, not 0 */
+    struct esk_uuid uuid;           /* of its cluster, unless it is alone */
+    uint64_t catalogue_replica;     /* that it joined with; 0: it founded the cluster */
+    bool is_refounding;             /* this start makes it a cluster of its own */
+    struct esk_cluster *cluster;    /* NULL: it is alone */
+    struct eski_changes *changes;   /* shard 0's, */
+    struct eski_presence *presence; /* and so is this */
+    atomic_bool is_willing;         /* to lead */
+
     atomic_bool descriptors_short; /* it was said */
     char *data_folder;
     char *groups_folder;

@@ -216,3 +216,13 @@ void esk_change_submit(struct esk_broker_shard *shard, struct esk_change *change
     eski_operation_begin(shard);
     eski_post(applied->zero, &applied->mail, arrive);
 }
+
+void esk_broker_await_revision(struct esk_broker_shard *shard, struct esk_revision_wait *wait) {
+    ESK_ASSERT(wait->revision > shard->revision);
+    struct esk_link *before = shard->revision_waits.previous;
+    while (before != &shard->revision_waits &&
+           ESK_CONTAINER(before, struct esk_revision_wait, link)->revision > wait->revision) {
+        before = before->previous;
+    }
+    esk_list_prepend(before, &wait->link);
+}

@@ -47,4 +47,13 @@ const struct esk_catalogue_change *
 esk_applied_change_entry(const struct esk_applied_change *applied); /* until it continues */
 void esk_applied_change_continue(struct esk_applied_change *applied);
 
+/* Called once, when shard->revision has risen to this one, which it must be below. Ended before
+ * that by esk_list_remove. */
+struct esk_revision_wait {
+    struct esk_link link;
+    uint64_t revision;
+    void (*reached)(struct esk_revision_wait *wait);
+};
+void esk_broker_await_revision(struct esk_broker_shard *shard, struct esk_revision_wait *wait);
+
 #endif

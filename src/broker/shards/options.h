@@ -18,6 +18,14 @@ struct esk_broker_options {
     unsigned helper_threads;
     const struct esk_log *log;
 
+    struct esk_network
+        *network; /* to other nodes; NULL: it is alone, and the next four are unused */
+    const char *cluster_address; /* where they reach this one. Borrowed, as the next two */
+    const char *join;        /* for an empty folder: nodes' addresses, between commas; or NULL */
+    const char *rack;        /* or NULL */
+    bool has_doors;          /* it takes part once esk_broker_advertise has named them */
+    bool founds_new_cluster; /* the folder's other nodes are gone for good */
+
     uint32_t flush_every_records;
     uint32_t flush_interval_ms;
     uint64_t write_once_bytes; /* of one partition at once: not through the journal; 0: all are */

@@ -1,18 +1,96 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A group stays with the voters that founded it, and the first of them leads. */
 #include "broker/shards/place.h"
 
-#include "broker/shards/broker_private.h"
-#include "consensus/consensus.h"
+#include "broker/shards/leaders_private.h"
+
+bool esk_node_set_has(const struct esk_node_set *set, uint32_t node) {
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void esk_node_set_add(struct esk_node_set *set, uint32_t node) {
+    if (set->count < ESK_NODES_MAX && !esk_node_set_has(set, node)) {
+        set->nodes[set->count++] = node;
+    }
+}
 
 uint32_t esk_broker_node(const struct esk_broker_shard *shard) {
-    (void)shard;
-    return ESKI_NODE;
+    return shard->broker->node;
+}
+
+bool esk_broker_is_alone(const struct esk_broker_shard *shard) {
+    return shard->broker->options.network == NULL;
+}
+
+bool esk_broker_group_exists(const struct esk_broker_shard *shard, uint64_t group_id) {
+    return esk_catalogue_has_group(&shard->catalogue, group_id);
+}
+
+struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, uint32_t node) {
+    const struct esk_broker *broker = shard->broker;
+    if (node == broker->node) {
+        return (struct esk_node_status){ESK_NODE_ALIVE, broker->start,
+                                        atomic_load(&broker->is_willing)};
+    }
+    return shard->courier != NULL ? esk_courier_status(shard->courier, node)
+                                  : (struct esk_node_status){.liveness = ESK_NODE_DEAD};
+}
+
+uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
+    if (esk_broker_is_alone(shard)) {
+        return shard->broker->node;
+    }
+    const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
+    if (leadership == NULL || leadership->has_ended) {
+        return 0;
+    }
+    const struct esk_node_status status = esk_broker_status(shard, leadership->node);
+    return status.liveness != ESK_NODE_DEAD && status.start == leadership->start ? leadership->node
+                                                                                 : 0;
 }
 
 struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t group_id) {
-    struct esk_configuration voters = esk_configuration_of_one(esk_broker_node(shard));
-    return (struct esk_place){.leader = esk_broker_node(shard),
-                              .voters = voters,
+    const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
+    const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
+    struct esk_place place = {.leader = esk_broker_leader(shard, group_id),
+                              .epoch = leadership != NULL ? leadership->epoch : -1,
                               .shard = eski_owner(shard->broker, group_id)->index};
+    for (uint32_t i = 0; i < placement.count; i++) {
+        const struct esk_placed_replica *replica = &placement.replicas[i];
+        esk_node_set_add(&place.replicas, replica->node);
+        if (replica->node == place.leader ||
+            (leadership != NULL && esk_node_set_has(&leadership->in_sync, replica->node) &&
+             esk_broker_status(shard, replica->node).liveness == ESK_NODE_ALIVE)) {
+            esk_node_set_add(&place.in_sync, replica->node);
+        }
+        if (replica->is_leaving) {
+            esk_node_set_add(&place.leaving, replica->node);
+        } else if (replica->is_adding) {
+            esk_node_set_add(&place.adding, replica->node);
+        }
+    }
+    return place;
+}
+
+uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
+                          struct esk_node_view views[ESK_NODES_MAX]) {
+    const struct esk_nodes *nodes = &shard->catalogue.nodes;
+    uint32_t count = 0;
+    if (esk_broker_is_alone(shard) || nodes->count == 0) {
+        views[0] = (struct esk_node_view){shard->broker->node, true, "", "", "", ""};
+        return 1;
+    }
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct esk_node *node = &nodes->all[i];
+        bool is_alive = esk_broker_status(shard, node->id).liveness >= ESK_NODE_STALLED;
+        if (node->state != ESK_NODE_JOINING || node->id == shard->broker->node) {
+            views[count++] = (struct esk_node_view){node->id,   is_alive,     node->rack,
+                                                    node->http, node->binary, node->kafka};
+        }
+    }
+    return count;
 }

@@ -108,9 +108,9 @@ void eski_listing_survey(struct eski_topic_listing *listing,
 
 struct eski_replicas eski_replicas_of(struct esk_kafka_call *call, uint64_t group_id) {
     const struct esk_place place = esk_broker_place(call->broker, group_id);
-    int32_t *nodes = esk_kafka_alloc(call, place.voters.count, sizeof(*nodes));
-    for (uint32_t i = 0; i < place.voters.count; i++) {
-        nodes[i] = (int32_t)esk_replica_node(place.voters.replicas[i]);
+    int32_t *nodes = esk_kafka_alloc(call, place.replicas.count, sizeof(*nodes));
+    for (uint32_t i = 0; i < place.replicas.count; i++) {
+        nodes[i] = (int32_t)place.replicas.nodes[i];
     }
-    return (struct eski_replicas){(int32_t)place.leader, (int32_t)place.voters.count, nodes};
+    return (struct eski_replicas){(int32_t)place.leader, (int32_t)place.replicas.count, nodes};
 }

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who leads what. A leader announces itself to all shards of all nodes, and again on each new
+ * channel; the highest epoch counts, while its node lives in the start that announced it. Only a
+ * hint for where to go. A broker that is alone keeps none of it. All in the shard's loop. */
+#ifndef ESK_BROKER_SHARDS_LEADERS_PRIVATE_H
+#define ESK_BROKER_SHARDS_LEADERS_PRIVATE_H
+
+#include "broker/shards/broker_private.h"
+#include "broker/shards/place.h"
+
+struct eski_leadership {
+    uint64_t start;
+    uint64_t size_bytes;   /* of the group, roughly */
+    uint64_t behind_bytes; /* of files that are still to be copied to its replicas */
+    uint32_t node;
+    int32_t epoch;
+    bool has_ended;
+    struct esk_node_set in_sync; /* learners too */
+};
+
+void eski_leaders_init(struct esk_broker_shard *shard);
+void eski_leaders_fini(struct esk_broker_shard *shard);
+
+/* The last that was heard; NULL: nothing. */
+const struct eski_leadership *eski_leadership_of(const struct esk_broker_shard *shard,
+                                                 uint64_t group_id);
+/* Of a group of this shard; node and start are filled in. */
+void eski_leadership_announce(struct esk_broker_shard *shard, uint64_t group_id,
+                              struct eski_leadership leadership);
+void eski_leadership_forget(struct esk_broker_shard *shard, uint64_t group_id);
+
+void eski_leaders_tell(struct esk_broker_shard *shard, uint32_t node); /* on a new channel */
+void eski_leaders_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);
+void eski_leader_watches_call(struct esk_broker_shard *shard);
+
+#endif

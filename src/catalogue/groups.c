@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which groups there are, and where. Placements are kept as their entries have them, some 15 bytes
+ * each, since every shard has all of them. */
+#include "catalogue/groups_private.h"
+
+#include <stdlib.h>
+
+#define SNAPSHOT_PART_BYTES (64u << 10)
+
+struct esk_group_block {
+    uint64_t first;
+    struct esk_topic *topic;
+};
+
+/* How many begin at or before the id. */
+static size_t blocks_up_to(const struct esk_catalogue *catalogue, uint64_t group_id) {
+    size_t low = 0, high = catalogue->block_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (catalogue->blocks[middle].first <= group_id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+void eski_group_block_add(struct esk_catalogue *catalogue, uint64_t first,
+                          struct esk_topic *topic) {
+    size_t at = blocks_up_to(catalogue, first);
+    size_t count = catalogue->block_count++;
+    if ((count & (count + 1)) == 0) { /* room for twice as many */
+        catalogue->blocks =
+            esk_realloc(catalogue->blocks, 2 * (count + 1) * sizeof(*catalogue->blocks));
+    }
+    memmove(catalogue->blocks + at + 1, catalogue->blocks + at,
+            (count - at) * sizeof(*catalogue->blocks));
+    catalogue->blocks[at] = (struct esk_group_block){first, topic};
+}
+
+void eski_group_blocks_remove(struct esk_catalogue *catalogue, const struct esk_topic *topic) {
+    size_t kept = 0;
+    for (size_t i = 0; i < catalogue->block_count; i++) {
+        if (catalogue->blocks[i].topic != topic) {
+            catalogue->blocks[kept++] = catalogue->blocks[i];
+        }
+    }
+    catalogue->block_count = kept;
+    for (uint32_t i = 0; i < topic->groups.count; i++) {
+        esk_block_release(
+            esk_u64_map_remove(&catalogue->placements, esk_partition_group(&topic->groups, i)));
+    }
+}
+
+struct esk_topic *esk_catalogue_topic_of(const struct esk_catalogue *catalogue, uint64_t group_id) {
+    size_t count = blocks_up_to(catalogue, group_id);
+    struct esk_topic *topic = count > 0 ? catalogue->blocks[count - 1].topic : NULL;
+    uint32_t partition;
+    return topic != NULL && esk_group_partition(&topic->groups, group_id, &partition) ? topic
+                                                                                      : NULL;
+}
+
+bool esk_catalogue_has_group(const struct esk_catalogue *catalogue, uint64_t group_id) {
+    return group_id < catalogue->first_topic_group ||
+           esk_catalogue_topic_of(catalogue, group_id) != NULL;
+}
+
+uint64_t esk_catalogue_next_group(const struct esk_catalogue *catalogue, uint64_t group_id) {
+    if (esk_catalogue_has_group(catalogue, group_id + 1)) {
+        return group_id + 1;
+    }
+    size_t next = blocks_up_to(catalogue, group_id);
+    return next < catalogue->block_count ? catalogue->blocks[next].first : ESK_NO_GROUP;
+}
+
+struct esk_placement esk_catalogue_placement(const struct esk_catalogue *catalogue,
+                                             uint64_t group_id) {
+    struct esk_placement placement = {.group_id = group_id};
+    const struct esk_block *stored = esk_u64_map_get(&catalogue->placements, group_id);
+    if (stored != NULL) {
+        struct esk_reader reader = esk_reader(esk_slice(stored->data, stored->size));
+        ESK_ASSERT(esk_placement_read(&reader, &placement));
+    } else if (esk_catalogue_has_group(catalogue, group_id)) {
+        placement.is_founding = true;
+        placement.replicas[placement.count++] =
+            (struct esk_placed_replica){.node = ESK_FIRST_NODE, .votes = true};
+    }
+    return placement;
+}
+
+enum esk_err eski_placements_apply(struct esk_catalogue *catalogue, struct esk_slice placements,
+                                   struct esk_error *error) {
+    struct esk_reader reader = esk_reader(placements);
+    struct esk_placement placement;
+    for (const uint8_t *from = reader.at; esk_placement_read(&reader, &placement);
+         from = reader.at) {
+        if (!esk_catalogue_has_group(catalogue, placement.group_id)) {
+            reader.failed = true;
+            break;
+        }
+        struct esk_block *stored = esk_block_copy(esk_slice(from, (size_t)(reader.at - from)));
+        esk_block_release(esk_u64_map_put(&catalogue->placements, placement.group_id, stored));
+    }
+    return reader.failed ? esk_fail(error, ESK_ERR_CORRUPT,
+                                    "the catalogue's entry does not fit: no placement of a group")
+                         : ESK_OK;
+}
+
+void eski_cluster_dissolve(struct esk_catalogue *catalogue) {
+    size_t position = 0;
+    void *stored;
+    while (esk_u64_map_next(&catalogue->placements, &position, NULL, &stored)) {
+        esk_block_release(stored);
+    }
+    esk_u64_map_fini(&catalogue->placements);
+    esk_u64_map_init(&catalogue->placements);
+    esk_nodes_fini(&catalogue->nodes);
+    esk_nodes_init(&catalogue->nodes);
+}
+
+/* --- snapshots --- */
+
+static void emit_change(struct esk_catalogue_change change,
+                        void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_block *payload = esk_catalogue_payload(&change);
+    emit(context, esk_slice(payload->data, payload->size));
+    esk_block_release(payload);
+}
+
+static void emit_placements(const struct esk_catalogue *catalogue,
+                            void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_buffer part;
+    esk_buffer_init(&part);
+    size_t left = catalogue->placements.count;
+    for (uint64_t id = 0; left > 0; id = esk_catalogue_next_group(catalogue, id)) {
+        const struct esk_block *stored = esk_u64_map_get(&catalogue->placements, id);
+        if (stored == NULL) {
+            continue;
+        }
+        esk_buffer_append(&part, stored->data, stored->size);
+        if (--left == 0 || part.size >= SNAPSHOT_PART_BYTES) {
+            emit_change((struct esk_catalogue_change){.kind = ESK_CATALOGUE_GROUPS_PLACED,
+                                                      .groups_placed = {esk_buffer_slice(&part)}},
+                        emit, context);
+            part.size = 0;
+        }
+    }
+    esk_buffer_fini(&part);
+}
+
+void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
+                           void (*emit)(void *context, struct esk_slice payload), void *context) {
+    const struct esk_nodes *nodes = &catalogue->nodes;
+    const struct esk_catalogue_change level = {.kind = ESK_CATALOGUE_LEVEL_RAISED,
+                                               .level_raised = {nodes->level}};
+    const struct esk_catalogue_change revision = {
+        .kind = ESK_CATALOGUE_REVISION_REACHED,
+        .revision_reached = {catalogue->revision, nodes->next_id}};
+    if (nodes->level > 0) {
+        emit_change(level, emit, context);
+    }
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        emit_change(esk_node_description(&nodes->all[i]), emit, context);
+    }
+    emit_placements(catalogue, emit, context);
+    if (catalogue->revision > 0) {
+        emit_change(revision, emit, context);
+    }
+}

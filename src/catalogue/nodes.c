@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "catalogue/nodes.h"
+
+#include "cluster/kinds.h"
+#include "platform/network.h"
+
+#include <stdlib.h>
+
+void esk_nodes_init(struct esk_nodes *nodes) {
+    *nodes = (struct esk_nodes){.next_id = ESK_FIRST_NODE};
+}
+
+static void free_texts(struct esk_node *node) {
+    free(node->address);
+    free(node->rack);
+    free(node->http);
+    free(node->binary);
+    free(node->kafka);
+}
+
+void esk_nodes_fini(struct esk_nodes *nodes) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        free_texts(&nodes->all[i]);
+    }
+}
+
+const struct esk_node *esk_nodes_find(const struct esk_nodes *nodes, uint32_t id) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (nodes->all[i].id == id) {
+            return &nodes->all[i];
+        }
+    }
+    return NULL;
+}
+
+bool esk_node_counts(const struct esk_node *node) {
+    return node->state == ESK_NODE_ACTIVE || node->state == ESK_NODE_DRAINING;
+}
+
+uint32_t esk_nodes_counting(const struct esk_nodes *nodes) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        count += esk_node_counts(&nodes->all[i]);
+    }
+    return count > 0 ? count : 1;
+}
+
+struct esk_catalogue_change esk_node_description(const struct esk_node *node) {
+    return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_NODE_DESCRIBED,
+                                         .node_described = {
+                                             .node = node->id,
+                                             .state = (uint8_t)node->state,
+                                             .level = node->level,
+                                             .token = node->token,
+                                             .address = esk_slice_text(node->address),
+                                             .rack = esk_slice_text(node->rack),
+                                             .http = esk_slice_text(node->http),
+                                             .binary = esk_slice_text(node->binary),
+                                             .kafka = esk_slice_text(node->kafka),
+                                         }};
+}
+
+static enum esk_err misfit(struct esk_error *error, const char *what, uint32_t node) {
+    return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue's entry does not fit: %s (node %u)",
+                    what, node);
+}
+
+static char *copy_text(struct esk_slice text) {
+    return esk_text_format("%.*s", (int)text.size, text.size > 0 ? (const char *)text.data : "");
+}
+
+static enum esk_err apply_described(struct esk_nodes *nodes,
+                                    const struct esk_catalogue_node_described *entry,
+                                    struct esk_error *error) {
+    const struct esk_node *known = esk_nodes_find(nodes, entry->node);
+    if (entry->state > ESK_NODE_REMOVING || entry->address.size > ESK_ADDRESS_BYTES_MAX) {
+        return misfit(error, "no state or address of a node", entry->node);
+    }
+    if (known == NULL && (entry->node < nodes->next_id || entry->node >= INT32_MAX ||
+                          nodes->count == ESK_NODES_MAX)) {
+        return misfit(error, "its id was used, or there are too many", entry->node);
+    }
+    struct esk_node *node = &nodes->all[known != NULL ? known - nodes->all : nodes->count++];
+    if (known != NULL) {
+        free_texts(node);
+    } else {
+        nodes->next_id = entry->node + 1;
+    }
+    *node = (struct esk_node){
+        .id = entry->node,
+        .state = (enum esk_node_state)entry->state,
+        .level = entry->level,
+        .token = entry->token,
+        .address = copy_text(entry->address),
+        .rack = copy_text(entry->rack),
+        .http = copy_text(entry->http),
+        .binary = copy_text(entry->binary),
+        .kafka = copy_text(entry->kafka),
+    };
+    return ESK_OK;
+}
+
+static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct esk_error *error) {
+    const struct esk_node *node = esk_nodes_find(nodes, id);
+    if (node == NULL) {
+        return misfit(error, "no such node to remove", id);
+    }
+    size_t at = (size_t)(node - nodes->all);
+    free_texts(&nodes->all[at]);
+    nodes->count--;
+    memmove(nodes->all + at, nodes->all + at + 1, (nodes->count - at) * sizeof(*node));
+    return ESK_OK;
+}
+
+enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue_change *change,
+                             struct esk_error *error) {
+    if (change->kind == ESK_CATALOGUE_NODE_DESCRIBED) {
+        return apply_described(nodes, &change->node_described, error);
+    }
+    if (change->kind == ESK_CATALOGUE_NODE_REMOVED) {
+        return apply_removed(nodes, change->node_removed.node, error);
+    }
+    if (change->level_raised.level > ESK_FEATURE_LEVEL) {
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "the cluster has feature level %u; this program knows level %u",
+                        change->level_raised.level, ESK_FEATURE_LEVEL);
+    }
+    nodes->level = change->level_raised.level;
+    return ESK_OK;
+}

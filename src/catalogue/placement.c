@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "catalogue/placement.h"
+
+#include "base/assert.h"
+
+enum { FOUNDING = 1, MOVING = 2, TURNING = 4, PINNED = 8 };
+enum { VOTES = 1, ADDING = 2, LEAVING = 4 };
+
+const struct esk_placed_replica *esk_placement_on(const struct esk_placement *placement,
+                                                  uint32_t node) {
+    for (uint32_t i = 0; i < placement->count; i++) {
+        if (placement->replicas[i].node == node) {
+            return &placement->replicas[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_replica(struct esk_placement *placement, struct esk_placed_replica replica) {
+    ESK_ASSERT(placement->count < ESK_NODES_MAX);
+    ESK_ASSERT(esk_placement_on(placement, replica.node) == NULL);
+    placement->replicas[placement->count++] = replica;
+}
+
+struct esk_placement esk_placement_toward(const struct esk_placement *placement,
+                                          const uint32_t *nodes, uint32_t count,
+                                          uint32_t voter_count) {
+    ESK_ASSERT(voter_count > 0);
+    struct esk_placement next = *placement;
+    next.serial++;
+    next.count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct esk_placed_replica *old = esk_placement_on(placement, nodes[i]);
+        bool votes = i < voter_count;
+        next.is_moving |= old == NULL || old->votes != votes;
+        next.is_turning |= old != NULL && old->is_leaving;
+        add_replica(&next, (struct esk_placed_replica){
+                               .node = nodes[i],
+                               .serial = old != NULL ? old->serial : next.serial,
+                               .votes = votes,
+                               .is_adding = old == NULL || old->is_adding,
+                           });
+    }
+    for (uint32_t i = 0; i < placement->count; i++) {
+        struct esk_placed_replica old = placement->replicas[i];
+        if (esk_placement_on(&next, old.node) == NULL) {
+            old.is_leaving = true;
+            next.is_moving = true;
+            add_replica(&next, old);
+        }
+    }
+    next.is_founding &= !next.is_moving;
+    return next;
+}
+
+struct esk_placement esk_placement_settled(const struct esk_placement *placement) {
+    struct esk_placement next = {.group_id = placement->group_id,
+                                 .serial = placement->serial + 1,
+                                 .is_pinned = placement->is_pinned};
+    for (uint32_t i = 0; i < placement->count; i++) {
+        struct esk_placed_replica replica = placement->replicas[i];
+        replica.is_adding = false;
+        if (!replica.is_leaving) {
+            add_replica(&next, replica);
+        }
+    }
+    return next;
+}
+
+struct esk_placement esk_placement_renewed(const struct esk_placement *placement, uint32_t node) {
+    struct esk_placement next = *placement;
+    next.serial++;
+    next.is_moving = true;
+    next.is_founding = false;
+    if (esk_placement_on(&next, node) == NULL) {
+        add_replica(&next, (struct esk_placed_replica){.node = node});
+    }
+    struct esk_placed_replica *replica =
+        &next.replicas[esk_placement_on(&next, node) - next.replicas];
+    replica->serial = next.serial;
+    replica->is_adding = true;
+    return next;
+}
+
+void esk_placement_write(const struct esk_placement *placement, struct esk_buffer *out) {
+    esk_buffer_uvarint(out, placement->group_id);
+    esk_buffer_uvarint(out, placement->serial);
+    esk_buffer_u8(out, (uint8_t)(placement->is_founding * FOUNDING | placement->is_moving * MOVING |
+                                 placement->is_turning * TURNING | placement->is_pinned * PINNED));
+    esk_buffer_u8(out, (uint8_t)placement->count);
+    for (uint32_t i = 0; i < placement->count; i++) {
+        const struct esk_placed_replica *replica = &placement->replicas[i];
+        esk_buffer_uvarint(out, replica->node);
+        esk_buffer_uvarint(out, replica->serial);
+        esk_buffer_u8(out, (uint8_t)(replica->votes * VOTES | replica->is_adding * ADDING |
+                                     replica->is_leaving * LEAVING));
+    }
+}
+
+bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placement) {
+    if (esk_reader_left(reader) == 0) {
+        return false;
+    }
+    placement->group_id = esk_read_uvarint(reader);
+    placement->serial = esk_read_uvarint32(reader);
+    uint8_t flags = esk_read_u8(reader);
+    placement->is_founding = flags & FOUNDING;
+    placement->is_moving = flags & MOVING;
+    placement->is_turning = flags & TURNING;
+    placement->is_pinned = flags & PINNED;
+    uint32_t count = esk_read_u8(reader);
+    reader->failed |= count == 0 || count > ESK_NODES_MAX;
+    for (placement->count = 0; placement->count < count && !reader->failed; placement->count++) {
+        uint32_t node = esk_read_uvarint32(reader);
+        uint32_t serial = esk_read_uvarint32(reader);
+        flags = esk_read_u8(reader);
+        reader->failed |= node == 0 || esk_placement_on(placement, node) != NULL ||
+                          (placement->count == 0 && (flags & (VOTES | LEAVING)) != VOTES);
+        placement->replicas[placement->count] = (struct esk_placed_replica){
+            node, serial, flags & VOTES, flags & ADDING, flags & LEAVING};
+    }
+    return !reader->failed;
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Each shard has one channel to each node that is not dead, for its messages and their replies.
+ * Heartbeats have channels of their own, so that they never stand behind data. */
+#ifndef ESK_CLUSTER_CLUSTER_PRIVATE_H
+#define ESK_CLUSTER_CLUSTER_PRIVATE_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "cluster/frames_private.h"
+
+#define ESKI_PEERS_MAX 32 /* the members of an old catalogue and of a new one */
+#define ESKI_MS UINT64_C(1000000)
+
+/* The context of a channel, as the head of one of the next three. */
+struct eski_line {
+    enum { ESKI_LINE_OUT, ESKI_LINE_IN, ESKI_LINE_HEARTBEAT } role;
+    struct esk_peer_channel *channel; /* NULL: there is none now */
+};
+
+/* What shard 0 tells all shards of a node. */
+struct eski_contact {
+    uint32_t node; /* 0: a free slot */
+    struct esk_node_status status;
+    char address[ESK_ADDRESS_BYTES_MAX + 1];
+};
+
+struct eski_peer {
+    struct eski_line line;
+    struct eski_contact contact;
+};
+
+struct eski_caller {
+    struct eski_line line;
+    struct esk_link link;
+    uint64_t number;
+    uint32_t node, lane;
+    uint64_t start;
+    bool is_refused; /* it was told so, and closes */
+};
+
+struct eski_watched {
+    struct eski_line line;
+    struct eski_contact contact;
+    struct esk_node_vitals vitals;
+    /* Beats, not time: a node that was paused must not find all others dead. */
+    uint32_t silent_beats;
+    uint32_t channel_beats; /* since its channel began, ended or brought an echo */
+    bool has_echoed;        /* on this channel */
+    bool has_called;        /* its address is from itself */
+};
+
+struct esk_courier {
+    struct esk_port port;
+    struct esk_cluster *cluster;
+    struct esk_loop *loop;
+    void *shard;
+    bool is_open;
+    struct eski_peer peers[ESKI_PEERS_MAX]; /* in the slots of `watched` */
+    struct esk_timer reconnect;
+    struct esk_link callers;
+    struct esk_u64_map callers_by_number;
+    uint64_t last_number;
+    atomic_size_t mailed_bytes; /* of messages that other shards pass on to this one */
+    struct esk_courier_metrics metrics;
+};
+
+struct esk_cluster {
+    struct esk_cluster_options options;
+    atomic_uint busy; /* open ports, and mails on their way */
+    /* shard 0's */
+    struct eski_watched watched[ESKI_PEERS_MAX];
+    uint32_t next_node;
+    struct esk_timer beat;
+    struct esk_courier couriers[];
+};
+
+/* courier.c */
+void eski_line_connect(struct esk_courier *courier, struct eski_line *line,
+                       const struct eski_contact *contact);
+void eski_line_close(const struct esk_cluster *cluster, struct eski_line *line);
+void eski_peer_ended(struct esk_courier *courier, struct eski_peer *peer);
+/* From shard 0 to all couriers. */
+void eski_contact_spread(struct esk_cluster *cluster, const struct eski_watched *watched);
+
+/* receive.c */
+void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
+                        struct esk_slice bytes);
+void eski_port_ended(struct esk_port *port, struct esk_peer_channel *channel,
+                     enum esk_channel_end why, const char *detail);
+void eski_callers_close(struct esk_courier *courier, uint32_t only_node); /* 0: all */
+
+/* liveness.c */
+void eski_liveness_start(struct esk_cluster *cluster);
+/* A node opened a channel for its heartbeats. False: it was removed. */
+bool eski_liveness_greet(struct esk_cluster *cluster, const struct eski_hello *hello);
+void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *watched,
+                            const struct eski_node_frame *frame);
+void eski_liveness_ended(struct esk_cluster *cluster, struct eski_watched *watched,
+                         enum esk_channel_end why, const char *detail);
+
+#endif

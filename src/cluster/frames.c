@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Bytes behind the last known field are ignored, so a later release can add fields. */
+#include "cluster/frames_private.h"
+
+#include "base/assert.h"
+
+#define FRAME_VERSION 1
+
+size_t eski_node_frame_encode(const struct eski_node_frame *frame,
+                              uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX]) {
+    struct esk_writer writer = esk_writer(head, ESKI_FRAME_HEAD_BYTES_MAX);
+    esk_write_u8(&writer, (uint8_t)frame->type);
+    esk_write_u8(&writer, FRAME_VERSION);
+    switch (frame->type) {
+    case ESKI_FRAME_HELLO:
+        esk_write_bytes(&writer, esk_slice(frame->hello.uuid.bytes, ESK_UUID_BYTES));
+        esk_write_u32(&writer, frame->hello.sender);
+        esk_write_u32(&writer, frame->hello.receiver);
+        esk_write_u32(&writer, frame->hello.lane);
+        esk_write_u64(&writer, frame->hello.start);
+        esk_write_u16(&writer, (uint16_t)frame->hello.address.size);
+        esk_write_bytes(&writer, frame->hello.address);
+        break;
+    case ESKI_FRAME_REFUSAL:
+        esk_write_u8(&writer, (uint8_t)frame->refusal);
+        break;
+    case ESKI_FRAME_HEARTBEAT:
+        break;
+    case ESKI_FRAME_ECHO:
+        esk_write_u64(&writer, frame->echo.start);
+        esk_write_u64(&writer, frame->echo.vitals.revision);
+        esk_write_u64(&writer, frame->echo.vitals.free_bytes);
+        esk_write_u32(&writer, frame->echo.vitals.write_ms);
+        esk_write_u8(&writer, frame->echo.vitals.is_willing);
+        break;
+    case ESKI_FRAME_MESSAGE:
+        esk_write_u8(&writer, (uint8_t)frame->message.kind);
+        esk_write_u64(&writer, frame->message.group_id);
+        break;
+    }
+    ESK_ASSERT(!writer.failed);
+    return esk_writer_size(&writer);
+}
+
+static void read_hello(struct esk_reader *reader, struct eski_hello *hello) {
+    uint64_t high = esk_read_u64(reader);
+    hello->uuid = esk_uuid(high, esk_read_u64(reader));
+    hello->sender = esk_read_u32(reader);
+    hello->receiver = esk_read_u32(reader);
+    hello->lane = esk_read_u32(reader);
+    hello->start = esk_read_u64(reader);
+    hello->address = esk_read_bytes(reader, esk_read_u16(reader));
+    reader->failed |= hello->address.size > ESK_ADDRESS_BYTES_MAX;
+}
+
+bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {
+    struct esk_reader reader = esk_reader(bytes);
+    frame->type = (enum eski_frame_type)esk_read_u8(&reader);
+    if (esk_read_u8(&reader) != FRAME_VERSION) {
+        return false;
+    }
+    switch (frame->type) {
+    case ESKI_FRAME_HELLO:
+        read_hello(&reader, &frame->hello);
+        break;
+    case ESKI_FRAME_REFUSAL:
+        frame->refusal = (enum eski_refusal)esk_read_u8(&reader);
+        break;
+    case ESKI_FRAME_HEARTBEAT:
+        break;
+    case ESKI_FRAME_ECHO:
+        frame->echo.start = esk_read_u64(&reader);
+        frame->echo.vitals.revision = esk_read_u64(&reader);
+        frame->echo.vitals.free_bytes = esk_read_u64(&reader);
+        frame->echo.vitals.write_ms = esk_read_u32(&reader);
+        frame->echo.vitals.is_willing = esk_read_u8(&reader) != 0;
+        break;
+    case ESKI_FRAME_MESSAGE:
+        frame->message.kind = (enum esk_delivery_kind)esk_read_u8(&reader);
+        frame->message.group_id = esk_read_u64(&reader);
+        frame->message.body = esk_read_bytes(&reader, esk_reader_left(&reader));
+        break;
+    default:
+        return false;
+    }
+    return !reader.failed;
+}
+
+size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_channel *channel,
+                            const struct eski_node_frame *frame,
+                            const struct esk_message_body *body) {
+    uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX];
+    struct esk_frame whole = {.heads = {esk_slice(head, eski_node_frame_encode(frame, head))}};
+    if (body != NULL) {
+        whole.heads[1] = body->head;
+        whole.parts = body->parts;
+        whole.part_count = body->part_count;
+        whole.may_stray = frame->message.kind == ESK_DELIVERY_REPLICA;
+    }
+    network->ops->send(channel, &whole);
+    return esk_frame_size(&whole);
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which nodes live, as shard 0 finds it. Only an echo counts, so a node that can be heard but not
+ * reached is dead too. A channel that ends is opened again at once, and if nobody listens then, the
+ * process is gone. Nothing that is stored depends on a verdict: a wrong one costs an election. */
+#include "cluster/cluster_private.h"
+
+#include <stdio.h>
+
+#define SILENT_BEATS (ESK_SILENCE_MS / ESK_HEARTBEAT_MS)
+#define CHANNEL_BEATS (2 * SILENT_BEATS) /* TCP tries ever more rarely: a new channel is faster */
+#define DEAD_RETRY_BEATS 5
+
+static void set_status(struct esk_cluster *cluster, struct eski_watched *watched,
+                       struct esk_node_status status, const char *why) {
+    static const char *const events[] = {[ESK_NODE_DEAD] = "node-dead",
+                                         [ESK_NODE_STALLED] = "node-stalled",
+                                         [ESK_NODE_ALIVE] = "node-alive"};
+    struct eski_contact *contact = &watched->contact;
+    const struct esk_node_status before = contact->status;
+    bool is_news = before.liveness != status.liveness || before.start != status.start;
+    if (is_news) {
+        ESK_LOG(cluster->options.log,
+                status.liveness == ESK_NODE_ALIVE ? ESK_LOG_INFO : ESK_LOG_WARN,
+                events[status.liveness], why, esk_field_u64("node", contact->node),
+                esk_field_text("address", contact->address));
+    }
+    if (is_news || before.is_willing != status.is_willing) {
+        contact->status = status;
+        eski_contact_spread(cluster, watched);
+    }
+}
+
+static void declare_dead(struct esk_cluster *cluster, struct eski_watched *watched,
+                         const char *why) {
+    const struct esk_node_status dead = {ESK_NODE_DEAD, watched->contact.status.start, false};
+    set_status(cluster, watched, dead, why);
+}
+
+static void send_heartbeat(struct esk_cluster *cluster, struct eski_watched *watched) {
+    static const struct eski_node_frame heartbeat = {.type = ESKI_FRAME_HEARTBEAT};
+    if (watched->line.channel == NULL) {
+        watched->has_echoed = false;
+        watched->channel_beats = 0;
+        eski_line_connect(&cluster->couriers[0], &watched->line, &watched->contact);
+    }
+    eski_node_frame_send(cluster->options.network, watched->line.channel, &heartbeat, NULL);
+}
+
+static void beat_for(struct esk_cluster *cluster, struct eski_watched *watched) {
+    if (++watched->silent_beats > SILENT_BEATS) {
+        declare_dead(cluster, watched, "a node does not answer");
+    }
+    if (++watched->channel_beats > CHANNEL_BEATS) {
+        eski_line_close(cluster, &watched->line);
+    }
+    if (watched->line.channel != NULL || watched->contact.status.liveness != ESK_NODE_DEAD ||
+        watched->channel_beats >= DEAD_RETRY_BEATS) {
+        send_heartbeat(cluster, watched);
+    }
+}
+
+static void beat_for_all(struct esk_timer *timer) {
+    struct esk_cluster *cluster = ESK_CONTAINER(timer, struct esk_cluster, beat);
+    for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
+        if (cluster->watched[i].contact.node != 0) {
+            beat_for(cluster, &cluster->watched[i]);
+        }
+    }
+    eski_liveness_start(cluster);
+}
+
+void eski_liveness_start(struct esk_cluster *cluster) {
+    struct esk_loop *loop = cluster->couriers[0].loop;
+    cluster->beat.run = beat_for_all;
+    esk_timer_start(loop, &cluster->beat, esk_loop_now_ns(loop) + ESK_HEARTBEAT_MS * ESKI_MS);
+}
+
+void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *watched,
+                            const struct eski_node_frame *frame) {
+    watched->channel_beats = 0;
+    if (frame->type == ESKI_FRAME_ECHO) {
+        bool is_stalled = frame->echo.vitals.write_ms > ESK_STALL_MS;
+        const struct esk_node_status status = {is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE,
+                                               frame->echo.start,
+                                               frame->echo.vitals.is_willing && !is_stalled};
+        watched->vitals = frame->echo.vitals;
+        watched->silent_beats = 0;
+        watched->has_echoed = true;
+        set_status(cluster, watched, status,
+                   is_stalled ? "a node's disk does not finish a write" : "a node answers");
+        return;
+    }
+    eski_line_close(cluster, &watched->line);
+    if (frame->type == ESKI_FRAME_REFUSAL && frame->refusal == ESKI_REFUSED_REMOVED) {
+        cluster->options.events->expelled(cluster->couriers[0].shard);
+    } else if (frame->type == ESKI_FRAME_REFUSAL && frame->refusal == ESKI_REFUSED_CLUSTER) {
+        declare_dead(cluster, watched, "a node of another cluster has this node's address");
+    } else {
+        declare_dead(cluster, watched, "another node has this node's address");
+    }
+}
+
+void eski_liveness_ended(struct esk_cluster *cluster, struct eski_watched *watched,
+                         enum esk_channel_end why, const char *detail) {
+    watched->channel_beats = 0;
+    if (why != ESK_CHANNEL_BROKEN) {
+        declare_dead(cluster, watched, detail);
+    } else if (watched->has_echoed) {
+        send_heartbeat(cluster, watched);
+    }
+}
+
+/* --- whom to watch --- */
+
+static size_t slot_of(const struct esk_cluster *cluster, uint32_t node) {
+    size_t slot = 0;
+    while (slot < ESKI_PEERS_MAX && cluster->watched[slot].contact.node != node) {
+        slot++;
+    }
+    return slot;
+}
+
+/* NULL: there is no room. */
+static struct eski_watched *watch_node(struct esk_cluster *cluster, uint32_t node) {
+    size_t slot = slot_of(cluster, node);
+    if (slot == ESKI_PEERS_MAX && (slot = slot_of(cluster, 0)) < ESKI_PEERS_MAX) {
+        cluster->watched[slot] = (struct eski_watched){
+            .line = {.role = ESKI_LINE_HEARTBEAT},
+            .contact = {.node = node, .status = {.liveness = ESK_NODE_UNHEARD}}};
+    }
+    return slot < ESKI_PEERS_MAX ? &cluster->watched[slot] : NULL;
+}
+
+static void set_address(struct esk_cluster *cluster, struct eski_watched *watched,
+                        struct esk_slice address) {
+    struct eski_contact *contact = &watched->contact;
+    if (!esk_slice_equal(address, esk_slice_text(contact->address))) {
+        snprintf(contact->address, sizeof(contact->address), "%.*s", (int)address.size,
+                 (const char *)address.data);
+        eski_line_close(cluster, &watched->line);
+        eski_contact_spread(cluster, watched);
+        send_heartbeat(cluster, watched);
+    }
+}
+
+bool eski_liveness_greet(struct esk_cluster *cluster, const struct eski_hello *hello) {
+    if (hello->sender < cluster->next_node && slot_of(cluster, hello->sender) == ESKI_PEERS_MAX) {
+        return false;
+    }
+    struct eski_watched *watched = watch_node(cluster, hello->sender);
+    if (watched == NULL) {
+        return true;
+    }
+    watched->has_called = true;
+    set_address(cluster, watched, hello->address);
+    if (watched->contact.status.start != hello->start && watched->channel_beats > 1) {
+        eski_line_close(cluster, &watched->line); /* it leads to the start before */
+    }
+    if (watched->line.channel == NULL) {
+        send_heartbeat(cluster, watched);
+    }
+    return true;
+}
+
+static bool is_member(const struct esk_cluster_member *members, size_t count, uint32_t node) {
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].node == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_cluster_member *members,
+                             size_t count, uint32_t next_node) {
+    if (!cluster->couriers[0].is_open) {
+        return;
+    }
+    cluster->next_node = next_node;
+    for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
+        struct eski_watched *watched = &cluster->watched[i];
+        uint32_t node = watched->contact.node;
+        if (node != 0 && node < next_node && !is_member(members, count, node)) {
+            eski_line_close(cluster, &watched->line);
+            *watched = (struct eski_watched){0};
+            eski_contact_spread(cluster, watched);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct eski_watched *watched =
+            members[i].node != cluster->options.node ? watch_node(cluster, members[i].node) : NULL;
+        if (watched != NULL &&
+            (!watched->has_called || watched->contact.status.liveness == ESK_NODE_DEAD)) {
+            set_address(cluster, watched, esk_slice_text(members[i].address));
+        }
+    }
+}
+
+struct esk_node_vitals esk_cluster_vitals(const struct esk_cluster *cluster, uint32_t node) {
+    size_t slot = slot_of(cluster, node);
+    return slot < ESKI_PEERS_MAX ? cluster->watched[slot].vitals : (struct esk_node_vitals){0};
+}

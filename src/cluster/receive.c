@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What arrives at a shard's port. A channel that another node opened counts from its hello on; a
+ * frame that cannot be read ends its channel. */
+#include "cluster/cluster_private.h"
+
+#include <stdlib.h>
+
+/* --- callers --- */
+
+static void close_caller(struct esk_courier *courier, struct eski_caller *caller) {
+    eski_line_close(courier->cluster, &caller->line);
+    esk_list_remove(&caller->link);
+    esk_u64_map_remove(&courier->callers_by_number, caller->number);
+    free(caller);
+}
+
+void eski_callers_close(struct esk_courier *courier, uint32_t only_node) {
+    for (struct esk_link *link = courier->callers.next; link != &courier->callers;) {
+        struct eski_caller *caller = ESK_CONTAINER(link, struct eski_caller, link);
+        link = link->next;
+        if (only_node == 0 || caller->node == only_node) {
+            close_caller(courier, caller);
+        }
+    }
+}
+
+/* Its sender has given it up, and what still comes on it would be out of order. */
+static void close_predecessor(struct esk_courier *courier, const struct eski_hello *hello) {
+    for (struct esk_link *link = courier->callers.next; link != &courier->callers;
+         link = link->next) {
+        struct eski_caller *caller = ESK_CONTAINER(link, struct eski_caller, link);
+        if (caller->node == hello->sender && caller->lane == hello->lane && !caller->is_refused) {
+            close_caller(courier, caller);
+            return;
+        }
+    }
+}
+
+/* 0: it is let in. */
+static enum eski_refusal admit_node(struct esk_courier *courier, const struct eski_hello *hello) {
+    const struct esk_cluster_options *options = &courier->cluster->options;
+    if (memcmp(&hello->uuid, &options->uuid, sizeof(hello->uuid)) != 0) {
+        return ESKI_REFUSED_CLUSTER;
+    }
+    if (hello->receiver != options->node || hello->sender == options->node) {
+        return ESKI_REFUSED_NODE;
+    }
+    if (hello->lane == ESKI_HEARTBEAT_LANE && courier->port.index == 0 &&
+        !eski_liveness_greet(courier->cluster, hello)) {
+        return ESKI_REFUSED_REMOVED;
+    }
+    close_predecessor(courier, hello);
+    return 0;
+}
+
+static void add_caller(struct esk_courier *courier, struct esk_peer_channel *channel,
+                       const struct eski_hello *hello) {
+    const struct eski_node_frame verdict = {
+        .type = ESKI_FRAME_REFUSAL, .refusal = hello->sender != 0 ? admit_node(courier, hello) : 0};
+    struct eski_caller *caller = esk_alloc(sizeof(*caller));
+    *caller = (struct eski_caller){.line = {ESKI_LINE_IN, channel},
+                                   .number = ++courier->last_number,
+                                   .node = hello->sender,
+                                   .lane = hello->lane,
+                                   .start = hello->start,
+                                   .is_refused = verdict.refusal != 0};
+    channel->context = &caller->line;
+    esk_list_append(&courier->callers, &caller->link);
+    esk_u64_map_put(&courier->callers_by_number, caller->number, caller);
+    if (caller->is_refused) {
+        eski_node_frame_send(courier->cluster->options.network, channel, &verdict, NULL);
+    }
+}
+
+/* --- messages --- */
+
+struct passed_message {
+    struct esk_mail mail;
+    struct esk_courier *owner;
+    struct esk_delivery delivery;
+    uint8_t bytes[];
+};
+
+static void passed_arrives(struct esk_mail *mail) {
+    struct passed_message *passed = ESK_CONTAINER(mail, struct passed_message, mail);
+    struct esk_courier *owner = passed->owner;
+    if (owner->is_open) {
+        owner->cluster->options.events->received(owner->shard, &passed->delivery);
+    }
+    atomic_fetch_sub(&owner->mailed_bytes, sizeof(*passed) + passed->delivery.body.size);
+    free(passed);
+    atomic_fetch_sub(&owner->cluster->busy, 1);
+}
+
+static void pass_to_owner(struct esk_courier *courier, struct esk_courier *owner,
+                          const struct esk_delivery *delivery) {
+    if (atomic_load(&owner->mailed_bytes) > courier->cluster->options.queue_bytes_max) {
+        esk_counter_add(&courier->metrics.dropped_messages, 1);
+        return;
+    }
+    size_t size = sizeof(struct passed_message) + delivery->body.size;
+    struct passed_message *passed = esk_alloc(size);
+    *passed = (struct passed_message){{.run = passed_arrives}, owner, *delivery};
+    memcpy(passed->bytes, delivery->body.data, delivery->body.size);
+    passed->delivery.body.data = passed->bytes;
+    passed->delivery.channel = 0;
+    atomic_fetch_add(&owner->mailed_bytes, size);
+    atomic_fetch_add(&courier->cluster->busy, 1);
+    esk_post(&owner->loop->executor, &passed->mail);
+}
+
+/* delivery: has its sender. */
+static void deliver(struct esk_courier *courier, const struct eski_node_frame *frame,
+                    struct esk_delivery delivery) {
+    struct esk_cluster *cluster = courier->cluster;
+    delivery.kind = frame->message.kind;
+    delivery.group_id = frame->message.group_id;
+    delivery.body = frame->message.body;
+    struct esk_courier *owner =
+        &cluster->couriers[delivery.group_id % cluster->options.shard_count];
+    if (delivery.group_id == ESK_ANY_SHARD || owner == courier) {
+        cluster->options.events->received(courier->shard, &delivery);
+    } else {
+        pass_to_owner(courier, owner, &delivery);
+    }
+}
+
+/* False: the frame has no place on this channel. */
+static bool serve_caller(struct esk_courier *courier, const struct eski_caller *caller,
+                         const struct eski_node_frame *frame) {
+    const struct esk_cluster_options *options = &courier->cluster->options;
+    if (caller->is_refused) {
+        return true;
+    }
+    if (frame->type == ESKI_FRAME_HEARTBEAT && courier->port.index == 0) {
+        const struct eski_node_frame echo = {
+            .type = ESKI_FRAME_ECHO,
+            .echo = {options->start, options->events->vitals(courier->shard)}};
+        eski_node_frame_send(options->network, caller->line.channel, &echo, NULL);
+        return true;
+    }
+    if (frame->type != ESKI_FRAME_MESSAGE ||
+        (caller->node == 0) != (frame->message.kind == ESK_DELIVERY_JOIN)) {
+        return false;
+    }
+    deliver(courier, frame,
+            (struct esk_delivery){.node = caller->node,
+                                  .shard = caller->lane,
+                                  .start = caller->start,
+                                  .channel = caller->number});
+    return true;
+}
+
+static bool dispatch_frame(struct esk_courier *courier, struct esk_peer_channel *channel,
+                           const struct eski_node_frame *frame) {
+    struct eski_line *line = channel->context;
+    if (line == NULL) {
+        if (frame->type == ESKI_FRAME_HELLO) {
+            add_caller(courier, channel, &frame->hello);
+        }
+        return frame->type == ESKI_FRAME_HELLO;
+    }
+    if (line->role == ESKI_LINE_IN) {
+        return serve_caller(courier, ESK_CONTAINER(line, struct eski_caller, line), frame);
+    }
+    if (line->role == ESKI_LINE_HEARTBEAT) {
+        eski_liveness_received(courier->cluster, ESK_CONTAINER(line, struct eski_watched, line),
+                               frame);
+        return true;
+    }
+    const struct eski_contact *contact = &ESK_CONTAINER(line, struct eski_peer, line)->contact;
+    if (frame->type == ESKI_FRAME_MESSAGE) {
+        deliver(courier, frame,
+                (struct esk_delivery){.node = contact->node, .start = contact->status.start});
+    }
+    return frame->type == ESKI_FRAME_MESSAGE;
+}
+
+static void line_ended(struct esk_courier *courier, struct eski_line *line,
+                       enum esk_channel_end why, const char *detail) {
+    if (line == NULL) {
+        return;
+    }
+    line->channel = NULL;
+    switch (line->role) {
+    case ESKI_LINE_IN:
+        close_caller(courier, ESK_CONTAINER(line, struct eski_caller, line));
+        break;
+    case ESKI_LINE_OUT:
+        eski_peer_ended(courier, ESK_CONTAINER(line, struct eski_peer, line));
+        break;
+    case ESKI_LINE_HEARTBEAT:
+        eski_liveness_ended(courier->cluster, ESK_CONTAINER(line, struct eski_watched, line), why,
+                            detail);
+        break;
+    }
+}
+
+void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
+                        struct esk_slice bytes) {
+    struct esk_courier *courier = ESK_CONTAINER(port, struct esk_courier, port);
+    struct eski_node_frame frame;
+    esk_counter_add(&courier->metrics.received_bytes, bytes.size);
+    if (!eski_node_frame_decode(bytes, &frame) || !dispatch_frame(courier, channel, &frame)) {
+        struct eski_line *line = channel->context;
+        courier->cluster->options.network->ops->close(channel);
+        line_ended(courier, line, ESK_CHANNEL_BROKEN, "it sent what this program cannot read");
+    }
+}
+
+void eski_port_ended(struct esk_port *port, struct esk_peer_channel *channel,
+                     enum esk_channel_end why, const char *detail) {
+    line_ended(ESK_CONTAINER(port, struct esk_courier, port), channel->context, why, detail);
+}
