@@ -44,7 +44,7 @@ enum esk_client_code {
     ESK_CLIENT_TLS,      /* the TLS handshake failed, such as for a certificate not trusted */
     ESK_CLIENT_PROTOCOL, /* what answers is no ES01 broker, or breaks the protocol */
     ESK_CLIENT_TIMEOUT,  /* no answer in time; a produce may have been written or not */
-    ESK_CLIENT_LOST,     /* the connection ended first; a produce may have been written or not */
+    ESK_CLIENT_LOST,     /* connection or leader went; a produce may have been written or not */
     /* From the library. */
     ESK_CLIENT_FULL,   /* in_flight_max requests are out; wait for an answer, then submit again */
     ESK_CLIENT_CLOSED, /* the pipeline was closed before the answer came */

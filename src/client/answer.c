@@ -77,7 +77,12 @@ enum esk_client_code eski_code_of_error(struct esk_slice text) {
         return ESK_CLIENT_THROTTLED;
     case ESK_ERR_UNAVAILABLE:
     case ESK_ERR_AGAIN:
+    case ESK_ERR_NOT_LEADER:
+    case ESK_ERR_NO_QUORUM:
+    case ESK_ERR_OFFSET_NOT_AVAILABLE:
         return ESK_CLIENT_UNAVAILABLE;
+    case ESK_ERR_OUTCOME_UNKNOWN:
+        return ESK_CLIENT_LOST;
     case ESK_ERR_NO_SPACE:
         return ESK_CLIENT_NO_SPACE;
     default:

@@ -209,6 +209,7 @@ static bool take_frame(struct esk_pipeline *pipeline, const struct esk_es01_fram
         return refuse_answer(pipeline, "its opcode is not that of its request");
     }
     pipeline->attempts = 0;
+    pipeline->is_server_failing = false;
     switch (slot->opcode) {
     case ESK_ES01_PRODUCE:
     case ESK_ES01_APPEND:

@@ -31,6 +31,10 @@ void eski_pipeline_lose(struct esk_pipeline *pipeline, const struct esk_client_e
     pipeline->input.size = pipeline->input_begin = 0;
     pipeline->told.code = ESK_CLIENT_OK;
     pipeline->attempt_ns = pipeline->now_ns;
+    if (was_up && pipeline->is_server_failing && pipeline->target.server_count > 1) {
+        eski_target_turn(&pipeline->target);
+    }
+    pipeline->is_server_failing = false;
     if (!was_up) {
         eski_target_turn(&pipeline->target);
         if (++pipeline->servers_tried < pipeline->target.server_count) {
@@ -49,6 +53,16 @@ void eski_pipeline_lose(struct esk_pipeline *pipeline, const struct esk_client_e
         eski_requests_fail_all(pipeline, ESK_CLIENT_LOST, pipeline->error.text);
     } else if (is_hopeless) {
         eski_requests_fail_all(pipeline, code, pipeline->error.text);
+    }
+}
+
+void eski_pipeline_leave_failing(struct esk_pipeline *pipeline) {
+    if (pipeline->is_server_failing && pipeline->target.server_count > 1 && pipeline->reconnects &&
+        pipeline->state == ESKI_PIPELINE_UP && pipeline->sent == 0) {
+        struct esk_client_error error;
+        eski_client_fail(&error, ESK_CLIENT_UNAVAILABLE, "%s port %s was unavailable",
+                         pipeline->target.host, pipeline->target.port);
+        eski_pipeline_lose(pipeline, &error);
     }
 }
 

@@ -156,6 +156,7 @@ void eski_requests_expire(struct esk_pipeline *pipeline) {
     }
     if (is_stuck) {
         struct esk_client_error error;
+        pipeline->is_server_failing = true;
         eski_client_fail(&error, ESK_CLIENT_TIMEOUT, "the broker did not answer within %llu ms",
                          (unsigned long long)(pipeline->request_timeout_ns / 1000000));
         eski_pipeline_lose(pipeline, &error);
@@ -220,15 +221,18 @@ static void end_as_refused(struct esk_pipeline *pipeline, struct eski_slot *slot
 void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
                           enum esk_client_code code, const char *text) {
     bool is_passing = code == ESK_CLIENT_THROTTLED || code == ESK_CLIENT_UNAVAILABLE ||
-                      code == ESK_CLIENT_NO_SPACE;
+                      code == ESK_CLIENT_NO_SPACE || code == ESK_CLIENT_LOST;
     bool is_gap = code == ESK_CLIENT_SEQUENCE_GAP;
+    bool is_in_part = strstr(text, "some of the records were written") != NULL;
+    slot->is_retried |= code == ESK_CLIENT_LOST || is_in_part; /* it keeps its numbers */
+    pipeline->is_server_failing |= code == ESK_CLIENT_UNAVAILABLE;
     if (!slot->topic) {
         eski_request_fail(pipeline, slot, code, text);
     } else if (is_passing) {
         pipeline->hold_ns = pipeline->now_ns + eski_pipeline_pause_ns(pipeline, pipeline->holds++);
         send_again(pipeline, slot, false);
     } else if (is_gap && (pipeline->holds || ++slot->refusals <= REFUSALS_MAX)) {
-        send_again(pipeline, slot, true);
+        send_again(pipeline, slot, !is_in_part);
     } else if (code == ESK_CLIENT_SEQUENCE_TOO_LOW && slot->is_retried && slot->is_one_partition) {
         end_as_written(pipeline, slot);
     } else {

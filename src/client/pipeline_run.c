@@ -215,6 +215,7 @@ void eski_pipeline_step(struct esk_pipeline *pipeline) {
         receive(pipeline);
     }
     eski_requests_expire(pipeline);
+    eski_pipeline_leave_failing(pipeline);
     if (pipeline->is_settling) {
         eski_requests_settle(pipeline);
     }

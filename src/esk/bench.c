@@ -95,7 +95,7 @@ static void report_text(struct esk_session *session, const struct esk_load_resul
 static int run(struct esk_session *session, struct esk_load *load) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_error error;
-    load->server = &session->server;
+    load->server = session->client.server;
     load->timeout_ms = session->client.timeout_ms;
     load->connections = (uint32_t)esk_arguments_number(arguments, "connections");
     load->threads = (uint32_t)esk_arguments_number(arguments, "threads");
@@ -226,7 +226,7 @@ static void make_variants(const struct esk_session *session, const char *topic,
             fill_value(value, size, &seed);
             esk_produce_request_add(&request, &record);
         }
-        esk_http_request(out, &session->server, "POST", path,
+        esk_http_request(out, session->client.server, "POST", path,
                          esk_produce_request_body(&request, ""));
         ends[i] = out->size;
         esk_produce_request_fini(&request);

@@ -4,19 +4,27 @@
 
 #include <stdlib.h>
 
+/* Owned. */
+static char *default_addresses(const struct esk_http_servers *servers) {
+    struct esk_buffer list = {0};
+    for (size_t i = 0; i < servers->count; i++) {
+        const char *host = servers->items[i].host;
+        esk_buffer_format(&list, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, ESK_BINARY_PORT);
+        esk_buffer_u8(&list, i + 1 < servers->count ? ',' : '\0');
+    }
+    return (char *)list.data;
+}
+
 void esk_binary_init(struct esk_binary *binary, const struct esk_session *session) {
     const struct esk_settings *settings = &session->settings;
     const struct esk_identity *identity = &settings->binary_identity;
     struct esk_client_options *options = &binary->options;
-    bool is_bracketed = strchr(session->server.host, ':') != NULL;
-    binary->address = settings->binary_server
-                          ? esk_text_copy(settings->binary_server)
-                          : esk_text_format(is_bracketed ? "[%s]:%d" : "%s:%d",
-                                            session->server.host, ESK_BINARY_PORT);
+    binary->address = settings->binary_server ? esk_text_copy(settings->binary_server)
+                                              : default_addresses(&session->servers);
     esk_client_options_init(options);
     options->address = binary->address;
     options->key = identity->key;
-    options->tls = session->server.is_secure;
+    options->tls = session->client.server->is_secure;
     options->tls_ca_file = identity->ca;
     options->tls_insecure = identity->insecure;
     options->tls_cert_file = identity->cert;

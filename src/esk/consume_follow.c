@@ -125,7 +125,7 @@ static int connect_followers(struct following *following) {
     for (size_t i = 0; i < following->count && code == ESK_EXIT_DONE; i++) {
         struct follower *follower = &following->followers[i];
         esk_http_client_fini(&follower->client);
-        esk_http_client_init(&follower->client, &session->server, session->client.timeout_ms);
+        esk_http_client_init(&follower->client, session->client.server, session->client.timeout_ms);
         code = follower->is_done ? code : ask(following, follower);
     }
     return code;
@@ -186,7 +186,7 @@ static int follow_readings(struct eski_consuming *consuming) {
         uint32_t wait_ms = ROUND_MS / (uint32_t)share;
         follower->reading = i;
         follower->wait_ms = share == 1 ? WAIT_MS : wait_ms < WAIT_MS_MIN ? WAIT_MS_MIN : wait_ms;
-        esk_http_client_init(&follower->client, &consuming->session->server,
+        esk_http_client_init(&follower->client, consuming->session->client.server,
                              consuming->session->client.timeout_ms);
     }
     int code = connect_followers(&following);

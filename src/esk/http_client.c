@@ -123,6 +123,25 @@ static enum esk_err send_all(struct esk_http_client *client, struct esk_error *e
     return ESK_OK;
 }
 
+void esk_http_client_turn(struct esk_http_client *client) {
+    if (client->server->next) {
+        disconnect(client);
+        client->server = client->server->next;
+    }
+}
+
+static enum esk_err connect_to_any(struct esk_http_client *client, struct esk_error *error) {
+    const struct esk_http_server *first = client->server;
+    enum esk_err err;
+    do {
+        err = esk_http_connect(client->server, client->timeout_ms, &client->stream, error);
+        if (err != ESK_OK) {
+            esk_http_client_turn(client);
+        }
+    } while (err != ESK_OK && client->server != first);
+    return err;
+}
+
 enum esk_err esk_http_client_send(struct esk_http_client *client, const char *method,
                                   const char *path, struct esk_slice body,
                                   struct esk_error *error) {
@@ -132,8 +151,7 @@ enum esk_err esk_http_client_send(struct esk_http_client *client, const char *me
         disconnect(client); /* closed while it was idle */
     }
     if (client->stream.fd < 0) {
-        enum esk_err err =
-            esk_http_connect(client->server, client->timeout_ms, &client->stream, error);
+        enum esk_err err = connect_to_any(client, error);
         if (err != ESK_OK) {
             return err;
         }

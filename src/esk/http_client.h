@@ -17,12 +17,23 @@ struct esk_http_server {
     bool is_secure;                               /* https */
     const struct esk_http_tls *tls;               /* borrowed; set when is_secure */
     const char *key;                              /* of the Authorization header; NULL: none */
+    const struct esk_http_server *next;           /* of several, in a ring; else NULL */
 };
 
 /* Reads "http[s]://host[:port][/]"; the scheme may be left out. Sets neither tls nor key.
  * ESK_ERR_INVALID says why not. */
 enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *url,
                                    struct esk_error *error);
+
+/* Brokers of one cluster. */
+#define ESK_HTTP_SERVERS_MAX 64
+struct esk_http_servers {
+    struct esk_http_server items[ESK_HTTP_SERVERS_MAX];
+    size_t count;
+};
+/* Reads URLs with commas between them, all http or all https. */
+enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char *list,
+                                    struct esk_error *error);
 
 /* A connection, non-blocking from then on; blocks up to timeout_ms, and again for TLS.
  * ESK_ERR_UNAVAILABLE: nobody listens; ESK_ERR_UNAUTHENTICATED: TLS failed; the stream is closed
@@ -37,7 +48,7 @@ void esk_http_request(struct esk_buffer *out, const struct esk_http_server *serv
 void esk_http_append_encoded(struct esk_buffer *out, const char *text);
 
 struct esk_http_client {
-    const struct esk_http_server *server; /* borrowed */
+    const struct esk_http_server *server; /* borrowed; the one in use */
     uint32_t timeout_ms;                  /* for each of: connect, request and answer */
     struct esk_http_stream stream;
     struct esk_buffer request;
@@ -50,6 +61,8 @@ struct esk_http_client {
 void esk_http_client_init(struct esk_http_client *client, const struct esk_http_server *server,
                           uint32_t timeout_ms);
 void esk_http_client_fini(struct esk_http_client *client);
+/* The next request goes to the next server, if there are several. */
+void esk_http_client_turn(struct esk_http_client *client);
 
 /* Sends a request. ESK_ERR_UNAVAILABLE: no connection; ESK_ERR_UNAUTHENTICATED: TLS
  * failed; ESK_ERR_TIMEOUT. */

@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -68,6 +69,30 @@ enum esk_err esk_http_server_parse(struct esk_http_server *server, const char *u
     snprintf(server->authority, sizeof(server->authority), is_bracketed ? "[%s]:%s" : "%s:%s",
              server->host, server->port);
     return ESK_OK;
+}
+
+enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char *list,
+                                    struct esk_error *error) {
+    char *copy = esk_text_copy(list);
+    char *rest = copy;
+    enum esk_err err = ESK_OK;
+    servers->count = 0;
+    while (rest && err == ESK_OK && servers->count < ESK_HTTP_SERVERS_MAX) {
+        struct esk_http_server *server = &servers->items[servers->count++];
+        err = esk_http_server_parse(server, strsep(&rest, ","), error);
+        rest = rest ? rest + strspn(rest, " ") : NULL;
+        if (err == ESK_OK && server->is_secure != servers->items[0].is_secure) {
+            err = esk_fail(error, ESK_ERR_INVALID, "the servers must be all http or all https");
+        }
+    }
+    if (rest && err == ESK_OK) {
+        err = esk_fail(error, ESK_ERR_INVALID, "more than %d servers", ESK_HTTP_SERVERS_MAX);
+    }
+    for (size_t i = 0; servers->count > 1 && i < servers->count; i++) {
+        servers->items[i].next = &servers->items[(i + 1) % servers->count];
+    }
+    free(copy);
+    return err;
 }
 
 /* Connects to one address; the number of what went wrong, or 0. */

@@ -138,7 +138,7 @@ struct eski_member *eski_member_create(struct esk_session *session, const char *
     member->group = group;
     member->document = esk_json_document_create();
     pthread_mutex_init(&member->lock, NULL);
-    esk_http_client_init(&member->client, &session->server, TIMEOUT_MS);
+    esk_http_client_init(&member->client, session->client.server, TIMEOUT_MS);
     member->end_fd = eventfd(0, EFD_CLOEXEC);
     member->outdated_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int number = member->end_fd < 0 || member->outdated_fd < 0 ? errno : start_thread(member);

@@ -67,7 +67,7 @@ static enum esk_err check_value(const struct reading *reading, enum esk_setting 
                                 const char **value) {
     static const char *const yes[] = {"true", "yes", "on", "1", NULL};
     static const char *const no[] = {"false", "no", "off", "0", NULL};
-    struct esk_http_server server;
+    struct esk_http_servers servers;
     uint64_t timeout_ms;
     if (!**value) {
         *value = NULL;
@@ -77,7 +77,7 @@ static enum esk_err check_value(const struct reading *reading, enum esk_setting 
     }
     switch (setting) {
     case ESK_SETTING_SERVER:
-        if (esk_http_server_parse(&server, *value, reading->error) != ESK_OK) {
+        if (esk_http_servers_parse(&servers, *value, reading->error) != ESK_OK) {
             esk_wrap(reading->error, "%s, line %u", reading->path, reading->line);
             return ESK_ERR_INVALID;
         }

@@ -37,6 +37,9 @@ bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_
                         << (retry->count < DOUBLINGS_MAX ? retry->count : DOUBLINGS_MAX);
     pause_ms = least_ms > PAUSE_MS_MAX ? PAUSE_MS_MAX : least_ms > pause_ms ? least_ms : pause_ms;
     retry->count++;
+    if (retry->session->is_unreachable) {
+        esk_http_client_turn(&retry->session->client);
+    }
     (void)esk_interrupt_poll(NULL, 0, (int)pause_ms);
     return !esk_interrupted();
 }
@@ -68,12 +71,13 @@ int esk_retry_exchange(struct esk_retry *retry, const char *method, const char *
             }
             continue;
         }
-        bool is_of_proxy = answer->status == 502 || answer->status == 504;
-        if (!is_of_proxy && answer->status != 429 && answer->status != 503 &&
+        bool is_unknown = answer->status == 502 || answer->status == 504;
+        if (!is_unknown && answer->status != 429 && answer->status != 503 &&
             answer->status != 507) {
             return ESK_EXIT_DONE;
         }
-        retry->is_in_doubt |= is_of_proxy;
+        retry->is_in_doubt |= is_unknown;
+        retry->session->is_unreachable = answer->status == 503;
         esk_retry_refusal(retry, &error);
         esk_wrap(&error, "the broker answered %d", answer->status);
         if (!esk_retry_pause(retry, error.text, answer->retry_after_s * 1000)) {

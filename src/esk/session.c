@@ -83,7 +83,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
     enum esk_err err =
         esk_json_document_parse(session->document, esk_buffer_slice(&answer->body), root, &error);
     bool is_object = err == ESK_OK && root->type == ESK_JSON_OBJECT;
-    session->is_unreachable = answer->status == 503;
+    session->is_unreachable = answer->status == 503 || answer->status == 504;
     if (answer->status / 100 != 2) {
         struct esk_slice text = esk_slice(NULL, 0);
         if (is_object) {

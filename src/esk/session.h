@@ -19,7 +19,7 @@ struct esk_session {
     struct esk_arguments *arguments;
     struct esk_settings settings;
     struct esk_http_tls tls;
-    struct esk_http_server server;
+    struct esk_http_servers servers;
     struct esk_http_client client;
     struct esk_json_document *document; /* the last answer; its values point into it */
     struct esk_buffer out;              /* output that is not written yet */

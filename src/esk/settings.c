@@ -96,27 +96,40 @@ static const char *server_of(const struct place *place) {
     return !server && place->kind == PROFILE ? default_server() : server;
 }
 
-static bool is_same_server(const char *a, const char *b) {
-    struct esk_http_server one;
-    struct esk_http_server other;
-    return esk_http_server_parse(&one, a, NULL) == ESK_OK &&
-           esk_http_server_parse(&other, b, NULL) == ESK_OK && one.is_secure == other.is_secure &&
-           strcasecmp(one.authority, other.authority) == 0;
+/* Whether each server of one list matches some server of the other. A key goes to any of those that
+ * were chosen, so it must be meant for them all. */
+static bool are_among(const char *chosen, const char *named,
+                      bool (*matches)(const struct esk_http_server *,
+                                      const struct esk_http_server *)) {
+    struct esk_http_servers some;
+    struct esk_http_servers all;
+    bool is_among = esk_http_servers_parse(&some, chosen, NULL) == ESK_OK &&
+                    esk_http_servers_parse(&all, named, NULL) == ESK_OK;
+    for (size_t i = 0; is_among && i < some.count; i++) {
+        is_among = false;
+        for (size_t k = 0; k < all.count; k++) {
+            is_among |= matches(&some.items[i], &all.items[k]);
+        }
+    }
+    return is_among;
 }
 
-/* Whether "HOST:PORT" is on the server's host, at that port (NULL: any). */
-static bool is_on_host(const char *address, const char *server, const char *port) {
-    struct esk_http_server one;
-    struct esk_http_server other;
-    return esk_http_server_parse(&one, address, NULL) == ESK_OK &&
-           esk_http_server_parse(&other, server, NULL) == ESK_OK &&
-           strcasecmp(one.host, other.host) == 0 && (!port || strcmp(one.port, port) == 0);
+static bool is_same_server(const struct esk_http_server *one, const struct esk_http_server *other) {
+    return one->is_secure == other->is_secure && strcasecmp(one->authority, other->authority) == 0;
+}
+
+static bool is_on_host(const struct esk_http_server *one, const struct esk_http_server *other) {
+    return strcasecmp(one->host, other->host) == 0;
+}
+
+static bool is_binary_door(const struct esk_http_server *one, const struct esk_http_server *other) {
+    return is_on_host(one, other) && strcmp(one->port, BINARY_PORT) == 0;
 }
 
 /* Whether what a place says counts for the server that was chosen. */
 static bool speaks_of_server(const struct choice *choice, const struct place *place) {
     const char *server = server_of(place);
-    return place->kind == OPTIONS || !server || is_same_server(server, choice->server);
+    return place->kind == OPTIONS || !server || are_among(choice->server, server, is_same_server);
 }
 
 /* The same for the binary server. An option that names another port of the server's host tells
@@ -131,8 +144,8 @@ static bool speaks_of_binary(const struct choice *choice, const struct place *pl
         (own && strcasecmp(own, choice->binary_server) == 0)) {
         return true;
     }
-    return is_on_host(choice->binary_server, server ? server : own,
-                      choice->binary_place->kind == OPTIONS ? NULL : BINARY_PORT);
+    return are_among(choice->binary_server, server ? server : own,
+                     choice->binary_place->kind == OPTIONS ? is_on_host : is_binary_door);
 }
 
 /* --- choosing --- */
@@ -151,8 +164,9 @@ static void choose_servers(struct choice *choice) {
         const char *address = place->values[ESK_SETTING_BINARY_SERVER];
         bool is_nearer = !choice->server_place || place <= choice->server_place;
         const char *server = place->values[ESK_SETTING_SERVER];
-        if (address && (is_nearer || (server && is_same_server(server, choice->server)) ||
-                        (!server && is_on_host(address, choice->server, NULL)))) {
+        if (address &&
+            (is_nearer || (server && are_among(choice->server, server, is_same_server)) ||
+             (!server && are_among(address, choice->server, is_on_host)))) {
             choice->binary_server = address;
             choice->binary_place = place;
         }

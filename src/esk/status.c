@@ -41,7 +41,7 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
     struct esk_json_value part;
     esk_buffer_format(out, "broker        esker %.*s at %s, up %s\nproduces      ",
                       (int)version.size, version.data ? (const char *)version.data : "",
-                      session->server.authority,
+                      session->client.server->authority,
                       esk_figure_duration(esk_json_field_number(root, "uptime_ms")).text);
     esk_session_colour(session, is_ready ? ESK_COLOUR_GOOD : ESK_COLOUR_BAD);
     esk_buffer_append_text(out, is_ready ? "accepted" : "refused");
@@ -91,7 +91,8 @@ static int ping(struct esk_session *session) {
     if (session->is_json) {
         esk_buffer_format(&session->out, "{\"round_trip_ms\":%.3f}\n", ms);
     } else {
-        esk_buffer_format(&session->out, "%s answered in %.2f ms\n", session->server.authority, ms);
+        esk_buffer_format(&session->out, "%s answered in %.2f ms\n",
+                          session->client.server->authority, ms);
     }
     return esk_session_flush(session);
 }
@@ -126,7 +127,7 @@ int esk_version_command(struct esk_session *session) {
     esk_buffer_append_text(&session->out, "esk " ESK_VERSION "\n");
     if (broker.data) {
         esk_buffer_format(&session->out, "esker %.*s at %s\n", (int)broker.size,
-                          (const char *)broker.data, session->server.authority);
+                          (const char *)broker.data, session->client.server->authority);
     }
     return esk_session_flush(session);
 }

@@ -119,7 +119,7 @@ static int tail_streams(struct eski_tailing *tailing, struct eski_consuming *con
         stream->partition = reading->partition;
         snprintf(stream->from, sizeof(stream->from), "%" PRIu64, reading->offset);
         esk_buffer_init(&stream->data);
-        esk_http_client_init(&stream->client, &tailing->session->server,
+        esk_http_client_init(&stream->client, tailing->session->client.server,
                              tailing->session->client.timeout_ms);
     }
     int code = tail(tailing, consuming);

@@ -140,7 +140,7 @@ bool eski_tail_open(struct eski_tailing *tailing, struct eski_tail_stream *strea
     char *path = esk_path("/topics/", tailing->topic, query);
     const struct esk_session *session = tailing->session;
     esk_http_client_fini(&stream->client);
-    esk_http_client_init(&stream->client, &session->server, session->client.timeout_ms);
+    esk_http_client_init(&stream->client, session->client.server, session->client.timeout_ms);
     enum esk_err err =
         esk_http_client_send(&stream->client, "GET", path, esk_slice(NULL, 0), &tailing->error);
     free(path);

@@ -142,17 +142,19 @@ static enum esk_err prepare(struct esk_session *session, struct esk_error *error
     const struct esk_identity *identity = &settings->identity;
     enum esk_err err = esk_settings_init(&session->settings, session->arguments, error);
     if (err == ESK_OK) {
-        err = esk_http_server_parse(&session->server, settings->server, error);
+        err = esk_http_servers_parse(&session->servers, settings->server, error);
         if (err != ESK_OK) {
             esk_wrap(error, "--server");
             return err;
         }
-        session->server.key = settings->identity.key;
     }
-    if (err == ESK_OK && session->server.is_secure) {
+    for (size_t i = 0; err == ESK_OK && i < session->servers.count; i++) {
+        session->servers.items[i].key = identity->key;
+        session->servers.items[i].tls = &session->tls;
+    }
+    if (err == ESK_OK && session->servers.items[0].is_secure) {
         err = esk_http_tls_init(&session->tls, identity->ca, identity->cert, identity->cert_key,
                                 identity->insecure, error);
-        session->server.tls = &session->tls;
     }
     return err;
 }
@@ -183,7 +185,7 @@ static int run_command(struct esk_session *session, esk_command_function *functi
     if (prepare(session, &error) != ESK_OK) {
         code = esk_complain(ESK_EXIT_USAGE, "%s", error.text);
     } else {
-        esk_http_client_init(&session->client, &session->server,
+        esk_http_client_init(&session->client, session->servers.items,
                              (uint32_t)session->settings.timeout_ms);
         session->document = esk_json_document_create();
         code = function(session);

@@ -38,7 +38,7 @@ pub enum ErrorKind {
     Protocol,
     /// No answer in time; a produce may have been written or not.
     Timeout,
-    /// The connection ended first; a produce may have been written or not.
+    /// The connection or the leader was lost; a produce may have been written or not.
     Lost,
     /// `in_flight_max` requests are out: take an answer, then submit again.
     Full,
@@ -58,6 +58,13 @@ const TOLD: [ErrorKind; 10] = [
     SequenceTooLow,
     Unavailable,
     NoSpace,
+];
+const ALSO_TOLD: [(&str, ErrorKind); 5] = [
+    ("try again", Unavailable),
+    ("not the leader", Unavailable),
+    ("too few replicas", Unavailable),
+    ("offset not available", Unavailable),
+    ("outcome unknown", Lost),
 ];
 const TEXT_BYTES_MAX: usize = 1024;
 
@@ -112,6 +119,11 @@ impl Error {
         self.kind
     }
 
+    /// Some partitions took their records of a produce, and others did not.
+    pub(super) fn is_in_part(&self) -> bool {
+        self.text.contains("some of the records were written")
+    }
+
     /// Of an error frame's payload.
     pub(super) fn told(payload: &[u8]) -> Self {
         let text = String::from_utf8_lossy(&payload[..payload.len().min(TEXT_BYTES_MAX)]);
@@ -119,7 +131,7 @@ impl Error {
             text.strip_prefix(phrase)
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ', ',']))
         };
-        let other = if begins("try again") { Unavailable } else { Broker };
+        let other = ALSO_TOLD.iter().find(|row| begins(row.0)).map_or(Broker, |row| row.1);
         TOLD.into_iter().find(|kind| begins(kind.phrase())).unwrap_or(other).with(&text)
     }
 

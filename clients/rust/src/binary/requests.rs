@@ -245,15 +245,16 @@ impl Requests {
             return self.end(place, Err(error));
         };
         let partition = records[0].0;
+        request.is_uncertain |= error.kind() == Lost || error.is_in_part();
         match error.kind() {
-            Throttled | Unavailable | NoSpace => {
+            Throttled | Unavailable | NoSpace | Lost => {
                 self.hold = Some(Instant::now() + options.pause(self.holds));
                 self.holds = self.holds.saturating_add(1);
                 self.is_settling = true;
             }
             SequenceGap if self.holds > 0 || request.refusals < REFUSALS_MAX => {
                 request.refusals += u32::from(self.holds == 0);
-                request.is_uncertain = false;
+                request.is_uncertain = error.is_in_part();
                 self.is_settling = true;
             }
             // Later ones were taken, and a batch of one partition is written whole or not at all.
