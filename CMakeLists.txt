@@ -70,7 +70,7 @@ esk_library(broker/consume  "broker/access" "")
 esk_library(broker/registry "broker/access" "")
 esk_library(broker/report   "broker/topics" "")
 esk_library(broker/browse   "broker/report;broker/consume;broker/offsets" "")
-esk_library(broker/lifecycle  "broker/report;broker/produce" "")
+esk_library(broker/lifecycle  "broker/report;broker/produce;broker/consume" "")
 esk_library(broker
     "broker/lifecycle;broker/browse;broker/progress;broker/consume;broker/registry" "")
 esk_library(server/connection  "broker;runtime" "uv;gnutls")

@@ -188,6 +188,12 @@ static enum esk_err make_lanes(struct job *job, const struct esk_census_topic *t
     if (browse->partition >= count) {
         return eski_unknown_partition(browse->topic, (uint64_t)browse->partition, &browse->error);
     }
+    for (int32_t p = 0; p < count; p++) {
+        if (topic->partitions[p].is_unreached &&
+            (browse->partition < 0 || browse->partition == p)) {
+            return eski_no_leader(&browse->error);
+        }
+    }
     int32_t preferred = browse->key.data
                             ? esk_partition_for_key(topic->config.partitioner, browse->key, count)
                             : -1;
@@ -281,7 +287,8 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     struct job *job = esk_alloc_zeroed(1, sizeof *job);
     job->home = shard;
     job->browse = browse;
-    job->census = (struct esk_census){.topic = browse->topic, .done = counted};
+    job->census =
+        (struct esk_census){.topic = browse->topic, .spans_cluster = true, .done = counted};
     job->consume = (struct esk_consume){.topic = browse->topic, .done = consumed};
     job->size_at_first = browse->records.size;
     browse->record_count = 0;

@@ -20,7 +20,7 @@ struct esk_gather_item {
     uint32_t bytes_max;
     int32_t leader_epoch; /* that the client takes for the current one; -1: any */
     /* In: an item with an error is not read. Out: ESK_ERR_OUT_OF_RANGE, _NOT_FOUND, _EPOCH_FENCED,
-     * _EPOCH_UNKNOWN, or that of a read. */
+     * _EPOCH_UNKNOWN, _NOT_LEADER, _OFFSET_NOT_AVAILABLE, or that of a read. */
     enum esk_err err;
     /* out; zero at first, as the rest */
     uint64_t start_offset;

@@ -105,7 +105,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     item->start_offset = read->start_offset;
     item->high_watermark = read->high_watermark;
     /* A read passes over what retention took meanwhile; this client is to hear of it. */
-    item->err = partition == NULL                   ? ESK_ERR_NOT_FOUND
+    item->err = partition == NULL                   ? eski_missing_partition(leg->owner)
                 : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
                                                     : err;
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_IO) {
@@ -145,14 +145,30 @@ static void start_read(struct esk_gather_item *item, struct esk_partition *parti
     leg->is_read_early = false;
 }
 
+static void end_confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
+    struct eski_gather_leg *leg = ESK_CONTAINER(confirmation, struct eski_gather_leg, confirmation);
+    leg->current->err = err == ESK_OK ? ESK_ERR_OUT_OF_RANGE : ESK_ERR_OFFSET_NOT_AVAILABLE;
+    leg->may_wait = leg->is_reading = false;
+    eski_post(leg->owner, &leg->mail, eski_gather_leg_run);
+}
+
+/* A client that is told "out of range" gives its place up. It may have come from a newer leader. */
+static void confirm_end(struct esk_gather_item *item, struct esk_partition *partition) {
+    struct eski_gather_leg *leg = item->leg;
+    leg->current = item;
+    leg->is_reading = true;
+    leg->confirmation.done = end_confirmed;
+    esk_partition_confirm(partition, &leg->confirmation);
+}
+
 static enum esk_err check_place(struct esk_gather_item *item,
                                 const struct esk_partition *partition) {
     if (partition == NULL) {
-        return ESK_ERR_NOT_FOUND;
+        return eski_missing_partition(item->leg->owner);
     }
     item->start_offset = esk_partition_start_offset(partition);
     item->high_watermark = esk_partition_end_offset(partition);
-    enum esk_err err = esk_partition_check_epoch(partition, item->leader_epoch);
+    enum esk_err err = eski_check_leader(item->leg->owner, partition, item->leader_epoch);
     if (err == ESK_OK &&
         (item->offset < item->start_offset || item->offset > item->high_watermark)) {
         return ESK_ERR_OUT_OF_RANGE;
@@ -164,6 +180,10 @@ static void look_at(struct esk_gather_item *item) {
     struct eski_gather_leg *leg = item->leg;
     struct esk_partition *partition = esk_shard_find(leg->owner->log, item->group_id);
     item->err = check_place(item, partition);
+    if (item->err == ESK_ERR_OUT_OF_RANGE && leg->owner->courier != NULL) {
+        confirm_end(item, partition);
+        return;
+    }
     if (item->err == ESK_OK && item->offset < item->high_watermark &&
         (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0)) {
         struct esk_gather_part part = {0};

@@ -5,6 +5,7 @@
 
 #include "broker/consume/gather.h"
 #include "broker/shards/broker_private.h"
+#include "partition/replicas.h"
 
 /* With its items it is the owner's from the start until `mail` has run `back` at home. */
 struct eski_gather_leg {
@@ -21,6 +22,7 @@ struct eski_gather_leg {
     bool is_read_early; /* and its done need not go on, since its caller does */
     struct esk_gather_item *current;
     struct esk_read read;
+    struct esk_confirmation confirmation; /* in the place of a read */
     struct esk_mail mail;
     void (*back)(struct esk_mail *mail);
     struct esk_mail recall; /* there and back, at most once */

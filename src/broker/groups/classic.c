@@ -56,7 +56,7 @@ static void stored(struct esk_submit *submit, enum esk_err err) {
 }
 
 static void store(struct driver *driver) {
-    struct esk_partition *log = eski_offsets_log(driver->shard, driver->group->partition);
+    int64_t time_ms = esk_tenure_time_ms(driver->shard, driver->group->partition);
     struct esk_buffer roster;
     esk_buffer_init(&roster);
     esk_classic_store_begin(&driver->machine, &roster);
@@ -64,19 +64,22 @@ static void store(struct driver *driver) {
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(ROSTER_BEFORE_DURABLE),
         .block = esk_offsets_roster_payload(eski_group_name(driver->group),
-                                            (uint32_t)driver->machine.generation,
-                                            esk_partition_time_ms(log), esk_buffer_slice(&roster)),
+                                            (uint32_t)driver->machine.generation, time_ms,
+                                            esk_buffer_slice(&roster)),
         .done = stored,
     };
     esk_buffer_fini(&roster);
     eski_operation_begin(driver->shard);
-    esk_partition_submit(log, &driver->submit);
+    esk_tenure_submit(driver->shard, driver->group->partition, &driver->submit);
 }
 
 /* Behind every step; the group may be gone afterwards. */
 static void attend(struct driver *driver) {
     const struct esk_classic *machine = &driver->machine;
     struct eski_group *group = driver->group;
+    if (!eski_group_is_ours(group)) {
+        return;
+    }
     if (esk_classic_wants_store(machine)) {
         store(driver);
     }
@@ -125,6 +128,15 @@ void eski_classic_destroy(struct eski_group *group) {
     esk_classic_fini(group->classic);
     free(driver_of(group));
     group->classic = NULL;
+}
+
+void eski_classic_abandon(struct eski_group *group) {
+    if (group->classic != NULL) {
+        eski_classic_stop(group);
+        if (!group->classic->is_storing) {
+            eski_classic_destroy(group);
+        }
+    }
 }
 
 void eski_classic_retire(struct eski_group *group) {

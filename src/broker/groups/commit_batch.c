@@ -5,6 +5,7 @@
 
 #include "base/mutation.h"
 #include "broker/groups/errand_private.h"
+#include "broker/groups/passing_private.h"
 #include "groups/consumer_protocol.h"
 
 #include <stdlib.h>
@@ -228,6 +229,10 @@ static void run_batch(struct eski_errand *errand) {
 }
 
 void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch) {
+    if (shard->courier != NULL && !batch->request.stays_here) {
+        eski_commit_pass_on(shard, batch);
+        return;
+    }
     struct commit_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->batch = batch;
     job->errand.request = &batch->request;

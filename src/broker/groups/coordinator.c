@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The coordinator of the groups in a shard's offset partitions: heartbeats and assignments are
  * answered from the state as it is; changes wait in the group's line. Deadlines are in memory:
- * after a start every member has the whole time-out again. One heap and one timer a shard, and a
+ * in a new tenure every member has the whole time-out again. One heap and one timer a shard, and a
  * heartbeat only moves its deadline later, so the timer fires once for the earliest, not for each.
  */
 #include "broker/groups/coordinator_private.h"
@@ -281,7 +281,7 @@ void eski_group_queue(struct eski_group *group, struct eski_member_job *job) {
 void eski_group_release_if_idle(struct eski_group *group) {
     const struct esk_consumer_group *state = eski_group_state(group);
     if (eski_group_is_idle(group) && (state == NULL || state->generation == 0)) {
-        ESK_ASSERT(group->watches.count == 0);
+        ESK_ASSERT(group->watches.count == 0 || !eski_group_is_ours(group));
         esk_map_remove(&group->coordinator->groups, eski_group_name(group));
         group_destroy(group);
     }
@@ -304,6 +304,10 @@ void eski_member_arrive(struct esk_mail *mail) {
     struct eski_member_job *job = ESK_CONTAINER(mail, struct eski_member_job, mail);
     struct esk_broker_shard *shard = job->coordinator;
     struct eski_group *group = eski_coordinated_group(shard, job->group);
+    if (!esk_tenure_holds(shard, job->partition)) {
+        eski_member_answer(job, ESK_ERR_NOT_LEADER);
+        return;
+    }
     if (job->act == ESKI_HEARTBEAT) {
         eski_member_answer(job, heartbeat(group, job));
         return;
@@ -342,12 +346,39 @@ static void look_at(void *context, const struct esk_consumer_group *state) {
     }
 }
 
-void eski_membership_serve(struct esk_broker_shard *shard) {
-    for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        if (shard->offsets[i] != NULL) {
-            esk_offsets_each(shard->offsets[i], look_at, shard);
+static void begin_tenure(struct esk_broker_shard *shard, uint32_t partition) {
+    esk_offsets_each(shard->offsets[partition], look_at, shard);
+}
+
+static bool end_tenure(struct esk_broker_shard *shard, uint32_t partition) {
+    struct esk_map *groups = &shard->coordinator->groups;
+    struct eski_group **idle = esk_alloc(groups->count * sizeof(struct eski_group *));
+    size_t count = 0;
+    size_t position = 0;
+    void *value;
+    bool is_over = true;
+    while (esk_map_next(groups, &position, NULL, &value)) {
+        struct eski_group *group = value;
+        if (group->partition != partition) {
+            continue;
+        }
+        drop_watches(group, NULL);
+        eski_classic_abandon(group);
+        if (eski_group_is_idle(group)) {
+            idle[count++] = group;
+        } else {
+            is_over = false;
         }
     }
+    while (count-- > 0) {
+        esk_map_remove(groups, eski_group_name(idle[count]));
+        group_destroy(idle[count]);
+    }
+    free(idle);
+    return is_over;
+}
+
+void eski_membership_serve(struct esk_broker_shard *shard) {
     eski_expiry_arm(shard->coordinator);
 }
 
@@ -400,6 +431,8 @@ void eski_membership_init(struct esk_broker_shard *shard) {
     esk_map_init(&coordinator->groups);
     esk_deadlines_init(&coordinator->deadlines);
     shard->coordinator = coordinator;
+    static const struct esk_tenant tenant = {begin_tenure, end_tenure};
+    esk_tenant_register(shard->broker, &tenant);
 }
 
 void eski_membership_stop(struct esk_broker_shard *shard) {

@@ -6,6 +6,7 @@
 #define ESK_BROKER_GROUPS_COORDINATOR_PRIVATE_H
 
 #include "broker/groups/membership_private.h"
+#include "broker/shards/tenure.h"
 
 #define ESKI_MS_NS UINT64_C(1000000)
 
@@ -73,6 +74,11 @@ static inline const struct esk_consumer_group *eski_group_state(const struct esk
                              eski_group_name(group));
 }
 
+/* False: its coordinator has moved, and what is left of it here only runs out. */
+static inline bool eski_group_is_ours(const struct eski_group *group) {
+    return esk_tenure_holds(group->coordinator->shard, group->partition);
+}
+
 /* group may be NULL. */
 static inline bool eski_has_classic_members(const struct eski_group *group) {
     return group != NULL && group->classic != NULL && esk_classic_is_occupied(group->classic);
@@ -126,6 +132,9 @@ void eski_classic_revive(struct eski_group *group);
 void eski_classic_stop(struct eski_group *group);
 void eski_classic_destroy(struct eski_group *group);
 void eski_classic_retire(struct eski_group *group);
+
+/* The tenure is over: who waits is answered, and the machine goes once no roster is on its way. */
+void eski_classic_abandon(struct eski_group *group);
 
 /* expiry.c */
 void eski_expiry_arm(struct eski_coordinator *coordinator);

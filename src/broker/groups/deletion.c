@@ -76,6 +76,9 @@ static void deleted(struct esk_submit *submit, enum esk_err err) {
 static enum esk_err check_deletion(const struct eski_group *group, struct eski_member_job *job) {
     const struct esk_broker_shard *shard = group->coordinator->shard;
     const struct esk_consumer_group *state = eski_group_state(group);
+    if (!eski_group_is_ours(group)) {
+        return ESK_ERR_NOT_LEADER;
+    }
     if (eski_group_ownership(shard, job->group, job->owner, job->admin) == ESKI_FOREIGN) {
         return eski_foreign_group(job->group, &job->error);
     }
@@ -119,6 +122,5 @@ void eski_group_delete_start(struct eski_group *group) {
         .block = esk_offsets_delete_payload(eski_group_name(group)),
         .done = deleted,
     };
-    esk_partition_submit(eski_offsets_log(group->coordinator->shard, group->partition),
-                         &deletion->submit);
+    esk_tenure_submit(group->coordinator->shard, group->partition, &deletion->submit);
 }

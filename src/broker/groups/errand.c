@@ -35,9 +35,29 @@ void eski_errand_return(struct eski_errand *errand, enum esk_err err) {
     eski_post(errand->home, &errand->mail, come_back);
 }
 
+static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
+    struct eski_errand *errand = ESK_CONTAINER(confirmation, struct eski_errand, confirmation);
+    errand->needs_confirmation = false;
+    if (err == ESK_OK) {
+        esk_post(&errand->coordinator->loop->executor, &errand->mail); /* it arrives again */
+    } else {
+        eski_errand_return(errand, ESK_ERR_NOT_LEADER);
+    }
+}
+
 static void arrive(struct esk_mail *mail) {
     struct eski_errand *errand = ESK_CONTAINER(mail, struct eski_errand, mail);
     struct esk_group_request *request = errand->request;
+    if (!esk_tenure_holds(errand->coordinator, errand->partition)) {
+        eski_errand_return(errand, ESK_ERR_NOT_LEADER);
+        return;
+    }
+    if (errand->needs_confirmation) {
+        errand->confirmation.done = confirmed;
+        esk_partition_confirm(eski_offsets_log(errand->coordinator, errand->partition),
+                              &errand->confirmation);
+        return;
+    }
     if (eski_membership_hold(errand->coordinator, request->group, mail)) {
         return;
     }

@@ -7,12 +7,14 @@
 
 #include "broker/groups/coordinator_private.h"
 #include "broker/groups/request.h"
+#include "partition/replicas.h"
 
 struct eski_errand {
     struct esk_group_request *request;
     /* In the coordinator's loop; ends, at once or later, in eski_errand_return. Runs again from its
      * start after eski_errand_secure said false. */
     void (*run)(struct eski_errand *errand);
+    bool needs_confirmation; /* a read: a majority first says that this is still the coordinator */
     /* Set by eski_errand_send. */
     struct esk_broker_shard *home;
     struct esk_broker_shard *coordinator;
@@ -21,6 +23,7 @@ struct eski_errand {
     enum esk_err err;
     struct esk_mail mail;
     struct eski_claim claim;
+    struct esk_confirmation confirmation;
 };
 
 /* Takes the errand, which begins an allocation. */

@@ -3,6 +3,7 @@
  * the group becomes the caller's if it is nobody's, and what the coordinator answered is given
  * names. */
 #include "broker/groups/coordinator_private.h"
+#include "broker/groups/passing_private.h"
 
 #include "model/limits.h"
 #include "model/names.h"
@@ -214,6 +215,13 @@ static void start_member_job(struct esk_broker_shard *shard, struct esk_member_o
     enum esk_err err = check(job);
     if (err != ESK_OK) {
         answer_at_home(job, err);
+        return;
+    }
+    if (shard->courier != NULL && !operation->stays_here) {
+        eski_operation_end(shard);
+        free(job->topics);
+        free(job);
+        eski_member_pass_on(shard, operation, act);
         return;
     }
     job->partition = esk_offsets_partition(job->group, shard->broker->options.offset_partitions);

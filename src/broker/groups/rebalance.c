@@ -72,7 +72,9 @@ static void check_jobs(struct rebalance *rebalance) {
         next = link->next;
         enum esk_err err = ESK_OK;
         bool pass = false;
-        if (job->act == ESKI_JOIN) {
+        if (!eski_group_is_ours(group)) {
+            err = ESK_ERR_NOT_LEADER;
+        } else if (job->act == ESKI_JOIN) {
             err = check_join(group, job);
             pass = job->claim_again;
             eski_group_hear(group, job);
@@ -267,9 +269,7 @@ static void computed(struct esk_mail *mail) {
         .late = late,
     };
     rebalance->payload = NULL;
-    esk_partition_submit(
-        esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + rebalance->group->partition),
-        &rebalance->submit);
+    esk_tenure_submit(shard, rebalance->group->partition, &rebalance->submit);
 }
 
 static void compute(struct esk_mail *mail) {

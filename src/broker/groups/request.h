@@ -14,11 +14,15 @@ struct esk_group_request {
     uint64_t owner; /* of the caller's key; 0: anonymous */
     bool admin;
     void (*done)(struct esk_group_request *request, enum esk_err err);
+    bool stays_here; /* ESK_ERR_NOT_LEADER where another node coordinates; else it is asked */
     struct esk_error error; /* out */
 };
 
 /* By this shard's copy of the catalogue. */
 bool esk_broker_group_is_foreign(const struct esk_broker_shard *shard,
                                  const struct esk_group_request *request);
+
+/* The node that coordinates a group, or whatever else has this name; 0: none for now. */
+uint32_t esk_broker_coordinator(const struct esk_broker_shard *shard, struct esk_slice name);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "broker/access/caller.h"
 #include "broker/groups/errand_private.h"
+#include "broker/groups/passing_private.h"
 #include "broker/shards/visits_private.h"
 #include "groups/consumer_protocol.h"
 
@@ -244,8 +245,13 @@ static void run_description(struct eski_errand *errand) {
 
 void esk_broker_group_describe(struct esk_broker_shard *shard,
                                struct esk_group_description *description) {
-    struct eski_errand *errand = esk_alloc_zeroed(1, sizeof(*errand));
     description->view = (struct esk_group_view){0};
+    if (shard->courier != NULL && !description->request.stays_here) {
+        eski_description_pass_on(shard, description);
+        return;
+    }
+    struct eski_errand *errand = esk_alloc_zeroed(1, sizeof(*errand));
+    errand->needs_confirmation = shard->courier != NULL && description->scope.offsets;
     errand->request = &description->request;
     errand->run = run_description;
     eski_errand_send(shard, errand);
@@ -276,15 +282,10 @@ static void list_stored(void *context, const struct esk_consumer_group *state) {
     list_group(context, esk_consumer_group_name(state), state);
 }
 
-static enum eski_visited list_next(struct eski_visits *visits, struct esk_broker_shard *shard) {
-    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
-    uint32_t partition = eski_next_offsets(shard, job->partition);
-    if (partition == shard->broker->options.offset_partitions) {
-        job->partition = 0;
-        return ESKI_VISIT_DONE;
-    }
-    job->shard = shard;
-    job->partition = partition + 1;
+void eski_listing_add(struct esk_broker_shard *shard, uint32_t partition,
+                      struct esk_group_listing *listing, struct esk_buffer *views) {
+    struct listing_job *job =
+        &(struct listing_job){.listing = listing, .shard = shard, .views = *views};
     esk_offsets_each(shard->offsets[partition], list_stored, job);
     size_t position = 0;
     void *value;
@@ -295,6 +296,20 @@ static enum eski_visited list_next(struct eski_visits *visits, struct esk_broker
             list_group(job, eski_group_name(group), NULL);
         }
     }
+    *views = job->views;
+}
+
+static enum eski_visited list_next(struct eski_visits *visits, struct esk_broker_shard *shard) {
+    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
+    uint32_t partition = eski_next_offsets(shard, job->partition);
+    if (partition == shard->broker->options.offset_partitions) {
+        job->partition = 0;
+        return ESKI_VISIT_DONE;
+    }
+    job->partition = partition + 1;
+    if (esk_tenure_holds(shard, partition)) {
+        eski_listing_add(shard, partition, job->listing, &job->views);
+    }
     return ESKI_VISIT_AGAIN;
 }
 
@@ -304,21 +319,29 @@ static int compare_views(const void *a, const void *b) {
     return strcmp(left->name, right->name);
 }
 
-static void end_list(struct eski_visits *visits) {
-    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
-    struct esk_group_listing *listing = job->listing;
-    listing->groups = (void *)job->views.data;
-    listing->count = job->views.size / sizeof(*listing->groups);
+void eski_listing_end(struct esk_group_listing *listing, struct esk_buffer views,
+                      enum esk_err err) {
+    listing->groups = (void *)views.data;
+    listing->count = views.size / sizeof(*listing->groups);
     if (listing->count > 1) {
         qsort(listing->groups, listing->count, sizeof(*listing->groups), compare_views);
     }
+    listing->done(listing, err);
+}
+
+static void end_list(struct eski_visits *visits) {
+    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
+    eski_listing_end(job->listing, job->views, ESK_OK);
     free(job);
-    listing->done(listing, ESK_OK);
 }
 
 void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing) {
-    struct listing_job *job = esk_alloc_zeroed(1, sizeof(*job));
     esk_arena_init(&listing->arena, 0);
+    if (shard->courier != NULL && !listing->stays_here) {
+        eski_listing_pass_on(shard, listing);
+        return;
+    }
+    struct listing_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->listing = listing;
     job->visits.home = shard;
     job->visits.visit = list_next;

@@ -3,6 +3,7 @@
 #include "broker/access/keys_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
+#include "broker/shards/ask.h"
 
 #include "base/assert.h"
 #include "broker/shards/leaders_private.h"
@@ -24,10 +25,12 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
         esk_list_init(&shard->changes);
         eski_memory_start(shard);
+        esk_asks_init(shard);
         eski_membership_init(shard);
         esk_catalogue_init(&shard->catalogue, ESK_FIRST_OFFSET_GROUP + options->offset_partitions);
         esk_keys_share(&shard->catalogue.keys, broker->usages);
     }
+    eski_asks_register(broker);
 }
 
 void eski_shards_destroy(struct esk_broker *broker) {
@@ -45,6 +48,8 @@ void eski_shards_destroy(struct esk_broker *broker) {
         }
         free(shard->offsets);
         eski_membership_fini(shard);
+        esk_asks_fini(shard);
+        free(shard->tenures);
         esk_metrics_destroy(shard->metrics);
         free(shard->journal_folder);
         eski_token_cache_destroy(shard->token_cache);

@@ -11,6 +11,7 @@
 #include "broker/produce/producers_private.h"
 #include "broker/report/history_private.h"
 #include "broker/report/scrape_private.h"
+#include "broker/shards/ask.h"
 #include "broker/shards/broker_private.h"
 #include "broker/topics/topics_private.h"
 
@@ -59,6 +60,7 @@ static void serve_run(struct esk_mail *mail) {
     }
     eski_cleaning_start(shard);
     eski_membership_serve(shard);
+    esk_tenures_start(shard);
     if (shard->index == 0) {
         eski_cluster_identify(shard, shard_told);
     } else {
@@ -199,6 +201,8 @@ static void drain_run(struct esk_mail *mail) {
     eski_history_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_membership_stop(shard);
+    esk_tenures_stop(shard);
+    esk_asks_stop(shard);
     esk_shard_end_waits(shard->log);
     atomic_fetch_add(&shard->broker->operations, shard->operations);
     atomic_fetch_add(&shard->broker->full, !esk_shard_has_space(shard->log));

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each shard goes through the list and answers for its own partitions; what needs the disk is under
- * way for a bounded number of them at a time. */
+ * way for a bounded number of them at a time. In a cluster each query is an ask. */
 #include "broker/offsets/queries.h"
 
+#include "broker/shards/ask.h"
 #include "broker/shards/visits_private.h"
 #include "partition/search.h"
 #include "partition/sequences.h"
@@ -25,13 +26,15 @@ struct share {
 
 struct round {
     struct eski_visits visits;
+    struct esk_ask_round asks;
     struct esk_offset_queries *queries;
     struct share shares[];
 };
 
 /* One that waits for the disk. */
 struct slow_query {
-    struct round *round;
+    struct round *round; /* or */
+    struct esk_ask *ask;
     struct esk_broker_shard *shard;
     struct esk_offset_query *query;
     union {
@@ -41,6 +44,11 @@ struct slow_query {
 };
 
 static void end_slow_query(struct slow_query *slow, enum esk_err err) {
+    if (slow->ask != NULL) {
+        esk_ask_return(slow->ask, err == ESK_ERR_NOT_FOUND ? ESK_ERR_NOT_LEADER : err);
+        free(slow);
+        return;
+    }
     struct share *share = &slow->round->shares[slow->shard->index];
     slow->query->err = err;
     share->under_way--;
@@ -72,16 +80,15 @@ static void trimmed(struct esk_submit *submit, enum esk_err err) {
     end_slow_query(slow, err);
 }
 
-static void begin_slow_query(struct round *round, struct esk_broker_shard *shard,
-                             struct esk_partition *partition, struct esk_offset_query *query) {
+static void begin_slow_query(struct slow_query begun, struct esk_partition *partition) {
     static const enum esk_search_kind searches[] = {
         [ESK_OFFSET_TIME] = ESK_SEARCH_TIME,
         [ESK_OFFSET_LARGEST_TIME] = ESK_SEARCH_LARGEST_TIME,
         [ESK_OFFSET_EPOCH_END] = ESK_SEARCH_EPOCH_END,
     };
     struct slow_query *slow = esk_alloc(sizeof(*slow));
-    *slow = (struct slow_query){.round = round, .shard = shard, .query = query};
-    round->shares[shard->index].under_way++;
+    struct esk_offset_query *query = begun.query;
+    *slow = begun;
     if (query->kind == ESK_OFFSET_TRIM) {
         uint64_t offset = query->value == -1 ? query->high_watermark : (uint64_t)query->value;
         query->offset = offset > query->start_offset ? offset : query->start_offset;
@@ -94,30 +101,38 @@ static void begin_slow_query(struct round *round, struct esk_broker_shard *shard
     }
 }
 
-static void begin_query(struct round *round, struct esk_broker_shard *shard,
-                        struct esk_offset_query *query) {
-    struct esk_partition *partition = esk_shard_find(shard->log, query->group_id);
-    struct share *share = &round->shares[shard->index];
+static void note_bounds(struct esk_offset_query *query, const struct esk_partition *partition) {
     struct esk_partition_figures figures;
-    query->err =
-        partition == NULL
-            ? ESK_ERR_NOT_FOUND
-            : esk_partition_check_epoch(partition, query->checks_epoch ? query->current_epoch : -1);
-    if (query->err != ESK_OK) {
-        return;
-    }
     esk_partition_figures(partition, &figures);
     query->start_offset = figures.start_offset;
     query->high_watermark = figures.high_watermark;
     query->is_found = true;
     query->offset = query->kind == ESK_OFFSET_START ? figures.start_offset : figures.high_watermark;
     query->leader_epoch = esk_partition_leader_epoch(partition);
+}
+
+static bool is_slow(enum esk_offset_kind kind) {
+    return kind != ESK_OFFSET_START && kind != ESK_OFFSET_END && kind != ESK_OFFSET_PRODUCERS;
+}
+
+static void begin_query(struct round *round, struct esk_broker_shard *shard,
+                        struct esk_offset_query *query) {
+    struct esk_partition *partition = esk_shard_find(shard->log, query->group_id);
+    struct share *share = &round->shares[shard->index];
+    query->err =
+        eski_check_leader(shard, partition, query->checks_epoch ? query->current_epoch : -1);
+    if (query->err != ESK_OK) {
+        return;
+    }
+    note_bounds(query, partition);
     if (query->kind == ESK_OFFSET_PRODUCERS) {
         esk_partition_numbered_views(partition, PRODUCERS_MAX - share->producers,
                                      &query->producers);
         share->producers += query->producers.size / sizeof(struct esk_numbered_view);
-    } else if (query->kind != ESK_OFFSET_START && query->kind != ESK_OFFSET_END) {
-        begin_slow_query(round, shard, partition, query);
+    } else if (is_slow(query->kind)) {
+        share->under_way++;
+        begin_slow_query((struct slow_query){.round = round, .shard = shard, .query = query},
+                         partition);
     }
 }
 
@@ -145,6 +160,75 @@ static void all_queried(struct eski_visits *visits) {
     queries->done(queries);
 }
 
+/* --- in a cluster --- */
+
+struct passed_query {
+    struct esk_ask ask;
+    struct esk_offset_query query;
+};
+
+static struct esk_offset_query *query_of(struct esk_ask *ask) {
+    return &ESK_CONTAINER(ask, struct passed_query, ask)->query;
+}
+
+static void carry_query(struct esk_parcel *parcel, struct esk_ask *ask) {
+    ESK_CARRY(parcel, query_of(ask)->kind);
+    ESK_CARRY(parcel, query_of(ask)->value);
+    esk_parcel_require(parcel, query_of(ask)->kind <= ESK_OFFSET_TRIM);
+}
+
+static void carry_finding(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_offset_query *query = query_of(ask);
+    ESK_CARRY(parcel, query->is_found);
+    ESK_CARRY(parcel, query->offset);
+    ESK_CARRY(parcel, query->timestamp_ms);
+    ESK_CARRY(parcel, query->leader_epoch);
+    ESK_CARRY(parcel, query->start_offset);
+    ESK_CARRY(parcel, query->high_watermark);
+}
+
+static void serve_query(struct esk_ask *ask, struct esk_partition *partition) {
+    struct esk_offset_query *query = query_of(ask);
+    query->timestamp_ms = -1;
+    note_bounds(query, partition);
+    if (is_slow(query->kind)) {
+        begin_slow_query((struct slow_query){.ask = ask, .shard = ask->server, .query = query},
+                         partition);
+    } else {
+        esk_ask_return(ask, ESK_OK);
+    }
+}
+
+const struct esk_ask_kind esk_offsets_ask = {
+    .number = ESK_ASK_OFFSETS,
+    .size = sizeof(struct passed_query),
+    .is_repeatable = true,
+    .takes_follower = true,
+    .ignores_catalogue = true,
+    .question = carry_query,
+    .answer = carry_finding,
+    .serve = serve_query,
+};
+
+static bool prepare_query(struct esk_ask_round *asks, size_t index, struct esk_ask *ask) {
+    *query_of(ask) = ESK_CONTAINER(asks, struct round, asks)->queries->items[index];
+    ask->group_id = query_of(ask)->group_id;
+    asks->width = is_slow(query_of(ask)->kind) ? UNDER_WAY_MAX : asks->width;
+    return ask->group_id != NO_GROUP;
+}
+
+static void collect_finding(struct esk_ask_round *asks, size_t index, struct esk_ask *ask,
+                            enum esk_err err) {
+    query_of(ask)->err = err == ESK_ERR_UNAVAILABLE ? ESK_ERR_NOT_LEADER : err;
+    ESK_CONTAINER(asks, struct round, asks)->queries->items[index] = *query_of(ask);
+}
+
+static void all_found(struct esk_ask_round *asks) {
+    all_queried(&ESK_CONTAINER(asks, struct round, asks)->visits);
+}
+
+/* --- the call --- */
+
 static enum esk_err find_group(const struct esk_broker_shard *shard,
                                struct esk_offset_query *query) {
     const struct esk_topic *topic = eski_serving_topic(shard, query->topic);
@@ -170,6 +254,15 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         query->err = query->err == ESK_OK ? find_group(shard, query) : query->err;
     }
     round->queries = queries;
+    if (shard->courier != NULL && !queries->stays_here) {
+        round->asks = (struct esk_ask_round){.kind = &esk_offsets_ask,
+                                             .count = queries->count,
+                                             .prepare = prepare_query,
+                                             .collect = collect_finding,
+                                             .done = all_found};
+        esk_broker_ask_round(shard, &round->asks);
+        return;
+    }
     round->visits = (struct eski_visits){.home = shard, .visit = query_some, .done = all_queried};
     eski_visits_start(&round->visits);
 }
@@ -190,6 +283,8 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
     case ESK_ERR_POLICY:
         return esk_fail(error, query->err,
                         "a topic whose cleanup_policy is compact alone cannot be trimmed");
+    case ESK_ERR_NOT_LEADER:
+        return eski_no_leader(error);
     default:
         return eski_explain(query->err, error);
     }

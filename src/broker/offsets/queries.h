@@ -44,6 +44,7 @@ struct esk_offset_queries {
     struct esk_offset_query *items;
     size_t count;
     void (*done)(struct esk_offset_queries *queries);
+    bool stays_here; /* ESK_ERR_NOT_LEADER for what another node leads; else that one is asked */
 };
 void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_queries *queries);
 
@@ -51,5 +52,7 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
 enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                                       const struct esk_offset_query *query,
                                       struct esk_error *error);
+
+extern const struct esk_ask_kind esk_offsets_ask;
 
 #endif

@@ -29,8 +29,8 @@ static void append_run(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
     struct esk_partition *partition =
         esk_shard_find(eski_owner(append->home->broker, append->group_id)->log, append->group_id);
-    if (partition == NULL) { /* deleted since it was looked up */
-        append->err = ESK_ERR_NOT_FOUND;
+    if (partition == NULL) {
+        append->err = eski_missing_partition(append->home);
         eski_post(append->home, mail, append_back);
         return;
     }

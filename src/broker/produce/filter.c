@@ -19,8 +19,8 @@ static void copy_record(struct esk_batch_builder *builder, struct esk_record *re
     free(headers);
 }
 
-void eski_sequenced_filter(struct eski_sequenced_part *part) {
-    struct esk_block *block = part->part->submit.block;
+void eski_sequenced_filter(struct esk_submit *submit, const struct esk_sequences *sequences) {
+    struct esk_block *block = submit->block;
     struct esk_slice batch = esk_slice(block->data, block->size);
     struct esk_batch_header header;
     struct esk_buffer scratch; /* not used: our own batches are not compressed */
@@ -34,12 +34,12 @@ void eski_sequenced_filter(struct eski_sequenced_part *part) {
     esk_batch_builder_begin(&builder, header.base_timestamp_ms,
                             block->size + ESK_SEQUENCE_TRAILER_BYTES);
     for (uint32_t i = 0; esk_record_next(&iterator, &record); i++) {
-        if (!part->sequences.items[i].duplicate) {
+        if (!sequences->items[i].duplicate) {
             builder.delta_ms = esk_record_timestamp_ms(&header, &record) - builder.timestamp_ms;
             copy_record(&builder, &record);
         }
     }
-    part->part->submit.block = esk_batch_builder_finish(&builder); /* not larger than before */
+    submit->block = esk_batch_builder_finish(&builder); /* not larger than before */
     esk_buffer_fini(&scratch);
     esk_block_release(block);
 }

@@ -32,15 +32,23 @@ static void finish_produce(struct eski_produce_job *job, enum esk_err err,
     produce->done(produce, err);
 }
 
-void esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error) {
-    struct esk_error whole;
-    if (!in_part) {
-        eski_explain(err, error);
-        return;
+static void note_part(bool in_part, struct esk_error *error) {
+    if (in_part) {
+        const struct esk_error whole = *error;
+        (void)esk_fail(error, whole.code, "%s: some of the records were written, some not",
+                       whole.code == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text);
     }
-    eski_explain(err, &whole);
-    (void)esk_fail(error, err, "%s: some of the records were written, some not",
-                   err == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text);
+}
+
+enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error) {
+    if (err == ESK_ERR_NOT_LEADER) {
+        eski_no_leader(error);
+        error->code = in_part ? ESK_ERR_OUTCOME_UNKNOWN : ESK_ERR_UNAVAILABLE;
+    } else {
+        eski_explain(err, error);
+    }
+    note_part(in_part && err != ESK_ERR_OUTCOME_UNKNOWN, error);
+    return error->code;
 }
 
 void eski_produce_refuse(struct eski_produce_job *job, enum esk_err err) {
@@ -108,10 +116,12 @@ static void answer(struct eski_produce_job *job) {
         const struct eski_produce_part *part = &job->parts[i];
         accepted_bytes += part->err == ESK_OK ? part->bytes : 0;
         in_part |= part->err == ESK_OK;
-        err = err == ESK_OK ? part->err : err;
+        err = esk_produce_graver(err, part->err);
     }
-    if (err != ESK_OK) {
-        esk_produce_explain(err, in_part, &produce->error);
+    if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
+        note_part(in_part, &produce->error);
+    } else if (err != ESK_OK) {
+        err = esk_produce_explain(err, in_part, &produce->error);
     } else if (job->is_array) {
         tell(produce);
     }
@@ -188,6 +198,10 @@ static void send(struct eski_produce_job *job) {
     }
     job->waiting = job->part_count;
     job->shown_waiting = job->part_count;
+    if (job->home->courier != NULL) {
+        eski_produce_pass_on(job);
+        return;
+    }
     for (uint32_t i = 0; i < job->part_count; i++) {
         struct eski_produce_part *part = &job->parts[i];
         if (part->owner == job->home) {

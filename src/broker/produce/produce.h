@@ -95,8 +95,12 @@ struct esk_produce_run {
 /* In advanced and after done: where the next records went, in the order in which they were put.
  * false: that was all, or nothing was written. Not of a request with a producer_id that failed. */
 bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *run);
-/* The text of a run's error; in_part: others of the records that it answers for were written. */
-void esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error);
+/* Which of two runs' errors speaks for both. */
+static inline enum esk_err esk_produce_graver(enum esk_err first, enum esk_err second) {
+    return first == ESK_OK || second == ESK_ERR_OUTCOME_UNKNOWN ? second : first;
+}
+/* What a client is told of a run's error; in_part: others of its records were written. */
+enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error);
 
 /* --- the operation --- */
 
@@ -104,7 +108,7 @@ void esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error
  * one batch per partition. With a producer_id each record is judged by its sequence, in order:
  * the next one is written, one of the last 128 is a duplicate; ESK_ERR_SEQUENCE_GAP or _TOO_LOW,
  * with texts that begin so. ESK_ERR_FORBIDDEN: the id is another owner's, or the owner has 10,000.
- */
+ * In a cluster each partition judges its own sequences, whatever the others find. */
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce);
 
 /* Right after esk_broker_produce: whether it is still being prepared, so that a later one would
@@ -112,5 +116,7 @@ void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *prod
 static inline bool esk_broker_produce_waits(const struct esk_produce *produce) {
     return produce->internal != NULL;
 }
+
+extern const struct esk_ask_kind esk_produce_ask;
 
 #endif

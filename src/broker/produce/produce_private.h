@@ -109,11 +109,19 @@ void eski_sequenced_init(struct eski_produce_job *job); /* when it is sealed. An
 void eski_sequenced_start(struct eski_produce_job *job);
 /* Where the next record of the part went, when all parts were written. */
 void eski_sequenced_tell(struct eski_produce_part *part, struct esk_produce_run *run);
+enum esk_err eski_sequences_judge(struct esk_sequences *sequences, uint32_t partition,
+                                  struct esk_error *error);
 
 /* --- filter.c --- */
 
 /* The records of a part's batch that are no duplicates, as a batch with room for its trailer; the
  * part's block is replaced. Any thread. */
-void eski_sequenced_filter(struct eski_sequenced_part *part);
+void eski_sequenced_filter(struct esk_submit *submit, const struct esk_sequences *sequences);
+#define ESKI_LOOP_FILTER_BYTES (256u << 10) /* copied in the loop; more in a helper */
+
+/* --- passing.c --- */
+
+/* In a cluster: takes each part to its leader, and ends it by eski_produce_part_written. */
+void eski_produce_pass_on(struct eski_produce_job *job);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/memory.h"
 
 struct esk_broker_shard;
 
@@ -28,8 +29,10 @@ struct esk_producer_list {
     size_t count;
     size_t partition; /* the caller's, 0 at first: up to where this producer's were passed on */
     struct esk_error error;
+    struct esk_arena arena; /* internal: holds what came from other nodes */
     void *internal;
 };
+/* What all nodes that answer know. */
 void esk_broker_producer_list(struct esk_broker_shard *shard, struct esk_producer_list *list);
 void esk_producer_list_fini(struct esk_producer_list *list); /* only after done */
 
@@ -43,5 +46,7 @@ struct esk_producer_removal {
 };
 void esk_broker_producer_remove(struct esk_broker_shard *shard,
                                 struct esk_producer_removal *removal);
+
+extern const struct esk_ask_kind esk_producers_ask;
 
 #endif

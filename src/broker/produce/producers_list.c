@@ -60,7 +60,7 @@ struct kept {
 
 /* --- on a helper --- */
 
-static int compare_entries(const void *a, const void *b) {
+int eski_producers_compare(const void *a, const void *b) {
     const struct esk_producer_entry *left = a;
     const struct esk_producer_entry *right = b;
     if (left->producer_id != NULL && right->producer_id != NULL) {
@@ -72,7 +72,7 @@ static int compare_entries(const void *a, const void *b) {
     return left->numeric_id < right->numeric_id ? -1 : left->numeric_id > right->numeric_id;
 }
 
-static int compare_partitions(const void *a, const void *b) {
+int eski_producer_partitions_compare(const void *a, const void *b) {
     const struct esk_producer_partition *left = a;
     const struct esk_producer_partition *right = b;
     int order = strcmp(left->topic, right->topic);
@@ -215,9 +215,9 @@ static void merge(struct esk_mail *mail) {
     }
     for (size_t i = 0; i < list->count; i++) {
         qsort((void *)list->producers[i].partitions, list->producers[i].partition_count,
-              sizeof(struct esk_producer_partition), compare_partitions);
+              sizeof(struct esk_producer_partition), eski_producer_partitions_compare);
     }
-    qsort(list->producers, list->count, sizeof(*list->producers), compare_entries);
+    qsort(list->producers, list->count, sizeof(*list->producers), eski_producers_compare);
     free(gathering->names);
     eski_post(gathering->home, mail, back);
 }
@@ -296,7 +296,7 @@ static void copy_topics(struct gathering *gathering) {
     }
 }
 
-void esk_broker_producer_list(struct esk_broker_shard *shard, struct esk_producer_list *list) {
+void eski_producers_list_here(struct esk_broker_shard *shard, struct esk_producer_list *list) {
     struct esk_broker *broker = shard->broker;
     struct gathering *gathering =
         esk_alloc_zeroed(1, sizeof(*gathering) + broker->shard_count * sizeof(struct share));
@@ -315,6 +315,11 @@ void esk_broker_producer_list(struct esk_broker_shard *shard, struct esk_produce
 
 void esk_producer_list_fini(struct esk_producer_list *list) {
     struct kept *kept = list->internal;
+    if (kept == NULL) { /* of several nodes */
+        esk_arena_fini(&list->arena);
+        free(list->producers);
+        return;
+    }
     for (size_t i = 0; i < list->count; i++) {
         free((char *)list->producers[i].producer_id);
     }

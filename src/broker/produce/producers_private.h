@@ -29,6 +29,12 @@ enum esk_err eski_producer_resolve(struct esk_broker_shard *shard, struct esk_sl
                                    struct esk_error *error);
 void eski_producer_use_start(struct eski_producer_use *use);
 
+/* producers_list.c: what this node's replicas know, and the orders of a list, for qsort. */
+struct esk_producer_list;
+void eski_producers_list_here(struct esk_broker_shard *shard, struct esk_producer_list *list);
+int eski_producers_compare(const void *a, const void *b);
+int eski_producer_partitions_compare(const void *a, const void *b);
+
 /* producers_idle.c: starts the timer that forgets; in shard 0's loop. */
 void eski_producers_start(struct esk_broker_shard *zero);
 /* The next round is to come at once: a producer was used after a long pause. Any shard's loop. */

@@ -10,8 +10,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define LOOP_FILTER_BYTES (256u << 10) /* copied in the loop; more in a helper */
-
 /* --- making one --- */
 
 static int compare_parts(const void *a, const void *b) {
@@ -112,11 +110,10 @@ static void give_turns_back(struct eski_sequenced_produce *sequenced) {
     eski_post(sequenced->job->home, &sequenced->mail, last_back);
 }
 
-static enum esk_err explain(const struct eski_sequenced_part *part,
-                            enum esk_sequence_verdict verdict) {
-    const struct esk_sequences *sequences = &part->sequences;
+enum esk_err eski_sequences_judge(struct esk_sequences *sequences, uint32_t partition,
+                                  struct esk_error *error) {
+    enum esk_sequence_verdict verdict = esk_sequences_judge(sequences);
     const struct esk_sequence *item = &sequences->items[sequences->failed];
-    struct esk_error *error = &part->sequenced->job->produce->error;
     switch (verdict) {
     case ESK_SEQUENCE_FITS:
         return ESK_OK;
@@ -125,14 +122,13 @@ static enum esk_err explain(const struct eski_sequenced_part *part,
                         "sequence gap: records[%" PRIu32 "].sequence is %" PRId64
                         ", partition %" PRIu32 " expects %" PRIu64
                         ": send the missing records first",
-                        item->record, item->sequence, part->part->partition, sequences->expected);
+                        item->record, item->sequence, partition, sequences->expected);
     case ESK_SEQUENCE_TOO_LOW:
-        return esk_fail(error, ESK_ERR_SEQUENCE_TOO_LOW,
-                        "sequence too low: records[%" PRIu32 "].sequence is %" PRId64
-                        ", partition %" PRIu32 " expects %" PRIu64
-                        " and knows at most the %d before it",
-                        item->record, item->sequence, part->part->partition, sequences->expected,
-                        ESK_SEQUENCE_WINDOW);
+        return esk_fail(
+            error, ESK_ERR_SEQUENCE_TOO_LOW,
+            "sequence too low: records[%" PRIu32 "].sequence is %" PRId64 ", partition %" PRIu32
+            " expects %" PRIu64 " and knows at most the %d before it",
+            item->record, item->sequence, partition, sequences->expected, ESK_SEQUENCE_WINDOW);
     case ESK_SEQUENCE_FULL:
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "too many producers: there is no memory for another one's sequences");
@@ -160,7 +156,7 @@ static void submit_run(struct esk_mail *mail) {
 
 static void filter_run(struct esk_mail *mail) {
     struct eski_sequenced_part *part = ESK_CONTAINER(mail, struct eski_sequenced_part, mail);
-    eski_sequenced_filter(part);
+    eski_sequenced_filter(&part->part->submit, &part->sequences);
     eski_post(part->part->owner, mail, submit_run);
 }
 
@@ -177,12 +173,12 @@ static void commit_run(struct esk_mail *mail) {
         return;
     }
     if (sequences->new_count < sequences->count) {
-        if (part->submit.block->size > LOOP_FILTER_BYTES) {
+        if (part->submit.block->size > ESKI_LOOP_FILTER_BYTES) {
             mail->run = filter_run;
             esk_post(part->owner->broker->helpers, mail);
             return;
         }
-        eski_sequenced_filter(sequenced);
+        eski_sequenced_filter(&part->submit, sequences);
     }
     submit_run(mail);
 }
@@ -215,7 +211,8 @@ static void walk_run(struct esk_mail *mail) {
 static void judge(struct eski_sequenced_produce *sequenced) {
     for (uint32_t i = sequenced->at; i < sequenced->end && sequenced->err == ESK_OK; i++) {
         struct eski_sequenced_part *part = &sequenced->parts[i];
-        sequenced->err = explain(part, esk_sequences_judge(&part->sequences));
+        sequenced->err = eski_sequences_judge(&part->sequences, part->part->partition,
+                                              &sequenced->job->produce->error);
         sequenced->told = sequenced->err != ESK_OK;
     }
     if (sequenced->err != ESK_OK) {
@@ -301,6 +298,11 @@ static void walk(struct eski_sequenced_produce *sequenced) {
 /* A later request could overtake one that goes through several shards. */
 static void start_walk(struct eski_sequenced_produce *sequenced) {
     struct eski_produce_job *job = sequenced->job;
+    if (job->home->courier != NULL) {
+        job->produce->internal = NULL;
+        eski_produce_pass_on(job);
+        return;
+    }
     bool several =
         sequenced->parts[0].part->owner != sequenced->parts[job->part_count - 1].part->owner;
     job->produce->internal = several ? job : NULL;

@@ -4,7 +4,9 @@
 #include "broker/report/census.h"
 
 #include "broker/access/caller.h"
+#include "broker/shards/place.h"
 #include "broker/shards/visits_private.h"
+#include "broker/topics/survey.h"
 
 #include <stdlib.h>
 
@@ -15,6 +17,7 @@ struct job {
     size_t count; /* of partitions */
     size_t next;
     struct eski_visits visits;
+    struct esk_survey leaders;
 };
 
 static enum eski_visited count_some(struct eski_visits *visits, struct esk_broker_shard *shard) {
@@ -57,6 +60,27 @@ static void all_counted(struct eski_visits *visits) {
         }
     }
     census->done(census);
+}
+
+static void leaders_surveyed(struct esk_survey *survey) {
+    struct job *job = ESK_CONTAINER(survey, struct job, leaders);
+    for (size_t i = 0; i < job->count; i++) {
+        struct esk_census_partition *row = &job->census->partitions[i];
+        row->figures = survey->rows[i].figures;
+        row->is_unreached = survey->rows[i].is_unreached;
+        row->leader = esk_broker_leader(job->visits.home, row->group_id);
+    }
+    free(survey->rows);
+    all_counted(&job->visits);
+}
+
+static void survey_leaders(struct job *job) {
+    struct esk_survey_row *rows = esk_alloc_zeroed(job->count, sizeof(*rows));
+    for (size_t i = 0; i < job->count; i++) {
+        rows[i].group_id = job->census->partitions[i].group_id;
+    }
+    job->leaders = (struct esk_survey){rows, job->count, leaders_surveyed};
+    esk_broker_survey_leaders(job->visits.home, &job->leaders);
 }
 
 /* Those that are asked for and may be seen; owned. */
@@ -107,7 +131,11 @@ void esk_broker_census(struct esk_broker_shard *shard, struct esk_census *census
     job->census = census;
     job->visits = (struct eski_visits){
         .home = shard, .visit = count_some, .done = all_counted, .one_by_one = true};
-    eski_visits_start(&job->visits);
+    if (census->spans_cluster && shard->courier != NULL) {
+        survey_leaders(job);
+    } else {
+        eski_visits_start(&job->visits);
+    }
 }
 
 void esk_census_fini(struct esk_census *census) {

@@ -20,7 +20,8 @@ struct esk_totals {
 struct esk_census_partition {
     uint64_t group_id;
     uint32_t partition;
-    uint32_t leader; /* node id, 0: unknown */
+    uint32_t leader;   /* node id, 0: unknown */
+    bool is_unreached; /* no replica answered */
     struct esk_partition_figures figures;
 };
 
@@ -35,6 +36,7 @@ struct esk_census_topic {
 struct esk_census {
     const struct esk_caller *caller; /* only topics that it may read; NULL: all */
     struct esk_slice topic;          /* only this one; size 0: all */
+    bool spans_cluster;              /* the leaders' figures; else those of this node's replicas */
     void (*done)(struct esk_census *census);
     /* out, until esk_census_fini */
     struct esk_census_topic *topics; /* by name */

@@ -52,7 +52,9 @@ struct esk_broker_shard {
     char *journal_folder;
     struct eski_token_cache *token_cache; /* authenticate.c; NULL at first */
     struct esk_metrics *metrics;
-    struct esk_mail mail; /* start and stop */
+    struct eski_asks *asks;
+    struct eski_tenures *tenures; /* one allocation */
+    struct esk_mail mail;         /* start and stop */
 };
 
 struct esk_broker {
@@ -130,6 +132,14 @@ static inline struct esk_topic *eski_serving_topic(const struct esk_broker_shard
 enum esk_err eski_unknown_topic(struct esk_slice name, struct esk_error *error);
 enum esk_err eski_unknown_partition(struct esk_slice topic, uint64_t partition,
                                     struct esk_error *error);
+/* Why a partition that was looked up is not here: deleted since, or perhaps on other nodes. */
+static inline enum esk_err eski_missing_partition(const struct esk_broker_shard *shard) {
+    return shard->courier == NULL ? ESK_ERR_NOT_FOUND : ESK_ERR_NOT_LEADER;
+}
+/* Whether a client that names this leader epoch, or -1, is served here. partition may be NULL. */
+enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
+                               const struct esk_partition *partition, int32_t epoch);
+enum esk_err eski_no_leader(struct esk_error *error); /* ESK_ERR_UNAVAILABLE */
 /* A clear text for errors that come without one. */
 enum esk_err eski_explain(enum esk_err err, struct esk_error *error);
 

@@ -2,8 +2,10 @@
 /* The broker as a struct: its options, the shards' views, request memory, shared error texts. */
 #include "broker/shards/broker_private.h"
 
+#include "broker/shards/place.h"
 #include "model/limits.h"
 #include "model/option_defaults.h"
+#include "partition/replicas.h"
 
 void esk_broker_options_init(struct esk_broker_options *options) {
     *options = (struct esk_broker_options){
@@ -72,6 +74,22 @@ enum esk_err eski_unknown_partition(struct esk_slice topic, uint64_t partition,
                                     struct esk_error *error) {
     return esk_fail(error, ESK_ERR_NOT_FOUND, "topic '%.*s' has no partition %llu", (int)topic.size,
                     (const char *)topic.data, (unsigned long long)partition);
+}
+
+enum esk_err eski_check_leader(const struct esk_broker_shard *shard,
+                               const struct esk_partition *partition, int32_t epoch) {
+    if (partition == NULL) {
+        return eski_missing_partition(shard);
+    }
+    if (shard->courier != NULL && esk_partition_leader(partition) != esk_broker_node(shard)) {
+        return ESK_ERR_NOT_LEADER;
+    }
+    return esk_partition_check_epoch(partition, epoch);
+}
+
+enum esk_err eski_no_leader(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                    "no leader took the request: too few brokers answer, or they are overloaded");
 }
 
 enum esk_err eski_explain(enum esk_err err, struct esk_error *error) {

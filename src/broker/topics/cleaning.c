@@ -2,9 +2,12 @@
 /* A pass in every shard, and the sum of what they did. */
 #include "broker/topics/cleaning.h"
 
+#include "broker/shards/ask.h"
 #include "broker/shards/visits_private.h"
 
 #include <stdlib.h>
+
+#define PASS_MS_MAX 3600000 /* that another node is waited for, while it lives */
 
 struct share {
     struct round *round;
@@ -90,10 +93,94 @@ static void start_round(struct esk_broker_shard *shard, struct esk_cleaning *cle
     eski_visits_start(&round->visits);
 }
 
+/* --- on every node --- */
+
+struct cleaning_ask {
+    struct esk_ask ask;
+    bool compacts;
+    struct esk_cleaning cleaning;
+};
+
+struct tour {
+    struct esk_ask_round nodes;
+    bool compacts;
+    struct esk_cleaning *cleaning;
+};
+
+static struct cleaning_ask *pass_of(struct esk_ask *ask) {
+    return ESK_CONTAINER(ask, struct cleaning_ask, ask);
+}
+
+static void carry_pass(struct esk_parcel *parcel, struct esk_ask *ask) {
+    ESK_CARRY(parcel, pass_of(ask)->compacts);
+}
+
+static void carry_sums(struct esk_parcel *parcel, struct esk_ask *ask) {
+    ESK_CARRY(parcel, pass_of(ask)->cleaning.segments);
+    ESK_CARRY(parcel, pass_of(ask)->cleaning.records_removed);
+    ESK_CARRY(parcel, pass_of(ask)->cleaning.bytes_freed);
+}
+
+static void node_cleaned(struct esk_cleaning *cleaning) {
+    esk_ask_return(&ESK_CONTAINER(cleaning, struct cleaning_ask, cleaning)->ask, ESK_OK);
+}
+
+static void serve_pass(struct esk_ask *ask, struct esk_partition *none) {
+    (void)none;
+    pass_of(ask)->cleaning.done = node_cleaned;
+    start_round(ask->server, &pass_of(ask)->cleaning, pass_of(ask)->compacts ? compact : retain);
+}
+
+const struct esk_ask_kind esk_cleaning_ask = {
+    .number = ESK_ASK_CLEANING,
+    .size = sizeof(struct cleaning_ask),
+    .question = carry_pass,
+    .answer = carry_sums,
+    .serve = serve_pass,
+};
+
+static bool prepare_pass(struct esk_ask_round *nodes, size_t index, struct esk_ask *ask) {
+    pass_of(ask)->compacts = ESK_CONTAINER(nodes, struct tour, nodes)->compacts;
+    ask->wait_ms = PASS_MS_MAX;
+    return esk_ask_choose_node(nodes, index, ask);
+}
+
+static void collect_sums(struct esk_ask_round *nodes, size_t index, struct esk_ask *ask,
+                         enum esk_err err) {
+    struct esk_cleaning *sums = ESK_CONTAINER(nodes, struct tour, nodes)->cleaning;
+    (void)index;
+    if (err == ESK_OK) {
+        sums->segments += pass_of(ask)->cleaning.segments;
+        sums->records_removed += pass_of(ask)->cleaning.records_removed;
+        sums->bytes_freed += pass_of(ask)->cleaning.bytes_freed;
+    }
+}
+
+static void end_tour(struct esk_ask_round *nodes) {
+    struct tour *tour = ESK_CONTAINER(nodes, struct tour, nodes);
+    struct esk_cleaning *cleaning = tour->cleaning;
+    free(tour);
+    cleaning->done(cleaning);
+}
+
+static void start_tour(struct esk_broker_shard *shard, struct esk_cleaning *cleaning,
+                       bool compacts) {
+    struct tour *tour = esk_alloc(sizeof(*tour));
+    *cleaning = (struct esk_cleaning){.done = cleaning->done};
+    tour->cleaning = cleaning;
+    tour->compacts = compacts;
+    tour->nodes = (struct esk_ask_round){.kind = &esk_cleaning_ask,
+                                         .count = ESK_NODES_MAX,
+                                         .prepare = prepare_pass,
+                                         .collect = collect_sums,
+                                         .done = end_tour};
+    esk_broker_ask_round(shard, &tour->nodes);
+}
+
 void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
-    start_round(shard, cleaning, retain);
+    start_tour(shard, cleaning, false);
 }
 
 void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
-    start_round(shard, cleaning, compact);
+    start_tour(shard, cleaning, true);
 }

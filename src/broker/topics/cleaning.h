@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Cleaning on demand: retention or compaction of everything, now. The background passes go on as
- * they are; what is asked for while one runs waits for one that begins afterwards. */
+ * they are; what is asked for while one runs waits for one that begins afterwards. In a
+ * cluster every node that answers makes its pass, and the figures are their sums. */
 #ifndef ESK_BROKER_TOPICS_CLEANING_H
 #define ESK_BROKER_TOPICS_CLEANING_H
 
@@ -17,5 +18,7 @@ struct esk_cleaning {
 };
 void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleaning *cleaning);
 void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning);
+
+extern const struct esk_ask_kind esk_cleaning_ask;
 
 #endif

@@ -69,9 +69,11 @@ static void end_description(struct esk_survey *survey) {
     struct description *description = ESK_CONTAINER(survey, struct description, survey);
     struct esk_topic_description *request = description->request;
     bool exists = survey->count > 0;
+    bool is_unreached = false;
     request->partitions = esk_alloc_zeroed(survey->count, sizeof(struct esk_partition_view));
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct esk_partition_figures *figures = &survey->rows[i].figures;
+        is_unreached |= survey->rows[i].is_unreached;
         exists &= survey->rows[i].is_found;
         request->partitions[i] = (struct esk_partition_view){
             .partition = i,
@@ -86,7 +88,9 @@ static void end_description(struct esk_survey *survey) {
         free(request->partitions);
         request->partitions = NULL;
     }
-    request->done(request, exists ? ESK_OK : eski_unknown_topic(request->name, &request->error));
+    request->done(request, exists         ? ESK_OK
+                           : is_unreached ? eski_no_leader(&request->error)
+                                          : eski_unknown_topic(request->name, &request->error));
 }
 
 void esk_broker_topic_describe(struct esk_broker_shard *shard,
@@ -104,5 +108,5 @@ void esk_broker_topic_describe(struct esk_broker_shard *shard,
     request->partitions = NULL;
     request->partition_count = view.partition_count;
     request->config = view.config;
-    esk_broker_survey(shard, &description->survey);
+    esk_broker_survey_leaders(shard, &description->survey);
 }

@@ -2,6 +2,7 @@
 /* Every shard goes through all rows and writes those of its own groups. */
 #include "broker/topics/survey.h"
 
+#include "broker/shards/ask.h"
 #include "broker/shards/visits_private.h"
 
 #include <stdlib.h>
@@ -45,4 +46,90 @@ void esk_broker_survey(struct esk_broker_shard *shard, struct esk_survey *survey
     job->survey = survey;
     job->visits = (struct eski_visits){.home = shard, .visit = survey_some, .done = end_survey};
     eski_visits_start(&job->visits);
+}
+
+/* --- in a cluster --- */
+
+struct figures_ask {
+    struct esk_ask ask;
+    struct esk_partition_figures figures;
+};
+
+struct leaders_job {
+    struct esk_ask_round round;
+    struct esk_survey *survey;
+};
+
+static struct esk_partition_figures *figures_of(struct esk_ask *ask) {
+    return &ESK_CONTAINER(ask, struct figures_ask, ask)->figures;
+}
+
+static struct esk_survey *survey_of(struct esk_ask_round *round) {
+    return ESK_CONTAINER(round, struct leaders_job, round)->survey;
+}
+
+static void carry_figures(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_partition_figures *figures = figures_of(ask);
+    ESK_CARRY(parcel, figures->start_offset);
+    ESK_CARRY(parcel, figures->high_watermark);
+    ESK_CARRY(parcel, figures->size_bytes);
+    ESK_CARRY(parcel, figures->segments);
+    ESK_CARRY(parcel, figures->records_in);
+    ESK_CARRY(parcel, figures->bytes_in);
+    ESK_CARRY(parcel, figures->records_out);
+    ESK_CARRY(parcel, figures->bytes_out);
+    ESK_CARRY(parcel, figures->role);
+    ESK_CARRY(parcel, figures->term);
+    ESK_CARRY(parcel, figures->last_index);
+    ESK_CARRY(parcel, figures->commit_index);
+    ESK_CARRY(parcel, figures->applied_index);
+}
+
+static void serve_figures(struct esk_ask *ask, struct esk_partition *partition) {
+    esk_partition_figures(partition, figures_of(ask));
+    esk_ask_return(ask, ESK_OK);
+}
+
+const struct esk_ask_kind esk_figures_ask = {
+    .number = ESK_ASK_FIGURES,
+    .size = sizeof(struct figures_ask),
+    .is_repeatable = true,
+    .takes_follower = true,
+    .ignores_catalogue = true,
+    .answer = carry_figures,
+    .serve = serve_figures,
+};
+
+static bool prepare_row(struct esk_ask_round *round, size_t index, struct esk_ask *ask) {
+    ask->group_id = survey_of(round)->rows[index].group_id;
+    return true;
+}
+
+static void collect_row(struct esk_ask_round *round, size_t index, struct esk_ask *ask,
+                        enum esk_err err) {
+    struct esk_survey_row *row = &survey_of(round)->rows[index];
+    row->is_found = err == ESK_OK;
+    row->is_unreached = err != ESK_OK && err != ESK_ERR_NOT_FOUND;
+    row->figures = *figures_of(ask);
+}
+
+static void end_leaders(struct esk_ask_round *round) {
+    struct esk_survey *survey = survey_of(round);
+    free(ESK_CONTAINER(round, struct leaders_job, round));
+    survey->done(survey);
+}
+
+void esk_broker_survey_leaders(struct esk_broker_shard *shard, struct esk_survey *survey) {
+    if (shard->courier == NULL) {
+        esk_broker_survey(shard, survey);
+        return;
+    }
+    struct leaders_job *job = esk_alloc(sizeof(*job));
+    job->survey = survey;
+    job->round = (struct esk_ask_round){.kind = &esk_figures_ask,
+                                        .count = survey->count,
+                                        .prepare = prepare_row,
+                                        .collect = collect_row,
+                                        .done = end_leaders};
+    esk_broker_ask_round(shard, &job->round);
 }

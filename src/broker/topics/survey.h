@@ -11,6 +11,7 @@ struct esk_broker_shard;
 struct esk_survey_row {
     uint64_t group_id;
     bool is_found;                        /* out; false: its topic was deleted meanwhile */
+    bool is_unreached;                    /* out: it is not found since no replica answered */
     struct esk_partition_figures figures; /* out */
 };
 
@@ -19,6 +20,11 @@ struct esk_survey {
     size_t count;
     void (*done)(struct esk_survey *survey);
 };
+/* Of this node's replicas. */
 void esk_broker_survey(struct esk_broker_shard *shard, struct esk_survey *survey);
+/* Of the leaders, wherever they are. */
+void esk_broker_survey_leaders(struct esk_broker_shard *shard, struct esk_survey *survey);
+
+extern const struct esk_ask_kind esk_figures_ask;
 
 #endif

@@ -77,7 +77,7 @@ static bool read_results(struct eski_es01_merge *merge, uint32_t record_count,
         ESK_ASSERT(found);
         is_known &= !run->is_out;
         if (run->err != ESK_OK) {
-            *err = run->err;
+            *err = esk_produce_graver(*err, run->err);
             continue;
         }
         const struct esk_es01_result result = {run->partition, run->offset, run->duplicate};
@@ -105,7 +105,7 @@ static void answer(struct eski_es01_merge *merge, struct esk_produce_run *run) {
                              frame->started_ns);
         } else {
             struct esk_error error;
-            esk_produce_explain(err, payload.size > 4, &error);
+            err = esk_produce_explain(err, payload.size > 4, &error);
             eski_es01_answer_error(client, frame->id, ESK_ES01_PRODUCE, err, error.text);
         }
         frame->client = NULL;

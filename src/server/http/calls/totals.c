@@ -31,6 +31,7 @@ static void clean_totals(struct esk_request *request) {
 static void count(struct totals_call *call, void (*done)(struct esk_census *census)) {
     call->request->clean = clean_totals;
     call->census.caller = &call->request->caller;
+    call->census.spans_cluster = true;
     call->census.done = done;
     esk_broker_census(call->request->broker, &call->census);
 }

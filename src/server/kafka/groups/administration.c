@@ -165,6 +165,7 @@ void esk_kafka_list_groups(struct esk_kafka_call *call) {
     own->call = call;
     own->listing.owner = call->caller->owner;
     own->listing.admin = call->caller->admin;
+    own->listing.stays_here = true;
     own->listing.done = listed;
     esk_broker_group_list(call->broker, &own->listing);
 }
@@ -205,6 +206,7 @@ void esk_kafka_delete_groups(struct esk_kafka_call *call) {
     own->call = call;
     own->operation.owner = call->caller->owner;
     own->operation.admin = call->caller->admin;
+    own->operation.stays_here = true;
     own->operation.done = deleted;
     delete_next(own);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* FindCoordinator: this broker, for every group that the key may use. */
-#include "broker/shards/place.h"
+/* FindCoordinator: the leader of the key's offset partition. */
 #include "server/kafka/groups/terms_private.h"
+#include "server/kafka/protocol/nodes.h"
 
 #define MANY_KEYS_VERSION 4
 
@@ -11,6 +11,8 @@ static struct esk_kafka_find_coordinator_response_coordinator
 find(struct esk_kafka_call *call, int8_t type, struct esk_slice key) {
     struct esk_kafka_find_coordinator_response_coordinator found = {
         .key = key, .node_id = -1, .host = esk_slice_text(""), .port = -1};
+    const struct esk_kafka_node *node =
+        esk_kafka_node(call->state, esk_broker_coordinator(call->broker, key));
     const struct esk_group_request request = eski_kafka_group_request(call, key, NULL);
     if (type == KEY_TRANSACTION) {
         found.error_code = ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
@@ -21,10 +23,13 @@ find(struct esk_kafka_call *call, int8_t type, struct esk_slice key) {
     } else if (esk_broker_group_is_foreign(call->broker, &request)) {
         found.error_code = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, NULL);
         found.error_message = esk_slice_text("the group belongs to another key");
+    } else if (node == NULL) {
+        found.error_code = eski_kafka_group_code(call, ESK_ERR_UNAVAILABLE, NULL);
+        found.error_message = esk_slice_text("its coordinator is being elected");
     } else {
-        found.node_id = (int32_t)esk_broker_node(call->broker);
-        found.host = esk_slice_text(call->session->host);
-        found.port = call->session->port;
+        found.node_id = node->id;
+        found.host = node->host;
+        found.port = node->port;
         found.error_message = esk_slice_text(call->version < MANY_KEYS_VERSION ? "NONE" : "");
     }
     return found;
@@ -33,6 +38,7 @@ find(struct esk_kafka_call *call, int8_t type, struct esk_slice key) {
 void esk_kafka_find_coordinator(struct esk_kafka_call *call) {
     const struct esk_kafka_find_coordinator_request *request = call->request;
     struct esk_kafka_find_coordinator_response response = {0};
+    call->state = (void *)esk_kafka_nodes(call);
     if (call->version < MANY_KEYS_VERSION) {
         struct esk_kafka_find_coordinator_response_coordinator one =
             find(call, request->key_type, request->key);

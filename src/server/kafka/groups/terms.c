@@ -7,8 +7,11 @@
 struct esk_group_request
 eski_kafka_group_request(const struct esk_kafka_call *call, struct esk_slice group,
                          void (*done)(struct esk_group_request *request, enum esk_err err)) {
-    return (struct esk_group_request){
-        .group = group, .owner = call->caller->owner, .admin = call->caller->admin, .done = done};
+    return (struct esk_group_request){.group = group,
+                                      .owner = call->caller->owner,
+                                      .admin = call->caller->admin,
+                                      .done = done,
+                                      .stays_here = true};
 }
 
 int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
@@ -31,7 +34,11 @@ int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
     case ESK_ERR_NO_SPACE:
     case ESK_ERR_AGAIN:
     case ESK_ERR_LIMIT:
+    case ESK_ERR_NO_QUORUM:
         return ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+    case ESK_ERR_NOT_LEADER:
+    case ESK_ERR_OUTCOME_UNKNOWN:
+        return ESK_KAFKA_ERR_NOT_COORDINATOR;
     default:
         return (int16_t)esk_err_kafka_code(err);
     }

@@ -6,6 +6,7 @@
 #include "broker/access/quotas.h"
 #include "broker/consume/gather.h"
 #include "server/connection/connection.h"
+#include "server/kafka/protocol/nodes.h"
 #include "server/kafka/records/fetch_session_private.h"
 #include "server/kafka/records/topic_private.h"
 #include "storage/loan.h"
@@ -14,6 +15,7 @@
 #define TIMESTAMP_VERSION 2 /* messages of magic 1 */
 #define BATCH_VERSION 4
 #define ZSTD_VERSION 10
+#define LEADER_VERSION 16 /* answers name a new leader */
 #define READ_COMMITTED 1
 #define COPIED_BYTES_MAX 512             /* cheaper than a piece of its own in the write */
 #define CONVERTED_BYTES_MAX (128u << 20) /* then the other partitions wait for the next Fetch */
@@ -97,6 +99,11 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
     };
     if (!is_read && row->code == ESK_KAFKA_ERR_NONE) {
         data.error_code = eski_kafka_partition_code(fetch->call, item->err);
+        if (fetch->call->version >= LEADER_VERSION) {
+            esk_kafka_name_leader(fetch->call, item->group_id, item->err,
+                                  &data.current_leader.leader_id,
+                                  &data.current_leader.leader_epoch);
+        }
     }
     return data;
 }
@@ -131,6 +138,9 @@ static void answer_fetch(struct esk_kafka_call *call) {
             esk_list_append(fetch->list.entries, &entry->link);
             sent_bytes += data->records.size;
             held_bytes += bytes_in_memory(&fetch->gather.items[i]);
+        }
+        if (data->current_leader.leader_id >= 0 && response.node_endpoints.count == 0) {
+            ESK_KAFKA_TELL_NODES(call, response.node_endpoints, node_id);
         }
         if (last == NULL || !is_same_topic(last, entry)) {
             topics[response.responses.count++] =

@@ -8,11 +8,14 @@
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
 #include "server/kafka/protocol/door.h"
+#include "server/kafka/protocol/nodes.h"
 #include "server/kafka/records/intake_private.h"
 #include "server/kafka/records/topic_private.h"
 
 #define LOOP_EFFORT (1280 * 1024)       /* a usual request at its largest: about 0.2 ms */
 #define INFLATED_BYTES_MAX (512u << 20) /* of a request: a second or two of the helper */
+
+#define LEADER_VERSION 10 /* answers name a new leader */
 
 struct part {
     struct part *next;
@@ -47,7 +50,7 @@ static void answer_produce(struct esk_kafka_call *call) {
 static void on_appended(struct esk_append *append, enum esk_err err) {
     const struct eski_intake *intake = &ESK_CONTAINER(append, struct part, append)->intake;
     struct produce *produce = intake->call->state;
-    if (err != ESK_ERR_NOT_FOUND) {
+    if (err != ESK_ERR_NOT_FOUND && err != ESK_ERR_NOT_LEADER) {
         intake->result->log_start_offset = (int64_t)append->start_offset;
     }
     if (err == ESK_OK) {
@@ -57,6 +60,13 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
         intake->result->error_message = esk_slice_text(esk_err_meaning(err));
         intake->result->log_append_time_ms = -1;
         produce->has_failure = true;
+    }
+    if (err != ESK_OK && intake->call->version >= LEADER_VERSION &&
+        esk_kafka_name_leader(intake->call, append->group_id, err,
+                              &intake->result->current_leader.leader_id,
+                              &intake->result->current_leader.leader_epoch) &&
+        produce->response.node_endpoints.count == 0) {
+        ESK_KAFKA_TELL_NODES(intake->call, produce->response.node_endpoints, node_id);
     }
     if (--produce->writing == 0) {
         answer_produce(intake->call);

@@ -7,21 +7,22 @@
 
 enum { ENDPOINT_OF_BROKERS = 1, ENDPOINT_OF_CONTROLLERS = 2 };
 
+int32_t eski_controller(struct esk_kafka_call *call) {
+    const struct esk_kafka_node *leader =
+        esk_kafka_node(esk_kafka_nodes(call), esk_broker_leader(call->broker, ESK_CATALOGUE_GROUP));
+    return leader != NULL ? leader->id : (int32_t)esk_broker_node(call->broker);
+}
+
 void esk_kafka_describe_cluster(struct esk_kafka_call *call) {
     const struct esk_kafka_describe_cluster_request *request = call->request;
-    const struct esk_kafka_describe_cluster_response_describe_cluster_broker self = {
-        .broker_id = (int32_t)esk_broker_node(call->broker),
-        .host = esk_slice_text(call->session->host),
-        .port = call->session->port,
-    };
     struct esk_kafka_describe_cluster_response response = {
         .endpoint_type = ENDPOINT_OF_BROKERS,
         .cluster_id = esk_slice_text(esk_broker_cluster_id(call->broker)),
-        .controller_id = self.broker_id,
-        .brokers = {&self, 1},
+        .controller_id = eski_controller(call),
         .cluster_authorized_operations =
             eski_cluster_operations(call, request->include_cluster_authorized_operations),
     };
+    ESK_KAFKA_TELL_NODES(call, response.brokers, broker_id);
     if (request->endpoint_type != ENDPOINT_OF_BROKERS) {
         const struct eski_outcome outcome =
             eski_outcome_refused(call,
@@ -66,7 +67,7 @@ static void answer_quorum(struct esk_survey *survey) {
     };
     const quorum_partition partition = {
         .error_message = esk_slice_text(""),
-        .leader_id = eski_replicas_of(call, ESK_CATALOGUE_GROUP).leader,
+        .leader_id = eski_controller(call),
         .leader_epoch = (int32_t)figures->term,
         .high_watermark = (int64_t)figures->commit_index,
         .current_voters = {&self, 1},

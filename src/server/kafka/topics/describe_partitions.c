@@ -14,8 +14,9 @@ typedef struct
     esk_kafka_describe_topic_partitions_response_describe_topic_partitions_response_partition
         page_partition;
 
-static void tell_page_topic(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
-                            page_topic *told) {
+static void tell_page_topic(const struct eski_topic_listing *listing,
+                            const struct eski_listed_topic *topic, page_topic *told) {
+    struct esk_kafka_call *call = listing->call;
     told->error_code = topic->code;
     told->name = topic->name;
     told->topic_id = topic->uuid;
@@ -23,13 +24,15 @@ static void tell_page_topic(struct esk_kafka_call *call, const struct eski_liste
         eski_topic_operations(call, topic->name, topic->code != ESK_KAFKA_ERR_INVALID_REQUEST);
     page_partition *partitions = ESKI_ITEMS(call, told->partitions, topic->count);
     for (uint32_t p = 0; p < topic->count; p++) {
-        const struct eski_replicas replicas = eski_replicas_of(call, topic->rows[p].group_id);
+        const struct eski_replicas replicas = eski_replicas_of(listing, &topic->rows[p]);
         partitions[p] = (page_partition){
+            .error_code = replicas.code,
             .partition_index = (int32_t)(topic->first + p),
             .leader_id = replicas.leader,
-            .leader_epoch = (int32_t)topic->rows[p].figures.term,
-            .replica_nodes = {replicas.nodes, replicas.count},
-            .isr_nodes = {replicas.nodes, replicas.count},
+            .leader_epoch = replicas.epoch,
+            .replica_nodes = {replicas.all.items, replicas.all.count},
+            .isr_nodes = {replicas.in_sync.items, replicas.in_sync.count},
+            .offline_replicas = {replicas.offline.items, replicas.offline.count},
         };
     }
 }
@@ -39,7 +42,7 @@ static void answer_page(struct eski_topic_listing *listing) {
     struct esk_kafka_describe_topic_partitions_response response = {.next_cursor = call->state};
     page_topic *topics = ESKI_ITEMS(call, response.topics, listing->count);
     for (int32_t t = 0; t < listing->count; t++) {
-        tell_page_topic(call, &listing->topics[t], &topics[t]);
+        tell_page_topic(listing, &listing->topics[t], &topics[t]);
     }
     esk_kafka_answer(call, &response);
 }

@@ -71,10 +71,14 @@ void eski_listing_add_uuid(struct eski_topic_listing *listing, struct esk_kafka_
 
 static void listing_surveyed(struct esk_survey *survey) {
     struct eski_topic_listing *listing = ESK_CONTAINER(survey, struct eski_topic_listing, survey);
+    const struct esk_broker_shard *shard = listing->call->broker;
+    listing->nodes = esk_kafka_nodes(listing->call);
     for (int32_t t = 0; t < listing->count; t++) {
         struct eski_listed_topic *topic = &listing->topics[t];
         for (uint32_t p = 0; p < topic->count; p++) {
-            if (!topic->rows[p].is_found) {
+            if (!topic->rows[p].is_found &&
+                (esk_broker_is_alone(shard) ||
+                 !esk_broker_group_exists(shard, topic->rows[p].group_id))) {
                 topic->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
                 topic->count = 0;
             }
@@ -106,11 +110,31 @@ void eski_listing_survey(struct eski_topic_listing *listing,
     esk_broker_survey(listing->call->broker, survey);
 }
 
-struct eski_replicas eski_replicas_of(struct esk_kafka_call *call, uint64_t group_id) {
-    const struct esk_place place = esk_broker_place(call->broker, group_id);
-    int32_t *nodes = esk_kafka_alloc(call, place.replicas.count, sizeof(*nodes));
-    for (uint32_t i = 0; i < place.replicas.count; i++) {
-        nodes[i] = (int32_t)place.replicas.nodes[i];
+struct eski_node_ids eski_node_ids(struct esk_kafka_call *call, const struct esk_node_set *set) {
+    int32_t *ids = esk_kafka_alloc(call, set->count, sizeof(*ids));
+    for (uint32_t i = 0; i < set->count; i++) {
+        ids[i] = (int32_t)set->nodes[i];
     }
-    return (struct eski_replicas){(int32_t)place.leader, (int32_t)place.replicas.count, nodes};
+    return (struct eski_node_ids){ids, (int32_t)set->count};
+}
+
+struct eski_replicas eski_replicas_of(const struct eski_topic_listing *listing,
+                                      const struct esk_survey_row *row) {
+    struct esk_kafka_call *call = listing->call;
+    const struct esk_place place = esk_broker_place(call->broker, row->group_id);
+    bool is_led = esk_kafka_node(listing->nodes, place.leader) != NULL;
+    struct esk_node_set offline = {0};
+    for (uint32_t i = 0; i < place.replicas.count; i++) {
+        if (esk_kafka_node(listing->nodes, place.replicas.nodes[i]) == NULL) {
+            offline.nodes[offline.count++] = place.replicas.nodes[i];
+        }
+    }
+    return (struct eski_replicas){
+        .code = is_led ? ESK_KAFKA_ERR_NONE : ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE,
+        .leader = is_led ? (int32_t)place.leader : -1,
+        .epoch = esk_broker_is_alone(call->broker) ? (int32_t)row->figures.term : place.epoch,
+        .all = eski_node_ids(call, &place.replicas),
+        .in_sync = eski_node_ids(call, &place.in_sync),
+        .offline = eski_node_ids(call, &offline),
+    };
 }

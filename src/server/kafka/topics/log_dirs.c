@@ -36,7 +36,8 @@ static told_topic tell_sizes(struct esk_kafka_call *call, const struct eski_list
     told_partition *partitions = esk_kafka_alloc(call, topic->count, sizeof(*partitions));
     told_topic told = {.name = topic->name, .partitions = {partitions, 0}};
     for (uint32_t p = 0; p < topic->count; p++) {
-        if (asked == NULL || esk_u64_map_get(asked, topic->rows[p].group_id) != NULL) {
+        if (topic->rows[p].is_found &&
+            (asked == NULL || esk_u64_map_get(asked, topic->rows[p].group_id) != NULL)) {
             partitions[told.partitions.count++] =
                 (told_partition){.partition_index = (int32_t)p,
                                  .partition_size = (int64_t)topic->rows[p].figures.size_bytes};

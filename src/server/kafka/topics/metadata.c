@@ -13,8 +13,9 @@ typedef struct esk_kafka_metadata_request_metadata_request_topic asked_topic;
 typedef struct esk_kafka_metadata_response_metadata_response_topic told_topic;
 typedef struct esk_kafka_metadata_response_metadata_response_partition told_partition;
 
-static void tell_topic(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
-                       told_topic *told) {
+static void tell_topic(const struct eski_topic_listing *listing,
+                       const struct eski_listed_topic *topic, told_topic *told) {
+    struct esk_kafka_call *call = listing->call;
     const struct esk_kafka_metadata_request *request = call->request;
     told->error_code = topic->code;
     told->name = topic->name;
@@ -25,13 +26,15 @@ static void tell_topic(struct esk_kafka_call *call, const struct eski_listed_top
                                   topic->code != ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED);
     told_partition *partitions = ESKI_ITEMS(call, told->partitions, topic->count);
     for (uint32_t p = 0; p < topic->count; p++) {
-        const struct eski_replicas replicas = eski_replicas_of(call, topic->rows[p].group_id);
+        const struct eski_replicas replicas = eski_replicas_of(listing, &topic->rows[p]);
         partitions[p] = (told_partition){
+            .error_code = replicas.code,
             .partition_index = (int32_t)p,
             .leader_id = replicas.leader,
-            .leader_epoch = (int32_t)topic->rows[p].figures.term,
-            .replica_nodes = {replicas.nodes, replicas.count},
-            .isr_nodes = {replicas.nodes, replicas.count},
+            .leader_epoch = replicas.epoch,
+            .replica_nodes = {replicas.all.items, replicas.all.count},
+            .isr_nodes = {replicas.in_sync.items, replicas.in_sync.count},
+            .offline_replicas = {replicas.offline.items, replicas.offline.count},
         };
     }
 }
@@ -39,21 +42,16 @@ static void tell_topic(struct esk_kafka_call *call, const struct eski_listed_top
 static void answer_metadata(struct eski_topic_listing *listing) {
     struct esk_kafka_call *call = listing->call;
     const struct esk_kafka_metadata_request *request = call->request;
-    const struct esk_kafka_metadata_response_metadata_response_broker self = {
-        .node_id = (int32_t)esk_broker_node(call->broker),
-        .host = esk_slice_text(call->session->host),
-        .port = call->session->port,
-    };
     struct esk_kafka_metadata_response response = {
-        .brokers = {&self, 1},
         .cluster_id = esk_slice_text(esk_broker_cluster_id(call->broker)),
-        .controller_id = self.node_id,
+        .controller_id = eski_controller(call),
         .cluster_authorized_operations =
             eski_cluster_operations(call, request->include_cluster_authorized_operations),
     };
+    ESK_KAFKA_TELL_NODES(call, response.brokers, node_id);
     told_topic *topics = ESKI_ITEMS(call, response.topics, listing->count);
     for (int32_t t = 0; t < listing->count; t++) {
-        tell_topic(call, &listing->topics[t], &topics[t]);
+        tell_topic(listing, &listing->topics[t], &topics[t]);
     }
     esk_kafka_answer(call, &response);
 }

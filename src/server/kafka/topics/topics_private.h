@@ -3,10 +3,10 @@
 #ifndef ESK_SERVER_KAFKA_TOPICS_TOPICS_PRIVATE_H
 #define ESK_SERVER_KAFKA_TOPICS_TOPICS_PRIVATE_H
 
-#include "broker/shards/place.h"
 #include "broker/topics/survey.h"
 #include "broker/topics/topics.h"
 #include "server/kafka/protocol/door.h"
+#include "server/kafka/protocol/nodes.h"
 #include "server/kafka/topics/handlers.h"
 
 /* Gives an array of a response `size` zeroed items; evaluates to them, writable. */
@@ -105,6 +105,7 @@ struct eski_topic_listing {
     struct eski_listed_topic *topics;
     int32_t count;
     /* internal */
+    const struct esk_kafka_nodes *nodes;
     struct esk_survey survey;
     void (*done)(struct eski_topic_listing *listing);
 };
@@ -118,12 +119,22 @@ void eski_listing_add_uuid(struct eski_topic_listing *listing, struct esk_kafka_
 void eski_listing_survey(struct eski_topic_listing *listing,
                          void (*done)(struct eski_topic_listing *listing));
 
-struct eski_replicas {
-    int32_t leader;
+struct eski_node_ids {
+    const int32_t *items;
     int32_t count;
-    const int32_t *nodes;
 };
-struct eski_replicas eski_replicas_of(struct esk_kafka_call *call, uint64_t group_id);
+struct eski_node_ids eski_node_ids(struct esk_kafka_call *call, const struct esk_node_set *set);
+
+struct eski_replicas {
+    int16_t code;
+    int32_t leader; /* -1: none */
+    int32_t epoch;
+    struct eski_node_ids all, in_sync, offline;
+};
+struct eski_replicas eski_replicas_of(const struct eski_topic_listing *listing,
+                                      const struct esk_survey_row *row);
+/* Any broker does a controller's work; tools show this one. */
+int32_t eski_controller(struct esk_kafka_call *call);
 
 /* Of a topic whose creation names no number. */
 static inline uint32_t eski_default_partitions(const struct esk_kafka_call *call) {

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Operations on groups in a cluster: an ask takes each to the coordinator, which runs the same
+ * operation with `stays_here`. A field that is added to an operation or a view gets a line in the
+ * function that carries it. */
+#ifndef ESK_BROKER_GROUPS_PASSING_PRIVATE_H
+#define ESK_BROKER_GROUPS_PASSING_PRIVATE_H
+
+#include "broker/groups/commit_batch.h"
+#include "broker/groups/membership_private.h"
+#include "broker/groups/views.h"
+#include "broker/shards/ask.h"
+
+extern const struct esk_ask_kind eski_commit_ask, eski_member_ask, eski_group_ask, eski_groups_ask;
+
+static inline uint64_t eski_coordinating_group(const struct esk_broker_shard *shard,
+                                               struct esk_slice name) {
+    return ESK_FIRST_OFFSET_GROUP +
+           esk_offsets_partition(name, shard->broker->options.offset_partitions);
+}
+
+/* passing.c */
+void eski_carry_group_request(struct esk_parcel *parcel, struct esk_group_request *request);
+void eski_commit_pass_on(struct esk_broker_shard *home, struct esk_commit_batch *batch);
+void eski_member_pass_on(struct esk_broker_shard *home, struct esk_member_operation *operation,
+                         enum eski_member_act act);
+
+/* passing_views.c */
+void eski_description_pass_on(struct esk_broker_shard *home,
+                              struct esk_group_description *description);
+void eski_listing_pass_on(struct esk_broker_shard *home, struct esk_group_listing *listing);
+
+/* views.c: appends the views of one offset partition's groups, which lie in the listing's arena;
+ * takes all views and ends the listing. */
+void eski_listing_add(struct esk_broker_shard *shard, uint32_t partition,
+                      struct esk_group_listing *listing, struct esk_buffer *views);
+void eski_listing_end(struct esk_group_listing *listing, struct esk_buffer views, enum esk_err err);
+
+#endif

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A produce in a cluster: each partition's batch is an ordered ask, also where this node leads,
+ * since it may stop to. The leader judges the sequences. The ask keeps the batch for another try.
+ */
+#include "broker/produce/produce_private.h"
+#include "broker/shards/ask.h"
+
+#include <stdlib.h>
+
+struct passed_batch {
+    struct esk_ask ask;
+    struct eski_produce_part *part; /* the asker's */
+    struct esk_block *block;
+    uint32_t size; /* of the batch: a submit may add a trailer to the block */
+    uint32_t partition;
+    struct esk_sequences sequences; /* count 0: no producer id */
+    bool was_submitted;
+    struct esk_submit submit;
+    struct esk_mail mail;
+};
+
+static struct passed_batch *batch_of(struct esk_ask *ask) {
+    return ESK_CONTAINER(ask, struct passed_batch, ask);
+}
+
+static struct esk_block *copy_with_room(struct esk_slice batch) {
+    struct esk_block *block = esk_block_create((uint32_t)batch.size + ESK_SEQUENCE_TRAILER_BYTES);
+    memcpy(block->data, batch.data, batch.size);
+    block->size = (uint32_t)batch.size;
+    return block;
+}
+
+/* --- between nodes --- */
+
+static void carry_batch(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct passed_batch *batch = batch_of(ask);
+    struct esk_sequences *sequences = &batch->sequences;
+    struct esk_slice bytes = esk_slice(batch->block ? batch->block->data : NULL, batch->size);
+    struct esk_batch_header header;
+    esk_carry_view(parcel, &bytes);
+    ESK_CARRY(parcel, batch->partition);
+    ESK_CARRY(parcel, sequences->producer_id);
+    ESK_CARRY_ARRAY(parcel, sequences->items, sequences->count);
+    for (uint32_t i = 0; i < sequences->count; i++) {
+        ESK_CARRY(parcel, sequences->items[i].sequence);
+        ESK_CARRY(parcel, sequences->items[i].record);
+        esk_parcel_require(parcel, sequences->items[i].sequence >= 0);
+    }
+    if (!esk_parcel_unpacks(parcel)) {
+        return;
+    }
+    bool is_sound = bytes.size <= ESK_ENTRY_BYTES_MAX - ESK_SEQUENCE_TRAILER_BYTES &&
+                    esk_batch_parse(bytes, &header, NULL) == ESK_OK &&
+                    header.size_bytes == bytes.size && header.record_count > 0 &&
+                    (sequences->count == 0 || sequences->count == (uint32_t)header.record_count);
+    if (esk_parcel_require(parcel, is_sound)) {
+        batch->block = copy_with_room(bytes);
+        batch->size = batch->block->size;
+    }
+}
+
+static void carry_offsets(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct passed_batch *batch = batch_of(ask);
+    ESK_CARRY(parcel, batch->submit.base_offset);
+    for (uint32_t i = 0; i < batch->sequences.count; i++) {
+        struct esk_sequence *item = &batch->sequences.items[i];
+        ESK_CARRY(parcel, item->duplicate);
+        ESK_CARRY(parcel, item->here);
+        ESK_CARRY(parcel, item->offset);
+    }
+}
+
+static void release_batch(struct esk_ask *ask) {
+    esk_block_release(batch_of(ask)->block);
+}
+
+/* --- at the leader --- */
+
+static void batch_written(struct esk_submit *submit, enum esk_err err) {
+    esk_ask_return(&ESK_CONTAINER(submit, struct passed_batch, submit)->ask, err);
+}
+
+static struct esk_block *block_to_submit(struct passed_batch *batch) {
+    bool is_used = batch->was_submitted;
+    batch->was_submitted = true;
+    return is_used ? copy_with_room(esk_slice(batch->block->data, batch->size))
+                   : esk_block_retain(batch->block);
+}
+
+static void submit_new_records(struct esk_mail *mail) {
+    struct passed_batch *batch = ESK_CONTAINER(mail, struct passed_batch, mail);
+    if (esk_sequences_are_void(&batch->sequences)) {
+        esk_sequences_release(&batch->sequences);
+        esk_block_release(batch->submit.block);
+        esk_ask_return(&batch->ask, ESK_ERR_NOT_LEADER);
+        return;
+    }
+    batch->submit.kind = ESK_ENTRY_PRODUCER;
+    batch->submit.strict = true;
+    batch->submit.sequences = &batch->sequences;
+    batch->submit.record_count = batch->sequences.new_count;
+    esk_partition_submit(batch->sequences.partition, &batch->submit);
+}
+
+static void filter_on_helper(struct esk_mail *mail) {
+    struct passed_batch *batch = ESK_CONTAINER(mail, struct passed_batch, mail);
+    eski_sequenced_filter(&batch->submit, &batch->sequences);
+    eski_post(batch->ask.server, mail, submit_new_records);
+}
+
+static void turn_taken(struct esk_sequences *sequences, enum esk_err err) {
+    struct passed_batch *batch = ESK_CONTAINER(sequences, struct passed_batch, sequences);
+    if (err != ESK_OK) {
+        esk_ask_return(&batch->ask, ESK_ERR_NOT_LEADER);
+        return;
+    }
+    err = esk_sequences_are_void(sequences)
+              ? ESK_ERR_NOT_LEADER
+              : eski_sequences_judge(sequences, batch->partition, &batch->ask.error);
+    if (err != ESK_OK) {
+        esk_sequences_release(sequences);
+        esk_ask_return(&batch->ask, err);
+        return;
+    }
+    if (sequences->new_count == 0) {
+        esk_sequences_await(sequences, &batch->submit);
+        return;
+    }
+    batch->submit.block = block_to_submit(batch);
+    if (sequences->new_count < sequences->count) {
+        if (batch->size > ESKI_LOOP_FILTER_BYTES) {
+            batch->mail.run = filter_on_helper;
+            esk_post(batch->ask.server->broker->helpers, &batch->mail);
+            return;
+        }
+        eski_sequenced_filter(&batch->submit, sequences);
+    }
+    submit_new_records(&batch->mail);
+}
+
+static void serve_batch(struct esk_ask *ask, struct esk_partition *partition) {
+    struct passed_batch *batch = batch_of(ask);
+    struct esk_sequences *sequences = &batch->sequences;
+    batch->submit = (struct esk_submit){.kind = ESK_ENTRY_BATCH, .done = batch_written};
+    if (sequences->count == 0) {
+        batch->submit.block = block_to_submit(batch);
+        batch->submit.record_count = esk_load_u32(batch->block->data + ESK_BATCH_AT_RECORD_COUNT);
+        esk_partition_submit(partition, &batch->submit);
+        return;
+    }
+    if (esk_producer_by_id(&ask->server->catalogue.producers, sequences->producer_id) == NULL) {
+        esk_ask_return(ask, ESK_ERR_NOT_LEADER); /* not known here yet, or being forgotten */
+        return;
+    }
+    *sequences = (struct esk_sequences){.producer_id = sequences->producer_id,
+                                        .items = sequences->items,
+                                        .count = sequences->count,
+                                        .taken = turn_taken};
+    if (esk_sequences_take(partition, sequences)) {
+        turn_taken(sequences, ESK_OK);
+    }
+}
+
+const struct esk_ask_kind esk_produce_ask = {
+    .number = ESK_ASK_PRODUCE,
+    .size = sizeof(struct passed_batch),
+    .is_ordered = true,
+    .ignores_catalogue = true,
+    .question = carry_batch,
+    .answer = carry_offsets,
+    .serve = serve_batch,
+    .clean = release_batch,
+};
+
+/* --- at home --- */
+
+static void batch_back(struct esk_ask *ask, enum esk_err err) {
+    struct passed_batch *batch = batch_of(ask);
+    struct eski_produce_part *part = batch->part;
+    if (err == ESK_ERR_SEQUENCE_GAP || err == ESK_ERR_SEQUENCE_TOO_LOW) {
+        part->job->sequenced->err = err;
+        part->job->produce->error = ask->error;
+    }
+    part->submit.base_offset = batch->submit.base_offset;
+    release_batch(ask);
+    free(batch);
+    eski_produce_part_written(&part->submit, err == ESK_ERR_UNAVAILABLE ? ESK_ERR_NOT_LEADER : err);
+}
+
+void eski_produce_pass_on(struct eski_produce_job *job) {
+    job->waiting = job->part_count;
+    for (uint32_t i = 0; i < job->part_count; i++) {
+        struct eski_produce_part *part = &job->parts[i];
+        struct passed_batch *batch = esk_alloc_zeroed(1, sizeof(*batch));
+        batch->ask.kind = &esk_produce_ask;
+        batch->ask.group_id = esk_partition_group(&job->groups, part->partition);
+        batch->ask.done = batch_back;
+        batch->part = part;
+        batch->partition = part->partition;
+        batch->block = part->submit.block;
+        batch->size = batch->block->size;
+        if (part->sequenced != NULL) {
+            batch->sequences = part->sequenced->sequences;
+            batch->sequences.producer_id = job->sequenced->producer_id;
+        }
+        part->submit.block = NULL;
+        part->owner = job->home;
+        esk_broker_ask(job->home, &batch->ask);
+    }
+}

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The list of producers in a cluster: each node's own, merged on a helper. Of a partition's
+ * replicas the one with the highest sequence counts. */
+#include "broker/produce/producers.h"
+#include "broker/produce/producers_private.h"
+#include "broker/shards/ask.h"
+
+#include <stdlib.h>
+
+struct list_ask {
+    struct esk_ask ask;
+    struct esk_producer_list list; /* the server's */
+    struct esk_slice packed;       /* out: so that no loop but the server's walks it */
+};
+
+struct merging {
+    struct esk_ask_round nodes;
+    struct esk_producer_list *list;
+    struct esk_arena arenas[ESK_NODES_MAX];
+    struct esk_slice packed[ESK_NODES_MAX];
+    struct esk_mail mail;
+};
+
+static void carry_producer(struct esk_parcel *parcel, struct esk_producer_entry *entry) {
+    if (esk_carry_number(parcel, entry->producer_id != NULL) != 0) {
+        esk_carry_text(parcel, &entry->producer_id);
+    }
+    ESK_CARRY(parcel, entry->numeric_id);
+    ESK_CARRY(parcel, entry->owner);
+    ESK_CARRY(parcel, entry->last_used_ms);
+    ESK_CARRY_ARRAY(parcel, entry->partitions, entry->partition_count);
+    for (size_t i = 0; i < entry->partition_count; i++) {
+        struct esk_producer_partition *partition = (void *)&entry->partitions[i];
+        esk_carry_text(parcel, &partition->topic);
+        ESK_CARRY(parcel, partition->partition);
+        ESK_CARRY(parcel, partition->last_sequence);
+    }
+}
+
+/* --- one node --- */
+
+static void carry_packed(struct esk_parcel *parcel, struct esk_ask *ask) {
+    esk_carry_bytes(parcel, &ESK_CONTAINER(ask, struct list_ask, ask)->packed);
+}
+
+static void node_listed(struct esk_producer_list *list, enum esk_err err) {
+    struct list_ask *own = ESK_CONTAINER(list, struct list_ask, list);
+    struct esk_buffer bytes = {0};
+    struct esk_parcel parcel = {.out = &bytes};
+    for (size_t i = 0; i < list->count; i++) {
+        carry_producer(&parcel, &list->producers[i]);
+    }
+    own->packed = esk_arena_copy(own->ask.arena, esk_buffer_slice(&bytes));
+    esk_buffer_fini(&bytes);
+    esk_producer_list_fini(list);
+    esk_ask_return(&own->ask, err);
+}
+
+static void serve_list(struct esk_ask *ask, struct esk_partition *none) {
+    struct esk_producer_list *list = &ESK_CONTAINER(ask, struct list_ask, ask)->list;
+    (void)none;
+    list->done = node_listed;
+    eski_producers_list_here(ask->server, list);
+}
+
+const struct esk_ask_kind esk_producers_ask = {
+    .number = ESK_ASK_PRODUCERS,
+    .size = sizeof(struct list_ask),
+    .is_repeatable = true,
+    .answer = carry_packed,
+    .serve = serve_list,
+};
+
+/* --- all of them --- */
+
+static void absorb(struct esk_producer_entry *entry, const struct esk_producer_entry *other,
+                   struct esk_arena *arena) {
+    size_t count = entry->partition_count + other->partition_count;
+    struct esk_producer_partition *all = esk_arena_alloc_array(arena, count, sizeof(*all));
+    memcpy(all, entry->partitions, entry->partition_count * sizeof(*all));
+    memcpy(all + entry->partition_count, other->partitions, other->partition_count * sizeof(*all));
+    qsort(all, count, sizeof(*all), eski_producer_partitions_compare);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (kept == 0 || eski_producer_partitions_compare(&all[kept - 1], &all[i]) != 0) {
+            all[kept++] = all[i];
+        } else if (all[i].last_sequence > all[kept - 1].last_sequence) {
+            all[kept - 1] = all[i];
+        }
+    }
+    if (other->last_used_ms > entry->last_used_ms) {
+        *entry = *other;
+    }
+    entry->partitions = all;
+    entry->partition_count = kept;
+}
+
+static void merged(struct esk_mail *mail) {
+    struct merging *merging = ESK_CONTAINER(mail, struct merging, mail);
+    struct esk_producer_list *list = merging->list;
+    eski_operation_end(merging->nodes.home);
+    free(merging);
+    list->done(list, ESK_OK);
+}
+
+static void merge_on_helper(struct esk_mail *mail) {
+    struct merging *merging = ESK_CONTAINER(mail, struct merging, mail);
+    struct esk_producer_list *list = merging->list;
+    struct esk_buffer entries = {0};
+    esk_buffer_grow(&entries, sizeof(*list->producers));
+    for (size_t n = 0; n < ESK_NODES_MAX; n++) {
+        struct esk_parcel parcel = {.in = esk_reader(merging->packed[n]), .arena = &list->arena};
+        while (esk_reader_left(&parcel.in) > 0) {
+            struct esk_producer_entry entry = {0};
+            carry_producer(&parcel, &entry);
+            esk_buffer_append(&entries, &entry, parcel.in.failed ? 0 : sizeof(entry));
+        }
+        esk_arena_fini(&merging->arenas[n]);
+    }
+    struct esk_producer_entry *all = list->producers = (void *)entries.data;
+    size_t count = entries.size / sizeof(*all);
+    qsort(all, count, sizeof(*all), eski_producers_compare);
+    for (size_t i = 0; i < count; i++) {
+        if (list->count > 0 && eski_producers_compare(&all[list->count - 1], &all[i]) == 0) {
+            absorb(&all[list->count - 1], &all[i], &list->arena);
+        } else {
+            all[list->count++] = all[i];
+        }
+    }
+    eski_post(merging->nodes.home, mail, merged);
+}
+
+static bool prepare_node(struct esk_ask_round *nodes, size_t index, struct esk_ask *ask) {
+    ask->arena = &ESK_CONTAINER(nodes, struct merging, nodes)->arenas[index];
+    return esk_ask_choose_node(nodes, index, ask);
+}
+
+static void collect_node(struct esk_ask_round *nodes, size_t index, struct esk_ask *ask,
+                         enum esk_err err) {
+    if (err == ESK_OK) {
+        ESK_CONTAINER(nodes, struct merging, nodes)->packed[index] =
+            ESK_CONTAINER(ask, struct list_ask, ask)->packed;
+    }
+}
+
+static void all_listed(struct esk_ask_round *nodes) {
+    struct merging *merging = ESK_CONTAINER(nodes, struct merging, nodes);
+    eski_operation_begin(nodes->home);
+    merging->mail.run = merge_on_helper;
+    esk_post(nodes->home->broker->helpers, &merging->mail);
+}
+
+void esk_broker_producer_list(struct esk_broker_shard *shard, struct esk_producer_list *list) {
+    if (shard->courier == NULL) {
+        eski_producers_list_here(shard, list);
+        return;
+    }
+    struct merging *merging = esk_alloc_zeroed(1, sizeof(*merging));
+    *list = (struct esk_producer_list){.done = list->done};
+    merging->list = list;
+    merging->nodes = (struct esk_ask_round){.kind = &esk_producers_ask,
+                                            .count = ESK_NODES_MAX,
+                                            .prepare = prepare_node,
+                                            .collect = collect_node,
+                                            .done = all_listed};
+    esk_broker_ask_round(shard, &merging->nodes);
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Asking the leader of a group, wherever it is: the one way by which work gets to another node.
+ *
+ * An ask is the first member of a struct with the question's and the answer's fields. If this node
+ * leads, that struct itself goes to the group's shard by mail. Else the question is packed, and the
+ * leader serves a zeroed struct that it was unpacked into. There is one hop: a node that does not
+ * lead refuses, and the asker tries again until its deadline. Whoever serves knows at least as much
+ * of the catalogue as the asker did. An operation as in broker.h. */
+#ifndef ESK_BROKER_SHARDS_ASK_H
+#define ESK_BROKER_SHARDS_ASK_H
+
+#include "base/list.h"
+#include "base/parcel.h"
+#include "broker/shards/place.h"
+#include "broker/shards/shards.h"
+
+#define ESK_ASK_PATIENCE_MS 5000 /* for a leader, and again for its answer: several elections */
+
+/* Sent between nodes: added, never reused. */
+enum esk_ask_number {
+    ESK_ASK_PRODUCE = 1,
+    ESK_ASK_CONSUME,
+    ESK_ASK_OFFSETS,
+    ESK_ASK_FIGURES,
+    ESK_ASK_COMMIT,
+    ESK_ASK_GROUP,
+    ESK_ASK_GROUPS,
+    ESK_ASK_MEMBER,
+    ESK_ASK_RESET,
+    ESK_ASK_CLEANING,
+    ESK_ASK_PRODUCERS,
+    ESK_ASK_ELECTION,
+    ESK_ASK_TRANSACTIONS = 24, /* the first of eight, as the following */
+    ESK_ASK_SHARES = 32,
+    ESK_ASK_TIER = 40,
+    ESK_ASK_CLUSTER = 48,
+    ESK_ASK_NUMBERS = 56,
+};
+
+struct esk_ask;
+struct esk_partition;
+
+struct esk_ask_kind {
+    uint8_t number;
+    size_t size;         /* of the struct that begins with the ask */
+    bool is_repeatable;  /* serving it twice does no harm: asked again after an unknown outcome */
+    bool is_ordered;     /* those of one loop for one group are served in the order of the calls */
+    bool takes_follower; /* while most of the group's replicas are dead, any other serves */
+    bool ignores_catalogue; /* is served by a node whose catalogue is behind, too */
+    void (*question)(struct esk_parcel *parcel, struct esk_ask *ask);
+    /* Or NULL. Also with an error of `serve`. */
+    void (*answer)(struct esk_parcel *parcel, struct esk_ask *ask);
+    /* In the loop of ask->server; ends, at once or later, in esk_ask_return. The partition leads,
+     * an offset partition has its tenure; it is borrowed for this turn, and NULL where a node was
+     * asked. May run again for the same struct after ESK_ERR_NOT_LEADER. */
+    void (*serve)(struct esk_ask *ask, struct esk_partition *partition);
+    /* Or NULL. In the same loop, between `serve` and its return: it is to wait no longer. */
+    void (*hurry)(struct esk_ask *ask);
+    /* Or NULL. Frees what another node's ask holds outside its arena, served or not. */
+    void (*clean)(struct esk_ask *ask);
+};
+
+/* All zero but for what the asker sets. */
+struct esk_ask {
+    const struct esk_ask_kind *kind;
+    uint64_t group_id;
+    uint32_t node;        /* not 0: this node is asked, whatever it leads, unless it is dead */
+    uint32_t wait_ms;     /* that `serve` may take on purpose */
+    uint64_t deadline_ns; /* behind it there is no second try; 0: ESK_ASK_PATIENCE_MS from now */
+    /* For an answer's bytes, texts and arrays, also `serve`'s to use; NULL if it has none. */
+    struct esk_arena *arena;
+    /* What `serve` returned. Or ESK_ERR_NOT_FOUND: there is no such group; ESK_ERR_UNAVAILABLE:
+     * it was not served, or is repeatable; ESK_ERR_OUTCOME_UNKNOWN. */
+    void (*done)(struct esk_ask *ask, enum esk_err err);
+    struct esk_error error;          /* out; `serve` may give the text */
+    struct esk_broker_shard *server; /* for `serve` */
+    struct eski_trip *trip;          /* internal: the asker's, */
+    struct eski_stay *stay;          /* and the server's */
+};
+
+/* Before the loops run. */
+void esk_ask_register(struct esk_broker *broker, const struct esk_ask_kind *kind);
+
+void esk_broker_ask(struct esk_broker_shard *home, struct esk_ask *ask);
+/* At home, before done: it comes soon. */
+void esk_ask_hurry(struct esk_ask *ask);
+/* In the server's loop. ESK_ERR_NOT_LEADER: nothing was done, the leader is to be asked. */
+void esk_ask_return(struct esk_ask *ask, enum esk_err err);
+
+/* --- many asks of one kind, under one deadline --- */
+
+struct esk_ask_round {
+    const struct esk_ask_kind *kind;
+    size_t count;
+    size_t width; /* so many are under way at most; 0: a few hundred */
+    /* Fills the zeroed struct of ask number `index`; false: that one is left out. */
+    bool (*prepare)(struct esk_ask_round *round, size_t index, struct esk_ask *ask);
+    /* The struct goes behind the call. */
+    void (*collect)(struct esk_ask_round *round, size_t index, struct esk_ask *ask,
+                    enum esk_err err);
+    void (*done)(struct esk_ask_round *round);
+    /* internal */
+    struct esk_broker_shard *home;
+    size_t next, under_way;
+    uint64_t deadline_ns;
+    struct esk_mail mail;
+};
+void esk_broker_ask_round(struct esk_broker_shard *home, struct esk_ask_round *round);
+/* A `prepare` for a round of ESK_NODES_MAX that asks every node, this one too. */
+bool esk_ask_choose_node(struct esk_ask_round *round, size_t index, struct esk_ask *ask);
+
+/* --- for a shard's life --- */
+
+struct esk_delivery;
+void esk_asks_init(struct esk_broker_shard *shard);
+void esk_asks_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery);
+/* Or the node is dead: no answer is to be expected. */
+void esk_asks_channel_ended(struct esk_broker_shard *shard, uint32_t node);
+void esk_asks_stop(struct esk_broker_shard *shard); /* hurries all; several times */
+void esk_asks_fini(struct esk_broker_shard *shard);
+
+#endif

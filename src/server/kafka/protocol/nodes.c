@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Nodes are where the catalogue says; a broker alone is where the client reached it. */
+#include "server/kafka/protocol/nodes.h"
+
+#include <stdlib.h>
+
+static struct esk_kafka_node locate_node(struct esk_kafka_call *call,
+                                         const struct esk_node_view *view) {
+    struct esk_kafka_node node = {.id = (int32_t)view->id};
+    const char *colon = strrchr(view->kafka, ':');
+    if (view->rack[0] != '\0') {
+        node.rack = esk_arena_copy(&call->arena, esk_slice_text(view->rack));
+    }
+    if (colon != NULL && !esk_broker_is_alone(call->broker)) {
+        size_t size = (size_t)(colon - view->kafka);
+        size_t bracket = view->kafka[0] == '[' && size >= 2;
+        node.host =
+            esk_arena_copy(&call->arena, esk_slice(view->kafka + bracket, size - 2 * bracket));
+        node.port = (int32_t)strtol(colon + 1, NULL, 10);
+    } else if (view->id == esk_broker_node(call->broker)) {
+        node.host = esk_slice_text(call->session->host);
+        node.port = call->session->port;
+    }
+    return node;
+}
+
+const struct esk_kafka_nodes *esk_kafka_nodes(struct esk_kafka_call *call) {
+    struct esk_kafka_nodes *nodes = esk_kafka_alloc(call, 1, sizeof(*nodes));
+    struct esk_node_view views[ESK_NODES_MAX];
+    uint32_t count = esk_broker_nodes(call->broker, views);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct esk_kafka_node node = locate_node(call, &views[i]);
+        if (views[i].is_alive && node.host.data != NULL) {
+            nodes->items[nodes->count++] = node;
+        }
+    }
+    return nodes;
+}
+
+const struct esk_kafka_node *esk_kafka_node(const struct esk_kafka_nodes *nodes, uint32_t id) {
+    for (int32_t i = 0; i < nodes->count; i++) {
+        if (nodes->items[i].id == (int32_t)id) {
+            return &nodes->items[i];
+        }
+    }
+    return NULL;
+}
+
+bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id, enum esk_err err,
+                           int32_t *leader, int32_t *epoch) {
+    if ((err != ESK_ERR_NOT_LEADER && err != ESK_ERR_EPOCH_FENCED) ||
+        esk_broker_is_alone(call->broker)) {
+        return false;
+    }
+    const struct esk_place place = esk_broker_place(call->broker, group_id);
+    if (place.leader != 0) {
+        *leader = (int32_t)place.leader;
+        *epoch = place.epoch;
+    }
+    return place.leader != 0;
+}

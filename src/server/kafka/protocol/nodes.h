@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The brokers that a Kafka client can be sent to: the nodes that live and have this door. */
+#ifndef ESK_SERVER_KAFKA_PROTOCOL_NODES_H
+#define ESK_SERVER_KAFKA_PROTOCOL_NODES_H
+
+#include "broker/shards/place.h"
+#include "server/kafka/protocol/call.h"
+
+struct esk_kafka_node {
+    int32_t id;
+    struct esk_slice host;
+    int32_t port;
+    struct esk_slice rack; /* null: none */
+};
+
+struct esk_kafka_nodes {
+    int32_t count;
+    struct esk_kafka_node items[ESK_NODES_MAX];
+};
+
+/* In the call's arena. */
+const struct esk_kafka_nodes *esk_kafka_nodes(struct esk_kafka_call *call);
+/* NULL: it is none of them. */
+const struct esk_kafka_node *esk_kafka_node(const struct esk_kafka_nodes *nodes, uint32_t id);
+
+/* Fills an array of a response whose items have host, port and rack. */
+#define ESK_KAFKA_TELL_NODES(call, array, id_field)                                                \
+    do {                                                                                           \
+        const struct esk_kafka_nodes *all_ = esk_kafka_nodes(call);                                \
+        __typeof__(((void)0, *(array).items)) *told_;                                              \
+        (array).count = all_->count;                                                               \
+        (array).items = ESK_KAFKA_NEW(call, told_, all_->count);                                   \
+        for (int32_t i_ = 0; i_ < all_->count; i_++) {                                             \
+            told_[i_].id_field = all_->items[i_].id;                                               \
+            told_[i_].host = all_->items[i_].host;                                                 \
+            told_[i_].port = all_->items[i_].port;                                                 \
+            told_[i_].rack = all_->items[i_].rack;                                                 \
+        }                                                                                          \
+    } while (0)
+
+/* Behind an error about a partition: true if it is one of leadership and a leader is known, which
+ * is then written. The response is to tell the nodes as well. */
+bool esk_kafka_name_leader(const struct esk_kafka_call *call, uint64_t group_id, enum esk_err err,
+                           int32_t *leader, int32_t *epoch);
+
+#endif
