@@ -70,6 +70,7 @@ class Kafka(Peer):
         super().__init__(tools, folder)
         self.name = "Kafka, flushing each message" if flushing else "Kafka, without fsync"
         self.flushing = flushing
+        self.controller = free_port()
         self.port = free_port()
 
     @staticmethod
@@ -81,7 +82,15 @@ class Kafka(Peer):
         return ["java", *JVM, "-cp", str(self.tools / "kafka" / "*"), *arguments]
 
     def start(self, settings=None):
-        controller = free_port()
+        self.format(base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("="), settings)
+        self.launch()
+        self.load_program("ready", secs=60)
+
+    def launch(self):
+        self.spawn(self.java("kafka.Kafka", str(self.folder / "server.properties")))
+
+    def format(self, cluster, settings):
+        controller = self.controller
         properties = {
             "process.roles": "broker,controller",
             "node.id": 1,
@@ -103,11 +112,8 @@ class Kafka(Peer):
         path = self.folder / "server.properties"
         path.write_text("".join(f"{key}={value}\n" for key, value in properties.items()),
                         encoding="utf-8")
-        cluster = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
         subprocess.run(self.java("kafka.tools.StorageTool", "format", "-t", "A" + cluster[1:],
                                  "-c", str(path)), check=True, capture_output=True)
-        self.spawn(self.java("kafka.Kafka", str(path)))
-        self.load_program("ready", secs=60)
 
     def prepare(self, topic, partitions):
         self.load_program("create", topic=topic, parts=partitions)
@@ -133,10 +139,10 @@ class Nats(Peer):
         tools = pathlib.Path(tools)
         return (tools / "nats-server").exists() and (tools / "peerload").exists()
 
-    def start(self):
+    def start(self, more=""):
         path = self.folder / "server.conf"
         path.write_text(f'listen: 127.0.0.1:{self.port}\njetstream {{\n  store_dir: '
-                        f'"{self.folder / "data"}"\n  sync_interval: always\n}}\n',
+                        f'"{self.folder / "data"}"\n  sync_interval: always\n}}\n{more}',
                         encoding="utf-8")
         self.spawn([self.tools / "nats-server", "-c", path])
         for _ in range(500):

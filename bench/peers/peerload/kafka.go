@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"net"
 	"time"
 
@@ -54,8 +55,12 @@ func (l load) drive(connection net.Conn, request []byte, end time.Time) (found o
 
 func (l load) kafka() report {
 	connections := make([]net.Conn, l.conns)
+	var leaders map[int32]string
+	if l.replicas > 1 {
+		leaders = l.leaders()
+	}
 	for i := range connections {
-		connection, err := net.Dial("tcp", l.addr)
+		connection, err := net.Dial("tcp", cmp.Or(leaders[int32(i%l.parts)], l.addr))
 		fail(err)
 		connections[i] = connection
 	}

@@ -119,12 +119,12 @@ func waitReady(addr string, patience time.Duration) error {
 	return err
 }
 
-func createTopic(addr, name string, partitions int32) error {
+func createTopic(addr, name string, partitions int32, replicas int16) error {
 	request := kmsg.NewPtrCreateTopicsRequest()
 	request.SetVersion(2)
-	request.TimeoutMillis = 30000
+	request.TimeoutMillis = 55000
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, 1
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, replicas
 	request.Topics = append(request.Topics, topic)
 	response, err := ask(addr, request)
 	if err != nil {

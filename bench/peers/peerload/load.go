@@ -10,9 +10,9 @@ import (
 
 // load is a closed loop: each connection keeps depth requests in flight, all to one partition.
 type load struct {
-	addr, topic                      string
-	parts, conns, depth, batch, size int
-	duration                         time.Duration
+	addr, topic                                string
+	parts, conns, depth, batch, size, replicas int
+	duration                                   time.Duration
 }
 
 type report struct {
@@ -23,6 +23,8 @@ type report struct {
 	P50               float64 `json:"p50_ms"`
 	P99               float64 `json:"p99_ms"`
 	Errors            int     `json:"errors"`
+	Longest           float64 `json:"max_ms"`
+	Leader            string  `json:"leader,omitempty"` // of a stream
 }
 
 type outcome struct {
@@ -62,5 +64,5 @@ func (l load) run(drive func(connection int, end time.Time) outcome) report {
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
 	return report{len(all), float64(len(all)) / seconds, records, float64(records) / seconds,
-		quantile(all, .5), quantile(all, .99), errors}
+		quantile(all, .5), quantile(all, .99), errors, quantile(all, 1), ""}
 }

@@ -3,9 +3,10 @@
 // peerload puts load on Kafka and NATS at little cost of its own.
 //
 //	peerload ready   -addr A -secs N              waits until the Kafka broker answers
-//	peerload create  -addr A -topic T -parts N    makes a Kafka topic
+//	peerload create  -addr A -topic T -parts N    makes a Kafka topic, with -replicas R
 //	peerload kafka   -addr A -topic T -parts N -conns C -depth D -batch B -size S -secs N
 //	peerload fetch   -addr A -topic T -parts N -conns C -secs N
+//	peerload probe   -addr A,B,C -topic T -parts N   writes to all partitions until stdin ends
 //	peerload nats    -addr A -topic T -conns C -size S -secs N
 //
 // kafka sends produce requests that are built once, over plain TCP with many in flight; nats publishes
@@ -30,7 +31,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|nats [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|probe|nats [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -41,19 +42,22 @@ func main() {
 	depth := flags.Int("depth", 1, "requests in flight on each")
 	batch := flags.Int("batch", 1, "records in a request")
 	size := flags.Int("size", 100, "bytes of a record's value")
+	replicas := flags.Int("replicas", 1, "copies of a topic or stream; over 1, leaders are looked up")
 	secs := flags.Float64("secs", 5, "how long")
 	fail(flags.Parse(os.Args[2:]))
-	load := load{*addr, *topic, *parts, *conns, *depth, *batch, *size,
+	load := load{*addr, *topic, *parts, *conns, *depth, *batch, *size, *replicas,
 		time.Duration(*secs * float64(time.Second))}
 	switch os.Args[1] {
 	case "ready":
 		fail(waitReady(*addr, load.duration))
 	case "create":
-		fail(createTopic(*addr, *topic, int32(*parts)))
+		fail(createTopic(*addr, *topic, int32(*parts), int16(*replicas)))
 	case "kafka":
 		tell(load.kafka())
 	case "fetch":
 		tell(load.fetch())
+	case "probe":
+		tell(load.probe())
 	case "nats":
 		tell(load.nats())
 	default:
