@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes packages of a build, for the release and architecture of the system that it runs on.
 
-Needs dpkg-dev and patchelf; neither root, nor a network, nor a container engine.
+Needs dpkg-dev, patchelf and cargo; neither root, nor a network, nor a container engine.
 """
 import argparse
 import datetime
@@ -20,6 +20,8 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+CRATE = HERE.parent / "src/consensus/raft"
+AS_OURS = "It is used under Apache-2.0, whose text is ../LICENSE.\n"
 PROGRAMS = ["bin/esker", "bin/esk"]
 LIBRARY = "lib/libesker.so"
 DOCUMENTS = "share/doc/esker"
@@ -77,6 +79,26 @@ class Installation:
             .partition(":")[0] for path in map(Path, set(re.findall(r"(/\S+) \(0x", loaded)))}
         if not any("llhttp" in path.name for path in self.libraries):
             add_notices(tree, {"node-llhttp"})  # compiled in
+        add_crate_notices(tree)
+
+
+def add_crate_notices(prefix: Path) -> None:
+    """The terms and versions of the Rust code in the broker."""
+    folder = prefix / DOCUMENTS / "third-party"
+    listed = run("cargo", "tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none",
+                 "--no-dedupe", "--format={p} {l}", cwd=CRATE)
+    sources = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo"), "registry/src")
+    for line in set(listed.splitlines()[1:]):  # the first is ours
+        name, version, licence = line.split(" ", 2)
+        source = next(sources.glob(f"*/{name}-{version[1:]}"))
+        terms = [path.read_text(encoding="utf-8") for path in sorted(source.iterdir())
+                 if path.name.startswith(("LICENSE", "COPYING", "COPYRIGHT", "NOTICE"))]
+        if not terms and "Apache-2.0" not in licence:
+            sys.exit(f"the crate {name} has no text of its licence, {licence}")
+        heading = f"The crate {name} {version}: {licence}."
+        write(folder / f"rust-{name}", "\n\n".join([heading, *(terms or [AS_OURS])]))
+    write(folder / "rust-std",
+          f"The standard library of {run('rustc', '--version')}: MIT OR Apache-2.0.\n\n{AS_OURS}")
 
 
 def add_notices(prefix: Path, packages: set[str]) -> None:

@@ -15,8 +15,10 @@ system=unknown
 if [ -r /etc/os-release ]; then
     system=$(. /etc/os-release && echo "${ID:-unknown}-${VERSION_ID:-}")
 fi
+rust="cargo rustc"
 case $system in
 debian-12)
+    rust="cargo-web rustc-web" # the other cargo clones the whole index of crates
     llhttp=node-llhttp # ships llhttp's C sources; there is no package of the library
     fuzzer=libclang-rt-14-dev
     ;;
@@ -34,13 +36,17 @@ ubuntu-24.04)
     ;;
 esac
 
+# A Rust from elsewhere, rustup's for one, does as well from 1.70 on.
+minor=$(cargo --version 2>/dev/null | sed -n 's/^cargo 1\.\([0-9]*\).*/\1/p')
+[ "${minor:-0}" -lt 70 ] || rust=
+
 wanted=
 for group in "$@"; do
     case $group in
     build)
         wanted="$wanted gcc g++ libc6-dev cmake ninja-build pkg-config python3 $llhttp libuv1-dev
             libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev libzstd-dev
-            libsnappy-dev zlib1g-dev libunistring-dev"
+            libsnappy-dev zlib1g-dev libunistring-dev ca-certificates $rust"
         ;;
     test)
         wanted="$wanted libcmocka-dev python3-pytest python3-requests curl procps util-linux

@@ -27,8 +27,10 @@ fresh() {
     tar -C "$work/system" -xf "$work/$1.tar"
     mkdir "$work/system/esker"
     git -C "$root" archive HEAD | tar -C "$work/system/esker" -x
-    # A name server is the network's, not the system's.
+    # A name server is the network's, not the system's; so are its certificate authorities.
     cp /etc/resolv.conf "$work/system/etc/resolv.conf"
+    [ ! -d /usr/local/share/ca-certificates ] ||
+        cp -rL /usr/local/share/ca-certificates "$work/system/usr/local/share/"
 }
 
 # inside COMMAND: runs it in the system; what it mounts and starts ends with it.
