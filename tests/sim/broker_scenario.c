@@ -310,7 +310,7 @@ static void live(struct life *life, bool calm) {
     draw_options(life);
     run->world.segments_short = !calm && life->places && sim_one_in(random, 8);
     if (!calm) {
-        sim_run_plan_faults(run);
+        sim_run_plan_faults(run, &run->world);
         uint64_t point = sim_between(random, 1, 4000);
         run->world.crash_at = sim_one_in(random, 4) ? 0 : run->world.points + point;
     }

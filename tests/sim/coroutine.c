@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#undef _FORTIFY_SOURCE /* whose longjmp refuses another stack */
 #include "coroutine.h"
 
 #include "base/assert.h"
@@ -49,7 +50,7 @@ struct sim_stack {
 };
 
 static struct sim_stack *free_stacks;
-static ucontext_t scheduler;
+static struct sim_context scheduler;
 static struct sim_coroutine *current;
 static const void *scheduler_stack;
 static size_t scheduler_stack_bytes;
@@ -90,22 +91,38 @@ static void switch_end(void *fake_stack, const void **bottom, size_t *size) {
 #endif
 }
 
+/* swapcontext asks the kernel for the signal mask, which took half of a run's time. */
+static void switch_context(struct sim_context *from, struct sim_context *to) {
+#if defined(SIM_ASAN) || defined(SIM_TSAN)
+    swapcontext(&from->whole, &to->whole);
+#else
+    from->has_registers = true;
+    if (_setjmp(from->registers) != 0) {
+        return;
+    }
+    if (to->has_registers) {
+        _longjmp(to->registers, 1);
+    }
+    setcontext(&to->whole);
+#endif
+}
+
 static void enter(void) {
     switch_end(NULL, &scheduler_stack, &scheduler_stack_bytes);
     struct sim_coroutine *self = current;
     self->run(self->argument);
     self->done = true;
     switch_begin(NULL, scheduler_stack, scheduler_stack_bytes, scheduler_fiber);
-    setcontext(&scheduler);
+    switch_context(&self->context, &scheduler);
 }
 
 void sim_coroutine_start(struct sim_coroutine *coroutine, void (*run)(void *), void *argument) {
     *coroutine = (struct sim_coroutine){.run = run, .argument = argument, .stack = stack_take()};
-    ESK_ASSERT(getcontext(&coroutine->context) == 0);
-    coroutine->context.uc_stack.ss_sp = coroutine->stack->memory + GUARD_BYTES;
-    coroutine->context.uc_stack.ss_size = STACK_BYTES;
-    coroutine->context.uc_link = NULL;
-    makecontext(&coroutine->context, enter, 0);
+    ESK_ASSERT(getcontext(&coroutine->context.whole) == 0);
+    coroutine->context.whole.uc_stack.ss_sp = coroutine->stack->memory + GUARD_BYTES;
+    coroutine->context.whole.uc_stack.ss_size = STACK_BYTES;
+    coroutine->context.whole.uc_link = NULL;
+    makecontext(&coroutine->context.whole, enter, 0);
 #ifdef SIM_TSAN
     coroutine->fiber = __tsan_create_fiber(0);
 #endif
@@ -120,7 +137,7 @@ void sim_coroutine_resume(struct sim_coroutine *coroutine) {
     current = coroutine;
     switch_begin(&fake_stack, coroutine->stack->memory + GUARD_BYTES, STACK_BYTES,
                  coroutine->fiber);
-    swapcontext(&scheduler, &coroutine->context);
+    switch_context(&scheduler, &coroutine->context);
     switch_end(fake_stack, NULL, NULL);
     current = NULL;
 }
@@ -129,7 +146,7 @@ void sim_coroutine_yield(void) {
     struct sim_coroutine *self = current;
     ESK_ASSERT(self);
     switch_begin(&self->fake_stack, scheduler_stack, scheduler_stack_bytes, scheduler_fiber);
-    swapcontext(&self->context, &scheduler);
+    switch_context(&self->context, &scheduler);
     switch_end(self->fake_stack, &scheduler_stack, &scheduler_stack_bytes);
 }
 

@@ -6,12 +6,19 @@
 #ifndef ESK_SIM_COROUTINE_H
 #define ESK_SIM_COROUTINE_H
 
+#include <setjmp.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <ucontext.h>
 
+struct sim_context {
+    ucontext_t whole;
+    jmp_buf registers;
+    bool has_registers;
+};
+
 struct sim_coroutine {
-    ucontext_t context;
+    struct sim_context context;
     struct sim_stack *stack;
     void (*run)(void *argument);
     void *argument;

@@ -27,6 +27,9 @@ static struct sim_file *of(const struct esk_file *file) {
 
 void simi_take_time(struct sim_world *world) {
     struct sim_random *random = &world->random;
+    while (world->now_ns < world->disk_held_ns) {
+        simi_sleep(world, 50 * SIM_MS);
+    }
     if (simi_fault(world, SIM_FAULT_STALL)) {
         simi_sleep(world, sim_between(random, 1, 5 * SIM_S));
     } else if (sim_one_in(random, 20)) {

@@ -475,7 +475,7 @@ static void life(struct js *js, bool calm) {
         .context = js,
     };
     if (!calm) {
-        sim_run_plan_faults(run);
+        sim_run_plan_faults(run, &run->world);
         if (run->world.direct_refused && sim_one_in(random, 2)) {
             run->world.faults[SIM_FAULT_SYNC] = sim_scaled(random, 100); /* of two at once */
         }

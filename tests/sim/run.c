@@ -29,17 +29,20 @@ void sim_run_fail(struct sim_run *run, const char *format, ...) {
 }
 
 static int64_t log_wall_ms(void *context) {
-    struct sim_world *world = &((struct sim_run *)context)->world;
+    struct sim_world *world = context;
     return world->wall_ms + (int64_t)(world->now_ns / SIM_MS);
 }
 
 static void log_write(void *context, const char *line, size_t size) {
-    struct sim_run *run = context;
     char *copy = esk_alloc(size + 1);
     memcpy(copy, line, size);
     copy[size && line[size - 1] == '\n' ? size - 1 : size] = '\0';
-    sim_trace(&run->world, "log", copy, 0, 0);
+    sim_trace(context, "log", copy, 0, 0);
     free(copy);
+}
+
+struct esk_log sim_log_of(struct sim_world *world) {
+    return (struct esk_log){ESK_LOG_DEBUG, false, log_wall_ms, log_write, world};
 }
 
 void sim_run_seed(sim_scenario scenario, uint64_t seed, bool trace, struct sim_result *result) {
@@ -47,7 +50,7 @@ void sim_run_seed(sim_scenario scenario, uint64_t seed, bool trace, struct sim_r
     sim_world_init(&run->world, seed, 64u << 20);
     run->world.trace = trace;
     run->random = sim_random_seed(seed, 3);
-    run->log = (struct esk_log){ESK_LOG_DEBUG, false, log_wall_ms, log_write, run};
+    run->log = sim_log_of(&run->world);
     scenario(run);
     result->complete = true;
     result->failed = run->failed;
@@ -64,6 +67,15 @@ struct child {
     int pipe;
 };
 
+/* In a child: an assertion that fails is its result. */
+static int result_pipe;
+
+static void tell_last_words(const char *line, size_t size) {
+    static struct sim_result result = {.failed = true};
+    snprintf(result.text, sizeof(result.text), "%.*s", (int)size - 1, line);
+    _exit(write(result_pipe, &result, sizeof(result)) == (ssize_t)sizeof(result) ? 0 : 1);
+}
+
 static struct child child_start(sim_scenario scenario, uint64_t seed) {
     int ends[2];
     fflush(NULL);
@@ -72,6 +84,8 @@ static struct child child_start(sim_scenario scenario, uint64_t seed) {
     ESK_ASSERT(process >= 0);
     if (process == 0) {
         close(ends[0]);
+        result_pipe = ends[1];
+        esk_last_words = tell_last_words;
         setrlimit(RLIMIT_CPU, &(struct rlimit){SECONDS_MAX, SECONDS_MAX + 1});
         ESK_ASSERT(freopen("/dev/null", "w", stderr));
         static struct sim_result result;
@@ -127,10 +141,10 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
     }
 }
 
-void sim_run_plan_faults(struct sim_run *run) {
+void sim_run_plan_faults(struct sim_run *run, struct sim_world *world) {
     struct sim_random *random = &run->random;
-    uint64_t *faults = run->world.faults;
-    memset(faults, 0, sizeof(run->world.faults));
+    uint64_t *faults = world->faults;
+    memset(faults, 0, sizeof(world->faults));
     if (sim_one_in(random, 3)) {
         return;
     }

@@ -45,7 +45,8 @@ void sim_run_seeds(sim_scenario scenario, uint64_t first, uint64_t count, unsign
                    void *context);
 
 /* Draws what goes wrong in the next process: at most a few things, some of them never. */
-void sim_run_plan_faults(struct sim_run *run);
+void sim_run_plan_faults(struct sim_run *run, struct sim_world *world);
+struct esk_log sim_log_of(struct sim_world *world); /* into its trace */
 
 /* The scenarios. */
 void sim_journal_scenario(struct sim_run *run);

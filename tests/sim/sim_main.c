@@ -204,6 +204,7 @@ static int run_mutations(const struct scenario *named, uint64_t first, uint64_t 
 
 static int run_seed(const struct scenario *scenario, uint64_t seed, bool trace) {
     static struct sim_result result;
+    setvbuf(stdout, NULL, _IOLBF, 0); /* an assertion may end it */
     sim_run_seed(scenario->run, seed, trace, &result);
     printf("seed %llu: %s, %llu calls of the platform, hash %016llx\n", (unsigned long long)seed,
            result.failed ? result.text : "ok", (unsigned long long)result.points,

@@ -34,7 +34,8 @@ void sim_trace(struct sim_world *world, const char *text, const char *name, uint
     world->hash = sim_mix(sim_mix(hash ^ a) ^ b);
     if (world->trace) {
         const struct sim_thread *thread = world->current;
-        printf("%14.3f us  %-14s %-18s %s %llu %llu\n", (double)world->now_ns / 1000.0,
+        printf("%14.3f us %s %-14s %-18s %s %llu %llu\n",
+               (double)(world->now_ns - world->origin_ns) / 1000.0, world->name ? world->name : "",
                thread ? thread->name : "-", text, name ? name : "", (unsigned long long)a,
                (unsigned long long)b);
     }
@@ -193,25 +194,41 @@ static void kernel(struct sim_world *world) {
     }
 }
 
+/* One thread's turn; false: none can run before *next_ns. */
+static bool run_one(struct sim_world *world, uint64_t *next_ns) {
+    kernel(world);
+    if (sim_one_in(&world->random, 8)) {
+        world->now_ns += sim_below(&world->random, 5 * SIM_US);
+    }
+    size_t runnable = wake(world, next_ns);
+    if (runnable > 0) {
+        turn(world, (size_t)sim_below(&world->random, runnable));
+    }
+    return runnable > 0;
+}
+
+uint64_t sim_world_advance(struct sim_world *world, uint64_t end_ns) {
+    uint64_t next_ns;
+    while (world->now_ns < end_ns && !world->crashed) {
+        if (!run_one(world, &next_ns)) {
+            return next_ns;
+        }
+    }
+    return world->now_ns;
+}
+
 enum sim_outcome sim_world_run(struct sim_world *world, bool (*until)(void *), void *context) {
     for (unsigned turns = 0; turns < TURNS_MAX; turns++) {
         if (until && until(context)) {
             return SIM_DONE;
         }
-        kernel(world);
-        if (sim_one_in(&world->random, 8)) {
-            world->now_ns += sim_below(&world->random, 5 * SIM_US);
-        }
         uint64_t next_ns;
-        size_t runnable = wake(world, &next_ns);
-        if (runnable == 0) {
+        if (!run_one(world, &next_ns)) {
             if (next_ns == UINT64_MAX) {
                 return SIM_IDLE;
             }
             world->now_ns = next_ns;
-            continue;
         }
-        turn(world, (size_t)sim_below(&world->random, runnable));
         if (world->crashed) {
             return SIM_CRASHED;
         }
@@ -239,7 +256,7 @@ void sim_world_end(struct sim_world *world, bool power_loss) {
     world->counts[SIM_COUNT_TORN] += world->image.torn;
     world->now_ns += sim_scaled(&world->random, 3600 * SIM_S);
     world->image.pages_foreign = 0;
-    world->loops_held_ns = 0;
+    world->loops_held_ns = world->disk_held_ns = 0;
     world->crashed = false;
     world->crash_at = 0;
     memset(world->faults, 0, sizeof(world->faults));

@@ -74,14 +74,17 @@ struct sim_world {
     size_t thread_count, thread_capacity;
     struct sim_thread *current;
     uint64_t loops_held_ns; /* until then the loops get no turn, as on a machine in trouble */
+    uint64_t disk_held_ns;  /* and until then the device ends nothing */
     struct sim_file *files; /* open ones */
     uint64_t next_id;
 
     uint64_t points;   /* calls of the platform so far */
     uint64_t crash_at; /* the process ends at this one; 0: never */
     bool crashed;
-    uint64_t hash; /* over all that happened */
-    bool trace;    /* print it */
+    const char *name;   /* in traces, among several; else NULL */
+    uint64_t origin_ns; /* now_ns, less the time that they have in common */
+    uint64_t hash;      /* over all that happened */
+    bool trace;         /* print it */
 };
 
 enum sim_outcome {
@@ -95,6 +98,9 @@ void sim_world_init(struct sim_world *world, uint64_t seed, uint64_t disk_bytes)
 /* Runs threads until `until` (NULL: never) is true between two turns. */
 enum sim_outcome sim_world_run(struct sim_world *world, bool (*until)(void *context),
                                void *context);
+/* For one world among several: runs what is due before end_ns. Returns when more is; UINT64_MAX:
+ * never by itself. `crashed` may be set. */
+uint64_t sim_world_advance(struct sim_world *world, uint64_t end_ns);
 /* The process is gone, and with power_loss what the disk had not kept. Time passes. */
 void sim_world_end(struct sim_world *world, bool power_loss);
 
