@@ -19,9 +19,37 @@
 
 /* By that of several brokers, as the states behind them. */
 #define ESK_CLUSTER_MUTATION_TABLE(X)                                                              \
+    X(REPLAY_APPLIES_ALL, "a start applies entries that are not known to be committed")            \
+    X(LAYOUT_DROPS_OPEN_ENTRIES, "a change of layout drops what is not known as committed")        \
+    X(ACTS_BEFORE_COMMIT_STORED, "files go behind an entry that a start would not apply")          \
+    X(CHECKPOINT_WITHOUT_COMMIT, "a checkpoint's windows are ahead of the stored commit index")    \
+    X(REPLICA_COUNTS_UNDURABLE, "relaxed flushing holds for a group of several replicas")          \
+    X(OPEN_ENTRIES_UNBOUNDED, "a group may have any amount of entries that are not committed")     \
+    X(OPEN_ENTRIES_HOLD_JOURNAL, "entries that wait for a majority keep their journal files")      \
+    X(WAITS_FOR_QUORUM, "submits wait for a majority without end")                                 \
+    X(INSTALL_UNSYNCED, "the journal has an install before its segments are durable")              \
+    X(INSTALL_NOT_FINISHED, "a start discards the folder of an install that counts")               \
+    X(INSTALL_WITHOUT_WINDOWS, "an install leaves the windows of producers out")                   \
+    X(INSTALL_OUTRUN, "a leader forgets the entries that follow the image that it sends")          \
+    X(LEADS_BEFORE_APPLIED, "a leader takes submits before it has applied its log")                \
+    X(IN_FLIGHT_KEPT, "a leader that resigns keeps what was in flight in its windows")             \
+    X(DEAD_LEADER_TRUSTED, "followers keep a leader whose node is dead")                           \
+    X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
+    X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
+    X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")                         \
     X(INSTALL_KEEPS_ENTRIES, "entries from before an install come back at a start")
 
 #define ESK_CLUSTER_REACHED_TABLE(X)                                                               \
+    X(BACKLOG_OVERFLOWS, "entries that a replica lacks are forgotten for want of memory")          \
+    X(OUTCOME_UNKNOWN, "a leader resigns with a submit in flight")                                 \
+    X(NO_QUORUM, "a leader gives up waiting for a majority")                                       \
+    X(FOLLOWER_FULL, "a follower has no room for an append")                                       \
+    X(LEADER_DROPPED, "a follower stops trusting its leader")                                      \
+    X(HAND_OVER, "a leader hands over")                                                            \
+    X(INSTALL_CONTINUES, "an install continues a follower's files")                                \
+    X(INSTALL_REPLACES, "an install replaces a follower's files")                                  \
+    X(INSTALL_GIVEN_UP, "an install is given up")                                                  \
+    X(REPLAY_KEEPS_PENDING, "a start finds entries that are not known to be committed")            \
     X(ENTRIES_CARRIED, "entries that wait for a majority are stored again")                        \
     X(ENTRIES_REPLACED, "a follower replaces entries by those of a new leader")                    \
     X(GROUP_GETS_PEERS, "a replica that was alone goes on with raft-rs")

@@ -173,7 +173,8 @@ static void machine_snapshot(struct esk_machine *machine,
     esk_schemas_snapshot(&catalogue->schemas, emit, context);
 }
 
-static const struct esk_machine_ops machine_ops = {machine_apply, machine_snapshot};
+static const struct esk_machine_ops machine_ops = {.apply = machine_apply,
+                                                   .snapshot = machine_snapshot};
 
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group) {
     *catalogue = (struct esk_catalogue){

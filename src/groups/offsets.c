@@ -276,7 +276,8 @@ static void machine_snapshot(struct esk_machine *machine,
     free(groups);
 }
 
-static const struct esk_machine_ops machine_ops = {machine_apply, machine_snapshot};
+static const struct esk_machine_ops machine_ops = {.apply = machine_apply,
+                                                   .snapshot = machine_snapshot};
 
 void esk_offsets_init(struct esk_offsets *offsets) {
     *offsets =

@@ -26,6 +26,10 @@ struct esk_machine_ops {
     /* Emits the payloads that, applied in this order to an empty machine, make this state. */
     void (*snapshot)(struct esk_machine *machine,
                      void (*emit)(void *context, struct esk_slice payload), void *context);
+    /* A leader's snapshot takes the place of the state, in one turn of the loop: `clear` empties
+     * it, the payloads are applied, then `restored` is told unless it is NULL. */
+    void (*clear)(struct esk_machine *machine);
+    void (*restored)(struct esk_machine *machine);
 };
 struct esk_machine {
     const struct esk_machine_ops *ops;
@@ -36,6 +40,16 @@ struct esk_partition_spec {
     uint64_t group_id; /* never reused */
     struct esk_topic_config settings;
     struct esk_machine *machine; /* NULL: records. Borrowed while the partition lives. */
+    /* Others act on its entries: one is applied only when a start would apply it too, and followers
+     * hear of a commit at once. */
+    bool never_goes_back;
+    /* Recovery: the other replicas are gone for good. This one is alone from now on, as `replica`,
+     * and all that it stored counts as committed. */
+    bool survives_alone;
+    /* The rest counts where the journal knows nothing of the group. */
+    uint64_t replica;                  /* this one; 0: the only one, of a single broker */
+    struct esk_configuration founders; /* the same on all of them; none: it joins, empty */
+    bool leads_first;                  /* it stands for election at once */
 };
 
 uint64_t esk_partition_group_id(const struct esk_partition *partition);

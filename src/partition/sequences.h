@@ -33,7 +33,7 @@ enum esk_sequence_verdict {
     ESK_SEQUENCE_FITS,
     ESK_SEQUENCE_GAP,     /* item `failed` skips ahead of `expected` */
     ESK_SEQUENCE_TOO_LOW, /* item `failed` is older than the window, of which `expected` is next */
-    ESK_SEQUENCE_FULL,    /* no memory for an unknown producer, or for a window like no other */
+    ESK_SEQUENCE_FULL,    /* not now: no memory for its window, or the leadership moved */
 };
 
 /* The records of one produce for one partition. The submitter's; stays until the submit's done. */
@@ -42,7 +42,8 @@ struct esk_sequences {
     struct esk_sequence *items;
     uint32_t count;
     /* Its turn has come, when esk_sequences_take said that it has to wait; or ESK_ERR_NOT_FOUND:
-     * the partition was deleted, it has no turn. In the loop. */
+     * the partition was deleted, it has no turn; likewise ESK_ERR_NOT_LEADER, ESK_ERR_NO_QUORUM. In
+     * the loop. */
     void (*taken)(struct esk_sequences *sequences, enum esk_err err);
     /* out, of esk_sequences_judge */
     uint32_t
@@ -52,7 +53,8 @@ struct esk_sequences {
     uint32_t failed;
     uint64_t expected;
     /* internal */
-    uint64_t awaited; /* duplicates below it are in flight */
+    uint32_t resignations; /* of its partition, when it came */
+    uint64_t awaited;      /* duplicates below it are in flight */
     struct esk_partition *partition;
     struct eski_producer *producer;
     struct esk_link link;

@@ -31,12 +31,16 @@ struct esk_shard_options {
     const struct esk_log *log;
     void (*failed)(void *context, const struct esk_error *error); /* in the loop, once */
     void *context;
+    const struct esk_peer_ops *peers; /* replicas.h; NULL: there are no other nodes */
+    void *peers_context;
 };
 
 enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct esk_shard **shard,
                                struct esk_error *error);
 /* Groups that the journal knows: for noticing leftovers. */
 bool esk_shard_knows(const struct esk_shard *shard, uint64_t group_id);
+/* Which replica of it; 0: none. */
+uint64_t esk_shard_stored_replica(const struct esk_shard *shard, uint64_t group_id);
 /* Makes the partition from what disk and journal have of it, or anew. carried: its state when the
  * layout changes, else NULL. ESK_ERR_CORRUPT names the file. */
 enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
@@ -53,13 +57,18 @@ enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *e
  * owned, free(). The shard can only be destroyed afterwards. */
 enum esk_err esk_shard_settle(struct esk_shard *shard, struct esk_group_state **states,
                               size_t *count, struct esk_error *error);
-/* Raises the terms and begins the journal's next generation; groups without a partition are
- * forgotten. */
+/* Entries that are not known to be committed go along: each old shard appends its own to `entries`,
+ * and each new one, before it opens, takes those of its partitions. */
+void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffer *entries);
+enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_slice entries,
+                                           struct esk_error *error);
+/* Raises the terms of groups that are alone and begins the journal's next generation; groups
+ * without a partition are forgotten. */
 enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error);
 /* Before esk_shard_start, or after esk_shard_stop called back. */
 void esk_shard_destroy(struct esk_shard *shard);
 
-/* In the loop from here on. done: every group has its term's first entry durable and serves. */
+/* In the loop from here on. done: every partition can be read, and those that are alone lead. */
 void esk_shard_start(struct esk_shard *shard, void (*done)(void *context), void *context);
 /* Before a stop: reads that wait at the end of a log end, and none waits from now on. */
 void esk_shard_end_waits(struct esk_shard *shard);
@@ -72,8 +81,10 @@ bool esk_shard_is_open(const struct esk_shard *shard);
 bool esk_shard_has_space(const struct esk_shard *shard); /* false: the journal's disk is full */
 struct esk_loop *esk_shard_loop(const struct esk_shard *shard);
 struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id);
+/* *position starts at 0; NULL at the end. None may come or go meanwhile. */
+struct esk_partition *esk_shard_next_partition(const struct esk_shard *shard, size_t *position);
 
-/* Makes new partitions; done when all serve. specs are borrowed until then. */
+/* Makes new partitions; done as of a start. specs are borrowed until then. */
 struct esk_partition_creation {
     const struct esk_partition_spec *specs;
     size_t count;

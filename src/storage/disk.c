@@ -11,14 +11,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static const char *folder_suffix(const struct esk_storage *storage) {
+    return storage->is_incoming ? ".incoming" : "";
+}
+
 char *eski_group_path(const struct esk_storage *storage, uint64_t group_id) {
-    return esk_text_format("%s/%016" PRIx64, storage->folder, group_id);
+    return esk_text_format("%s/%016" PRIx64 "%s", storage->folder, group_id,
+                           folder_suffix(storage));
 }
 
 char *eski_file_path(const struct esk_storage *storage, uint64_t group_id, uint64_t number,
                      const char *suffix) {
-    return esk_text_format("%s/%016" PRIx64 "/%020" PRIu64 "%s", storage->folder, group_id, number,
-                           suffix);
+    return esk_text_format("%s/%016" PRIx64 "%s/%020" PRIu64 "%s", storage->folder, group_id,
+                           folder_suffix(storage), number, suffix);
 }
 
 char *eski_segment_path(const struct esk_storage *storage, uint64_t group_id, uint64_t base_offset,

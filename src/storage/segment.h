@@ -34,6 +34,7 @@ struct esk_storage {
     struct esk_pool *pool;       /* files kept for reuse */
     struct esk_reserve *reserve; /* the ballast */
     const struct esk_log *log;   /* may be NULL */
+    bool is_incoming;            /* see incoming.h */
 };
 
 /* An open segment file, reference counted (atomic). */

@@ -34,7 +34,7 @@ target_link_libraries(sim_platform PUBLIC sim_base)
 
 sim_library(sim_journal "journal;consensus" "sim_base;esk_raft")
 sim_library(sim_schema "wire/json;schema" "sim_base;simdjson")
-set(partition producers log cleaning search recovery shard)
+set(partition producers log cleaning search recovery replication shard)
 list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;${partition}" sim_journal)
 sim_library(sim_broker "cluster;security;catalogue;groups;broker" "sim_partition;sim_schema;gnutls")

@@ -24,6 +24,7 @@
 struct carried {
     struct esk_group_state *states;
     size_t count;
+    struct esk_buffer entries; /* not known to be committed */
 };
 
 static void shard_failed(void *context, const struct esk_error *error) {
@@ -239,6 +240,7 @@ static enum esk_err settle_all(struct esk_broker *broker, struct carried *carrie
                 esk_realloc(carried->states, (carried->count + count + 1) * sizeof(*states));
             memcpy(carried->states + carried->count, states, count * sizeof(*states));
             carried->count += count;
+            esk_shard_pack_open_entries(broker->shards[i].log, &carried->entries);
         }
         free(states);
     }
@@ -349,7 +351,11 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
         err = set_leftovers_aside(broker, error);
     }
     for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
-        err = esk_shard_open(broker->shards[i].log, error);
+        if (carried != NULL) {
+            err = esk_shard_unpack_open_entries(broker->shards[i].log,
+                                                esk_buffer_slice(&carried->entries), error);
+        }
+        err = err == ESK_OK ? esk_shard_open(broker->shards[i].log, error) : err;
     }
     return err;
 }
@@ -374,6 +380,7 @@ static enum esk_err change_layout(struct esk_broker *broker, const struct eski_l
         err = open_layout(broker, old->layout + 1, false, &carried, error);
     }
     free(carried.states);
+    esk_buffer_fini(&carried.entries);
     if (err == ESK_OK) {
         err = store_layout(broker, error);
     }

@@ -140,6 +140,9 @@ void eski_log_start_applied(struct esk_partition *partition) {
     if (count == 0 || shard->journal == NULL) {
         return; /* recovery removes leftovers itself */
     }
+    if (eski_partition_is_copied(partition) && esk_counter_get(&shard->metrics.is_full) == 0) {
+        return;
+    }
     struct removal *removal = esk_alloc_zeroed(1, sizeof(*removal));
     removal->partition = partition;
     removal->shard = shard;
@@ -245,7 +248,7 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
 
 static void look_at(struct eski_retention *retention, struct esk_partition *partition) {
     if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
-        !partition->serving) {
+        !eski_partition_takes_entries(partition)) {
         return;
     }
     bool unsettled = false;
@@ -309,7 +312,7 @@ static void begin_retention(struct eski_pass *pass) {
 static void end_idle_windows(struct eski_retention *retention, struct esk_partition *partition) {
     uint64_t idle_index =
         eski_numbered_idle_index(&partition->producers, esk_partition_time_ms(partition));
-    if (idle_index > 0 && partition->serving) {
+    if (idle_index > 0 && eski_partition_takes_entries(partition)) {
         eski_submit_internal(partition, ESK_ENTRY_WINDOWS_END, eski_offset_payload(idle_index),
                              begin_entry(retention, partition, ESK_ENTRY_WINDOWS_END));
     }

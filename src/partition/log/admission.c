@@ -5,10 +5,15 @@
  * is admitted has a place in the ballast until it is in a segment. A full disk refuses what would
  * write more (ESK_ERR_NO_SPACE) and lets deletions pass: the journal keeps room for them. From the
  * first refusal on the disk is asked by a timer whether there is room again, so that the first
- * write after that is taken, and the log and /readyz say how it stands. */
-#include "partition/log/log.h"
+ * write after that is taken, and the log and /readyz say how it stands.
+ *
+ * Before that, a group of several replicas has a line of its own, for what waits for its majority
+ * or its hand-over. Its entries that are not committed have a bound of their own, and keep nobody
+ * else from the memory for tails. */
+#include "partition/log/agreement.h"
 
 #include "base/assert.h"
+#include "base/mutation.h"
 #include "storage/reserve.h"
 
 #include <stdlib.h>
@@ -17,23 +22,23 @@
 #define ROOM_RETRY_NS UINT64_C(20000000)       /* 20 ms: how often who waits looks again */
 #define REFUSAL_WAITS_NS UINT64_C(2000000000)  /* 2 s: a journal file is made within them */
 #define FULL_RETRY_NS UINT64_C(1000000000)     /* 1 s: the same while nobody waits for the answer */
+#define OPEN_BYTES_MAX (4u << 20)              /* of a group, not committed; or one entry */
 
-/* ESK_OK: admitted. ESK_ERR_AGAIN: it has to wait. */
-static enum esk_err try_to_admit(struct esk_shard *shard, const struct esk_submit *submit) {
+/* ESK_OK: admitted. ESK_ERR_AGAIN: it has to wait. size: of its batch, if any. */
+static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool frees_room) {
     if (shard->failed) {
         return ESK_ERR_UNAVAILABLE;
     }
     enum esk_err err;
-    if (!esk_journal_has_room(shard->journal, &err) &&
-        !(err == ESK_ERR_NO_SPACE && submit->frees_room)) {
+    if (!esk_journal_has_room(shard->journal, &err) && !(err == ESK_ERR_NO_SPACE && frees_room)) {
         return err;
     }
-    if (!esk_entry_has_batch(submit->kind)) {
+    if (size == 0) {
         return ESK_OK;
     }
-    uint64_t size = submit->block->size;
-    if (shard->admission.tail_bytes > 0 &&
-        shard->admission.tail_bytes + size > shard->options.tail_bytes_max) {
+    uint64_t open_bytes = shard->replicas.open_bytes;
+    if (shard->admission.tail_bytes > open_bytes &&
+        shard->admission.tail_bytes - open_bytes + size > shard->options.tail_bytes_max) {
         return shard->mover.stuck ? ESK_ERR_NO_SPACE : ESK_ERR_AGAIN;
     }
     err = esk_reserve_take(shard->options.storage->reserve, size);
@@ -60,7 +65,10 @@ static uint64_t no_room_count(const struct esk_shard *shard) {
  * that began behind the submit, which is the second to end: the first write after somebody made
  * room is taken. */
 static enum esk_err admit(struct esk_shard *shard, struct esk_submit *submit) {
-    enum esk_err err = try_to_admit(shard, submit);
+    uint64_t size = esk_entry_has_batch(submit->kind) ? submit->block->size : 0;
+    enum esk_err err = eski_partition_takes_entries(submit->partition)
+                           ? try_to_admit(shard, size, submit->frees_room)
+                           : eski_leadership_refusal(submit->partition);
     if (err != ESK_ERR_NO_SPACE) {
         return err;
     }
@@ -121,16 +129,40 @@ static void wait_for_room(struct esk_shard *shard) {
     eski_mover_kick(shard);
 }
 
-static void take_out(struct esk_submit *submit, enum esk_err err) {
-    struct esk_partition *partition = submit->partition;
-    struct esk_shard *shard = partition->shard;
-    esk_list_remove(&submit->link);
+enum esk_err eski_admit_arrived(const struct eski_pending *pending) {
+    const struct esk_partition *partition = pending->partition;
+    bool may_free_room =
+        pending->batch_bytes == 0 && (partition->machine == NULL || partition->never_goes_back);
+    enum esk_err err = pending->entry.entry.kind == ESK_ENTRY_TERM
+                           ? ESK_OK
+                           : try_to_admit(partition->shard, pending->batch_bytes, may_free_room);
+    if (err != ESK_OK) {
+        tell_no_space(partition->shard, err);
+        partition->shard->admission.refused_leader_ns = esk_loop_now_ns(partition->shard->loop);
+        eski_mover_kick(partition->shard);
+    }
+    return err;
+}
+
+static void conclude_admission(struct esk_submit *submit, enum esk_err err) {
     if (err == ESK_OK) {
         eski_submit_now(submit);
-    } else {
-        tell_no_space(shard, err);
-        eski_submit_fail(submit, err);
+        return;
     }
+    tell_no_space(submit->partition->shard, err);
+    eski_partition_touch(submit->partition); /* a full leader hands over */
+    eski_submit_fail(submit, err);
+}
+
+static uint64_t weight_bytes(const struct esk_submit *submit) {
+    return 1 + (submit->block == NULL ? 0 : (uint64_t)submit->block->size);
+}
+
+static void take_out(struct esk_submit *submit, enum esk_err err) {
+    struct esk_partition *partition = submit->partition;
+    esk_list_remove(&submit->link);
+    partition->leadership.waiting_bytes -= weight_bytes(submit);
+    conclude_admission(submit, err);
     eski_partition_release(partition);
 }
 
@@ -147,7 +179,7 @@ void eski_waiting_kick(struct esk_shard *shard) {
     }
 }
 
-void eski_waiting_drop_removed(struct esk_shard *shard) {
+void eski_waiting_drop_refused(struct esk_shard *shard) {
     struct esk_link *next;
     for (struct esk_link *link = shard->admission.waiting.next; link != &shard->admission.waiting;
          link = next) {
@@ -155,7 +187,47 @@ void eski_waiting_drop_removed(struct esk_shard *shard) {
         next = link->next;
         if (submit->partition->removed) {
             take_out(submit, ESK_ERR_NOT_FOUND);
+        } else if (!submit->partition->leadership.leads) {
+            take_out(submit, eski_leadership_refusal(submit->partition));
         }
+    }
+}
+
+static void enter_shard(struct esk_submit *submit) {
+    struct esk_partition *partition = submit->partition;
+    struct esk_shard *shard = partition->shard;
+    enum esk_err err =
+        esk_list_empty(&shard->admission.waiting) ? admit(shard, submit) : ESK_ERR_AGAIN;
+    if (err != ESK_ERR_AGAIN) {
+        conclude_admission(submit, err);
+        return;
+    }
+    eski_partition_retain(partition);
+    partition->leadership.waiting_bytes += weight_bytes(submit);
+    esk_list_append(&shard->admission.waiting, &submit->link);
+    wait_for_room(shard);
+}
+
+static bool group_has_room(const struct esk_partition *partition, const struct esk_submit *submit) {
+    const struct esk_shard *shard = partition->shard;
+    uint64_t journal_max = shard->options.journal.held_bytes_max / 4;
+    uint64_t memory_max = shard->options.tail_bytes_max / 2;
+    uint64_t shard_max = journal_max < memory_max ? journal_max : memory_max;
+    uint64_t group_max = shard_max / 4 < OPEN_BYTES_MAX ? shard_max / 4 : OPEN_BYTES_MAX;
+    uint64_t bytes = partition->replica->backlog.open_bytes + partition->leadership.waiting_bytes;
+    if (partition->replica->heir != 0 || !eski_majority_lives(partition)) {
+        return false;
+    }
+    return bytes == 0 || ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) ||
+           (bytes + weight_bytes(submit) <= group_max && shard->replicas.open_bytes < shard_max);
+}
+
+void eski_line_kick(struct esk_partition *partition) {
+    struct esk_link *link;
+    while ((link = esk_list_first(&partition->replica->line)) != NULL &&
+           group_has_room(partition, ESK_CONTAINER(link, struct esk_submit, link))) {
+        esk_list_remove(link);
+        enter_shard(ESK_CONTAINER(link, struct esk_submit, link));
     }
 }
 
@@ -166,20 +238,15 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     submit->refused_at_ns = 0;
     ESK_ASSERT(esk_entry_has_batch(submit->kind) || partition->machine != NULL);
     ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != NULL));
-    if (!partition->serving || shard->stopping) {
-        eski_submit_fail(submit, ESK_ERR_UNAVAILABLE);
-        return;
-    }
-    enum esk_err err =
-        esk_list_empty(&shard->admission.waiting) ? admit(shard, submit) : ESK_ERR_AGAIN;
-    if (err == ESK_OK) {
-        eski_submit_now(submit);
-    } else if (err == ESK_ERR_AGAIN) {
-        eski_partition_retain(partition);
-        esk_list_append(&shard->admission.waiting, &submit->link);
-        wait_for_room(shard);
+    struct eski_replica *replica = partition->replica;
+    if (!partition->leadership.leads || shard->stopping ||
+        (submit->sequences != NULL && eski_sequences_are_stale(submit->sequences))) {
+        eski_submit_fail(submit, eski_leadership_refusal(partition));
+    } else if (replica == NULL ||
+               (esk_list_empty(&replica->line) && group_has_room(partition, submit))) {
+        enter_shard(submit);
     } else {
-        tell_no_space(shard, err);
-        eski_submit_fail(submit, err);
+        esk_list_append(&replica->line, &submit->link);
+        eski_partition_touch(partition);
     }
 }

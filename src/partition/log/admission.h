@@ -8,9 +8,10 @@
 #include "platform/platform.h"
 
 struct eski_admission {
-    struct esk_link waiting; /* submits without room */
-    uint64_t tail_bytes;     /* admitted and not yet in segments */
-    uint64_t reserved_bytes; /* of them, what has a place in the ballast */
+    struct esk_link waiting;    /* submits without room */
+    uint64_t tail_bytes;        /* admitted and not yet in segments */
+    uint64_t reserved_bytes;    /* of them, what has a place in the ballast */
+    uint64_t refused_leader_ns; /* when a follower last found no room */
 
     size_t in_journal;                    /* entries on their way */
     uint64_t persisted, persisted_before; /* entries; as of the last look */

@@ -74,6 +74,9 @@ static enum esk_err apply_numbered(struct esk_partition *partition, struct eski_
         apply_batch(partition, entry);
         eski_awaits_wake(partition);
     }
+    if (partition->replica != NULL) { /* a follower makes windows without a submit */
+        eski_numbered_trim(partition->producers.index);
+    }
     return err;
 }
 
@@ -140,10 +143,27 @@ static enum esk_err apply_empty_stays(struct esk_partition *partition,
     return read_offset(entry, &partition->producers.empty_stays_from, error);
 }
 
+/* A start may have found a later one. */
+static enum esk_err apply_configuration(struct esk_partition *partition,
+                                        const struct esk_entry *entry, struct esk_error *error) {
+    struct esk_reader reader = esk_reader(entry->payload);
+    struct esk_configuration configuration;
+    esk_configuration_read(&reader, &configuration);
+    if (reader.failed || configuration.index != entry->index) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "entry %llu is no configuration",
+                        (unsigned long long)entry->index);
+    }
+    if (configuration.index > partition->recovered.configuration.index) {
+        partition->recovered.configuration = configuration;
+    }
+    return ESK_OK;
+}
+
 /* Whether the partition knows such entries; an unknown kind is of a newer program. */
 static bool fits(const struct esk_partition *partition, uint8_t kind) {
     switch (kind) {
     case ESK_ENTRY_TERM:
+    case ESK_ENTRY_CONFIGURATION:
         return true;
     case ESK_ENTRY_BATCH:
     case ESK_ENTRY_PRODUCER:
@@ -166,7 +186,15 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
                         (unsigned long long)partition->group_id, entry->entry.kind,
                         (unsigned long long)entry->entry.index);
     }
+    if (esk_entry_has_batch(entry->entry.kind) && entry->base_offset != partition->next_offset) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "entry %llu begins at offset %llu, not %llu",
+                        (unsigned long long)entry->entry.index,
+                        (unsigned long long)entry->base_offset,
+                        (unsigned long long)partition->next_offset);
+    }
     switch (entry->entry.kind) {
+    case ESK_ENTRY_CONFIGURATION:
+        return apply_configuration(partition, &entry->entry, error);
     case ESK_ENTRY_TERM:
         partition->epoch_start = partition->next_offset;
         return ESK_OK;

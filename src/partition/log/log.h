@@ -5,11 +5,16 @@
 #define ESK_PARTITION_LOG_LOG_H
 
 #include "base/assert.h"
-#include "partition/log/state.h"
+#include "partition/log/move.h"
 
 /* What others call is called in the shard's loop; before the start, by whoever recovers it. */
 static inline void eski_assert_in_loop(const struct esk_shard *shard) {
     ESK_ASSERT(!shard->started || esk_executor_is_current(&shard->loop->executor));
+}
+
+/* Whether its files are being sent to another replica: cleaning leaves them alone. */
+static inline bool eski_partition_is_copied(const struct esk_partition *partition) {
+    return partition->replica != NULL && !esk_list_empty(&partition->replica->sources);
 }
 
 /* --- partition.c --- */
@@ -44,7 +49,7 @@ void eski_segments_drop(struct esk_partition *partition, size_t count);
  * and revision are the caller's to set. */
 struct eski_segment *eski_segments_replace(struct esk_partition *partition, size_t first,
                                            size_t count);
-void eski_segments_forget(struct esk_partition *partition); /* all; recovery */
+void eski_segments_forget(struct esk_partition *partition, size_t from); /* and all behind it */
 /* What holds between any two changes; a partition that contradicts itself ends the broker before it
  * writes that down. The second one looks at all segments. */
 void eski_partition_check_end(const struct esk_partition *partition);
@@ -52,6 +57,22 @@ void eski_partition_check(const struct esk_partition *partition);
 /* Keeps the file for later reads and moves; takes the reference. */
 void eski_segment_keep_file(struct esk_shard *shard, struct eski_segment *segment,
                             struct esk_segment *file);
+
+/* --- snapshot.c: applied state, as it is stored --- */
+
+/* Of a group that the journal knows nothing of. */
+struct esk_group_state eski_first_state(const struct esk_shard *shard,
+                                        const struct esk_partition_spec *spec);
+/* Sets indexes and offsets: all up to the checkpoint is applied and in files, and no more. */
+void eski_partition_stand_at(struct esk_partition *partition,
+                             const struct esk_checkpoint *checkpoint);
+struct eski_segment *eski_segment_add_stored(struct esk_partition *partition,
+                                             const struct esk_segment_summary *summary);
+/* Appends a snapshot of now, in one go. */
+void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buffer);
+/* Into an empty machine, or a partition without producers. */
+enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index,
+                                 struct esk_slice bytes, struct esk_error *error);
 
 /* --- apply.c --- */
 
@@ -91,18 +112,20 @@ void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct 
 struct esk_block *eski_offset_payload(uint64_t offset); /* of a roll or log start: u64 */
 /* Begins the next segment; submit->done is told, if any. */
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit);
+/* Its `done` comes by mail; the second first gives back its block and its turn. */
+void eski_submit_end(struct esk_submit *submit, enum esk_err err);
 void eski_submit_fail(struct esk_submit *submit, enum esk_err err);
 /* Takes an admitted submit. */
 void eski_submit_now(struct esk_submit *submit);
-/* Begins the term: the group's first step of this life. */
-void eski_partition_begin(struct esk_partition *partition);
+/* Whether eski_submit_internal would: it leads, and is not handing over. */
+bool eski_partition_takes_entries(const struct esk_partition *partition);
 
 /* --- admission.c --- */
 
 void eski_waiting_kick(struct esk_shard *shard);
 void eski_room_look(struct esk_timer *timer); /* after a refusal, until there is room again */
-/* Fails what waits for removed partitions. */
-void eski_waiting_drop_removed(struct esk_shard *shard);
+/* Fails what waits for partitions that are removed, or lead no longer. */
+void eski_waiting_drop_refused(struct esk_shard *shard);
 
 /* --- ballast.c --- */
 
@@ -112,34 +135,6 @@ void eski_ballast_change(struct esk_shard *shard, bool shrink, uint64_t bytes);
 void eski_ballast_begin(struct esk_shard *shard);
 /* Once a pass of retention: gives it back when nothing was admitted since the last one. */
 void eski_ballast_shrink_if_idle(struct esk_shard *shard);
-
-/* --- move.c --- */
-
-struct eski_move;
-/* A job that moves up to bytes_max of the tail, or a machine's snapshot; sync: so that a checkpoint
- * may follow. NULL: there is nothing to do. */
-struct eski_move *eski_move_create(struct esk_partition *partition, uint64_t bytes_max, bool sync);
-/* A job that writes the tail and the pending batches up to `last`, durably; of a very long tail
- * only a part, and none of those. No move is out, and no pending entry up to `last` is without a
- * batch. */
-struct eski_move *eski_move_create_range(struct esk_partition *partition,
-                                         const struct eski_pending *last);
-/* Has the worker execute it; `done` runs in the loop, with the move's mail. */
-void eski_move_start(struct eski_move *move, struct esk_executor *worker,
-                     void (*done)(struct esk_mail *mail));
-/* Encodes up to about bytes_max of the windows of producers that the move stores; false: there are
- * more. In the loop, before it is executed. */
-bool eski_move_encode(struct eski_move *move, size_t bytes_max);
-enum esk_err eski_move_execute(struct eski_move *move); /* blocks: a worker */
-/* Books what was written. *state is the checkpoint to store, when the job ended in one. */
-enum esk_err eski_move_finish(struct eski_move *move, bool *checkpoint,
-                              struct esk_group_state *state, struct esk_error *error);
-void eski_move_destroy(struct eski_move *move);
-struct esk_partition *eski_move_partition(const struct eski_move *move);
-void eski_move_pace(struct eski_move *move, uint64_t pause_ns);
-struct eski_move *eski_move_of_mail(struct esk_mail *mail);
-/* Whether the partition has a state that its newest checkpoint does not cover. */
-bool eski_partition_dirty(const struct esk_partition *partition);
 
 /* --- mover.c --- */
 
@@ -152,6 +147,9 @@ void eski_mover_settle(struct esk_partition *partition);
 bool eski_mover_idle(const struct esk_shard *shard); /* nothing left to checkpoint */
 /* Stores the partition's state again when its clock's mark is outdated, for the next life. */
 void eski_mover_mark_clock(struct esk_partition *partition);
+/* A follower whose disk is full takes a committed log start ahead of its entry, so that files go.
+ */
+void eski_mover_raise_log_start(struct esk_partition *partition, uint64_t offset);
 
 /* --- read.c --- */
 

@@ -176,12 +176,6 @@ static void set_checkpoint(struct eski_move *move) {
     };
 }
 
-static void emit_snapshot(void *context, struct esk_slice payload) {
-    struct esk_buffer *buffer = context;
-    esk_buffer_u32(buffer, (uint32_t)payload.size);
-    esk_buffer_append(buffer, payload.data, payload.size);
-}
-
 /* While recovering, what the journal names is still the checkpoint that was found there. */
 static uint64_t kept_snapshot(const struct esk_partition *partition) {
     return partition->shard->journal == NULL ? partition->recovered.checkpoint.snapshot_index
@@ -204,7 +198,7 @@ static void set_snapshot(struct eski_move *move) {
     move->keep_snapshot = kept_snapshot(partition);
     move->snapshot_index = move->index;
     move->checkpoint.snapshot_index = move->index;
-    partition->machine->ops->snapshot(partition->machine, emit_snapshot, &move->snapshot);
+    eski_applied_encode(partition, &move->snapshot);
 }
 
 /* The windows are encoded in steps while entries go on being applied. Each carries the index that

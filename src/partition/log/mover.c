@@ -5,7 +5,7 @@
  * journal: the partition whose oldest entry without a checkpoint is oldest in the journal comes
  * first, the more often the fuller the journal is. When memory for tails runs short, the oldest
  * tails go too. */
-#include "partition/log/log.h"
+#include "partition/log/agreement.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
@@ -21,6 +21,7 @@
 #define SLICE_PAUSE_NS UINT64_C(300000)  /* between two slices at CHECKPOINT_FULLNESS: 400 MB/s */
 #define RETRY_NS UINT64_C(20000000)      /* after a full disk: 20 ms */
 #define RANGE_SOON_NS UINT64_C(20000000) /* after a range, the next one is waited for: 20 ms */
+#define REFUSED_NS UINT64_C(100000000)   /* until a leader that found no room is back: 100 ms */
 #define TELL_NS UINT64_C(10000000000)    /* between two lines about it: 10 s */
 
 /* A checkpoint on its way into the journal. */
@@ -54,6 +55,9 @@ static void checkpoint_durable(struct esk_journal_append *append) {
     struct esk_shard *shard = partition->shard;
     uint64_t position = append->position;
     partition->checkpoint = checkpoint->state.checkpoint;
+    if (partition->log_start < partition->checkpoint.log_start_offset) {
+        partition->log_start = partition->checkpoint.log_start_offset;
+    }
     partition->checkpointing = false;
     shard->mover.checkpoints_out--;
     shard->admission.in_journal--;
@@ -88,6 +92,9 @@ static void append_checkpoint(struct esk_partition *partition,
     partition->placing.checkpoint_due = false;
     partition->shard->mover.checkpoints_out++;
     esk_deadlines_remove(&partition->shard->mover.oldest, &partition->oldest);
+    if (!ESK_MUTATED(CHECKPOINT_WITHOUT_COMMIT)) { /* its windows may be of later entries */
+        eski_commit_store(partition, partition->applied_index);
+    }
     eski_partition_append(partition, &checkpoint->append);
 }
 
@@ -179,10 +186,22 @@ static void make_durable(struct esk_partition *partition) {
 void eski_mover_mark_clock(struct esk_partition *partition) {
     const struct esk_group_state *stored =
         esk_journal_state(partition->shard->journal, partition->group_id);
-    if (stored != NULL && !partition->moving && !partition->checkpointing &&
+    if (stored != NULL && partition->serving && !partition->moving && !partition->checkpointing &&
         eski_clock_was_set(partition, &stored->clock)) {
         struct esk_group_state state = *stored;
         state.clock = eski_clock_mark(partition, &state.checkpoint);
+        append_checkpoint(partition, &state);
+    }
+}
+
+void eski_mover_raise_log_start(struct esk_partition *partition, uint64_t offset) {
+    uint64_t settled_offset = partition->checkpoint.segment_offset;
+    offset = offset < settled_offset ? offset : settled_offset;
+    if (offset > partition->log_start && partition->serving && !partition->moving &&
+        !partition->checkpointing) {
+        struct esk_group_state state;
+        eski_partition_state(partition, &state);
+        state.checkpoint.log_start_offset = offset;
         append_checkpoint(partition, &state);
     }
 }
@@ -282,9 +301,16 @@ static double slack(const struct esk_shard *shard) {
     return share < 0 ? 0 : share > 1 ? 1 : share;
 }
 
+/* Submits wait in a line; leaders on other nodes are refused, and come again. */
+static bool is_room_awaited(const struct esk_shard *shard) {
+    uint64_t refused_ns = shard->admission.refused_leader_ns;
+    return !esk_list_empty(&shard->admission.waiting) ||
+           (refused_ns != 0 && esk_loop_now_ns(shard->loop) < refused_ns + REFUSED_NS);
+}
+
 /* Takes the turn of the next checkpoint, when it has come; else starts the timer for it. */
 static bool claim_checkpoint(struct esk_shard *shard) {
-    if (shard->stopping || !esk_list_empty(&shard->admission.waiting) ||
+    if (shard->stopping || is_room_awaited(shard) ||
         shard->admission.tail_bytes * 4 > shard->options.tail_bytes_max * 3) {
         return true;
     }
@@ -321,7 +347,7 @@ void eski_mover_kick(struct esk_shard *shard) {
         move = pick_full(shard);
     }
     if (move != NULL) {
-        bool hurry = shard->stopping || !esk_list_empty(&shard->admission.waiting) ||
+        bool hurry = shard->stopping || is_room_awaited(shard) ||
                      shard->admission.tail_bytes * 2 > shard->options.tail_bytes_max;
         eski_move_pace(move, hurry ? 0 : (uint64_t)(slack(shard) * (double)SLICE_PAUSE_NS));
         shard->mover.moving = true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The partition as a struct: making and freeing it, its segments in memory, its figures. */
-#include "partition/log/log.h"
+#include "partition/log/agreement.h"
 
 #include "base/assert.h"
 #include "storage/reserve.h"
@@ -17,6 +17,8 @@ struct esk_partition *eski_partition_create(struct esk_shard *shard,
     partition->group_id = spec->group_id;
     partition->settings = spec->settings;
     partition->machine = spec->machine;
+    partition->never_goes_back = spec->never_goes_back;
+    esk_list_init(&partition->leadership.touched);
     esk_list_init(&partition->pending);
     esk_list_init(&partition->full);
     esk_list_init(&partition->placing.turn);
@@ -41,19 +43,20 @@ static void segment_destroy(struct esk_shard *shard, struct eski_segment *segmen
     free(segment);
 }
 
-void eski_segments_forget(struct esk_partition *partition) {
-    for (size_t i = 0; i < partition->segment_count; i++) {
+void eski_segments_forget(struct esk_partition *partition, size_t from) {
+    for (size_t i = from; i < partition->segment_count; i++) {
         segment_destroy(partition->shard, partition->segments[i]);
     }
-    partition->segment_count = 0;
+    partition->segment_count = from;
 }
 
-/* What a failed journal never told of. */
+/* What was never committed, or a failed journal never told of. */
 static void forget_pending(struct esk_partition *partition) {
     struct esk_link *link;
     while ((link = esk_list_first(&partition->pending)) != NULL) {
         struct eski_pending *pending = ESK_CONTAINER(link, struct eski_pending, link);
         esk_list_remove(link);
+        eski_tail_bytes_release(partition->shard, pending->applied ? 0 : pending->batch_bytes);
         esk_block_release(pending->entry.block);
         esk_block_release(pending->reference);
         free(pending);
@@ -62,7 +65,12 @@ static void forget_pending(struct esk_partition *partition) {
 
 void eski_partition_destroy(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
-    eski_segments_forget(partition);
+    if (partition->replica != NULL) {
+        eski_replica_destroy(partition);
+    }
+    esk_list_remove(&partition->leadership.touched);
+    free(partition->leadership.wanted);
+    eski_segments_forget(partition, 0);
     forget_pending(partition);
     eski_producers_fini(&partition->producers);
     free(partition->segments);
@@ -304,6 +312,10 @@ uint64_t esk_partition_group_id(const struct esk_partition *partition) {
     return partition->group_id;
 }
 
+uint64_t esk_partition_replica(const struct esk_partition *partition) {
+    return partition->recovered.replica;
+}
+
 void esk_partition_configure(struct esk_partition *partition,
                              const struct esk_topic_config *settings) {
     eski_assert_in_loop(partition->shard);
@@ -354,6 +366,11 @@ struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {
 
 struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id) {
     return esk_u64_map_get(&shard->partitions, group_id);
+}
+
+struct esk_partition *esk_shard_next_partition(const struct esk_shard *shard, size_t *position) {
+    void *partition;
+    return esk_u64_map_next(&shard->partitions, position, NULL, &partition) ? partition : NULL;
 }
 
 const struct esk_shard_metrics *esk_shard_metrics(const struct esk_shard *shard) {

@@ -241,7 +241,7 @@ static bool may_begin_range(const struct eski_pending *pending) {
     const struct eski_placing *placing = &partition->placing;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    return least > 0 && bytes * RANGE_BATCHES_MAX >= least &&
+    return least > 0 && partition->replica == NULL && bytes * RANGE_BATCHES_MAX >= least &&
            (placing->streaming || placing->journal_bytes + bytes >= least) &&
            partition->submit_segment_limit >= SEGMENT_RANGES_MIN * least &&
            !partition->shard->stopping && !partition->removed;

@@ -6,9 +6,11 @@
 
 #include "base/map.h"
 #include "partition/log/admission.h"
+#include "partition/log/entry.h"
 #include "partition/log/mover.h"
 #include "partition/log/placer.h"
 #include "partition/log/reads.h"
+#include "partition/log/replica.h"
 #include "partition/producers/numbered.h"
 #include "partition/shard.h"
 #include "storage/tail.h"
@@ -45,32 +47,6 @@ struct eski_segment {
     struct esk_link recent;   /* in the shard's list of open files */
 };
 
-/* Where an applied entry and what it brought lie; built from a submit or from the journal. */
-struct eski_entry {
-    struct esk_entry entry;
-    struct esk_block *block;        /* batches: taken by apply */
-    struct eski_producer *producer; /* of a sequenced one that was submitted here; else NULL */
-    uint64_t journal_position;
-    uint64_t base_offset;
-    uint32_t record_count;
-    uint32_t placed_bytes; /* recovery: of a batch that its segment has; block may be its head */
-    int64_t timestamp_ms;
-};
-
-/* An entry between submit and durable. */
-struct eski_pending {
-    struct esk_journal_append append;
-    struct esk_link link; /* in the partition's pending, by index */
-    struct esk_partition *partition;
-    struct esk_submit *submit; /* to be answered when applied; NULL: nobody waits */
-    struct eski_entry entry;
-    struct esk_block *reference; /* what the journal has in the place of its payload, or NULL */
-    uint64_t position;           /* of its batch in the segment */
-    uint32_t batch_bytes;        /* 0: it has none */
-    bool applied;
-    bool durable;
-};
-
 /* Where a partition's files end for a recovery: at its checkpoint, or behind its last reference. */
 struct eski_cut {
     bool due; /* the file is not cut yet */
@@ -86,6 +62,8 @@ struct esk_partition {
     struct esk_topic_config settings;
     struct esk_machine *machine;
     struct esk_group *group;
+    struct eski_replica *replica; /* NULL: it is alone */
+    struct eski_leading leadership;
 
     int64_t clock_ms;  /* its clock less the monotonic one, see clock.c */
     int64_t newest_ms; /* by it: when the newest applied record was written */
@@ -101,6 +79,7 @@ struct esk_partition {
     struct eski_placing placing;
 
     /* applied */
+    uint64_t commit_index; /* and stored here: so far it may go */
     uint64_t applied_index, applied_term;
     uint64_t durable_index, durable_term;
     uint64_t next_offset;
@@ -132,7 +111,8 @@ struct esk_partition {
     struct esk_link reads;   /* waiting at the end */
     struct esk_link watches; /* of struct esk_watch */
     uint32_t busy;           /* pending entries, jobs and fetches that point here */
-    bool serving, removed;
+    bool serving;            /* it can be read */
+    bool has_served, removed, never_goes_back;
     struct esk_partition_creation *creation;
     bool headless;            /* recovery: files below the first segment were on their way out, */
     uint64_t headless_offset; /* of which this one is missing or has no index */
@@ -140,7 +120,7 @@ struct esk_partition {
     bool strays;              /* recovery: there are files that no index names */
     bool voids;               /* recovery: there are files behind it; */
     uint64_t void_offset;     /* the last of them */
-    struct esk_group_state recovered; /* term and vote as the journal had them */
+    struct esk_group_state recovered; /* as the journal had it; the configuration as applied */
     uint64_t records_in, bytes_in, records_out, bytes_out;
 };
 
@@ -181,6 +161,7 @@ struct esk_shard {
     struct eski_mover mover;
     struct eski_placer placer;
     struct eski_reads reads;
+    struct eski_replication replicas;
     struct eski_kept_files files;
 
     bool failed, started;

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From an admitted submit to its answer: consensus, journal, apply.
+/* From an admitted submit to its entry, on a partition that leads.
  *
  * Invariants: entries of a partition get their index and offset in the order of submit; an answer
- * comes after the entry was persisted (by the flush policy), committed and applied. After the
- * journal failed nothing is answered any more. */
-#include "partition/log/log.h"
+ * comes after the entry was persisted (by the flush policy), committed and applied (advance.c). */
+#include "partition/log/agreement.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
 
-#include <stdlib.h>
-
-#define ACTIVE_STEP_NS UINT64_C(50000000) /* between two times that others hear of: 50 ms */
-
-static void fail_run(struct esk_mail *mail) {
+static void tell_submitter(struct esk_mail *mail) {
     struct esk_submit *submit = ESK_CONTAINER(mail, struct esk_submit, mail);
     submit->done(submit, submit->err);
+}
+
+void eski_submit_end(struct esk_submit *submit, enum esk_err err) {
+    submit->err = err;
+    submit->mail.run = tell_submitter;
+    esk_post(&submit->partition->shard->loop->executor, &submit->mail);
 }
 
 void eski_submit_fail(struct esk_submit *submit, enum esk_err err) {
@@ -25,142 +26,7 @@ void eski_submit_fail(struct esk_submit *submit, enum esk_err err) {
     }
     esk_block_release(submit->block);
     submit->block = NULL;
-    submit->err = err;
-    submit->mail.run = fail_run;
-    esk_post(&submit->partition->shard->loop->executor, &submit->mail);
-}
-
-static void settle(struct eski_pending *pending) {
-    if (!pending->applied || !pending->durable) {
-        return;
-    }
-    struct esk_partition *partition = pending->partition;
-    partition->shard->admission.in_journal--;
-    esk_list_remove(&pending->link);
-    free(pending);
-    eski_partition_release(partition);
-}
-
-static void began_serving(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
-    partition->serving = true;
-    if (partition->creation != NULL) {
-        struct esk_partition_creation *creation = partition->creation;
-        partition->creation = NULL;
-        if (--creation->waiting == 0) {
-            creation->done(creation);
-        }
-    } else if (shard->starting > 0 && --shard->starting == 0) {
-        shard->done(shard->done_context);
-    }
-}
-
-/* Applies what is committed now. */
-static void apply_committed(struct esk_partition *partition, uint64_t commit_index) {
-    while (partition->unapplied != NULL) {
-        struct eski_pending *pending =
-            ESK_CONTAINER(partition->unapplied, struct eski_pending, link);
-        if (pending->append.entry.index > commit_index) {
-            break;
-        }
-        struct esk_link *next = pending->link.next;
-        partition->unapplied = next == &partition->pending ? NULL : next;
-        struct esk_error error;
-        bool term = pending->entry.entry.kind == ESK_ENTRY_TERM;
-        bool records = esk_entry_has_batch(pending->entry.entry.kind);
-        pending->entry.journal_position = pending->append.position;
-        enum esk_err err =
-            partition->removed ? ESK_ERR_NOT_FOUND : eski_apply(partition, &pending->entry, &error);
-        ESK_ASSERT(err == ESK_OK || partition->removed); /* checked before the submit */
-        if (partition->removed && records) {
-            eski_tail_bytes_release(partition->shard, pending->entry.block->size);
-        }
-        esk_block_release(pending->entry.block);
-        pending->entry.block = NULL;
-        pending->applied = true;
-        esk_group_applied(partition->group, pending->append.entry.index);
-        eski_pending_answer(pending, err);
-        if (term && !partition->removed) {
-            began_serving(partition);
-        }
-        if (records && !partition->removed) {
-            eski_reads_wake(partition);
-        }
-    }
-}
-
-/* Also for the other shards' cleaners; not with each entry, since cores share it. */
-static void note_active(struct esk_shard *shard) {
-    uint64_t now = esk_loop_now_ns(shard->loop);
-    atomic_uint_fast64_t *any = shard->options.active_ns;
-    shard->mover.active_ns = now;
-    if (any != NULL && atomic_load_explicit(any, memory_order_relaxed) + ACTIVE_STEP_NS < now) {
-        atomic_store_explicit(any, now, memory_order_relaxed);
-    }
-}
-
-static void on_persisted(struct esk_journal_append *append) {
-    struct eski_pending *pending = ESK_CONTAINER(append, struct eski_pending, append);
-    struct esk_partition *partition = pending->partition;
-    if (partition->shard->failed) {
-        return;
-    }
-    struct esk_update update;
-    partition->shard->admission.persisted++;
-    eski_partition_retain(partition);
-    if (!partition->removed) {
-        eski_mover_note(partition, append->position);
-        note_active(partition->shard);
-    }
-    esk_group_entry_stored(partition->group);
-    esk_group_update(partition->group, &update);
-    apply_committed(partition, update.apply_index);
-    eski_partition_release(partition);
-}
-
-static void on_durable(struct esk_journal_append *append) {
-    struct eski_pending *pending = ESK_CONTAINER(append, struct eski_pending, append);
-    struct esk_partition *partition = pending->partition;
-    struct esk_shard *shard = partition->shard;
-    partition->durable_index = append->entry.index;
-    partition->durable_term = append->entry.term;
-    pending->durable = true;
-    eski_placer_durable(pending);
-    bool records = pending->append.records > 0;
-    eski_partition_retain(partition);
-    settle(pending);
-    if (records) {
-        eski_ballast_begin(partition->shard);
-    }
-    if (!partition->removed) {
-        eski_mover_note_tail(partition);
-    }
-    eski_partition_release(partition);
-    eski_mover_kick(shard);
-}
-
-static struct eski_pending *pending_create(struct esk_partition *partition, uint8_t kind,
-                                           struct esk_block *block) {
-    struct eski_pending *pending = esk_alloc(sizeof(*pending)); /* calloc has no cache */
-    *pending = (struct eski_pending){
-        .partition = partition,
-        .entry = {.block = block, .entry.kind = kind},
-    };
-    return pending;
-}
-
-/* Sends the entry on its way to the journal. */
-static void queue(struct eski_pending *pending) {
-    struct esk_partition *partition = pending->partition;
-    pending->append.group_id = partition->group_id;
-    pending->append.entry = pending->entry.entry;
-    pending->append.persisted = on_persisted;
-    pending->append.durable = on_durable;
-    esk_list_append(&partition->pending, &pending->link);
-    if (partition->unapplied == NULL) {
-        partition->unapplied = &pending->link;
-    }
-    eski_placer_take(pending);
+    eski_submit_end(submit, err);
 }
 
 /* Gives the entry its index; trailer: bytes behind its batch. */
@@ -173,13 +39,22 @@ static void append(struct eski_pending *pending, size_t trailer) {
         entry->payload =
             esk_slice(pending->entry.block->data, pending->entry.block->size + trailer);
     }
-    pending->append.records = pending->entry.record_count;
-    queue(pending);
+    eski_pending_store(pending);
 }
 
 void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct esk_block *block,
                           struct esk_submit *submit) {
-    struct eski_pending *pending = pending_create(partition, kind, block);
+    if (submit != NULL) {
+        submit->partition = partition;
+    }
+    if (!eski_partition_takes_entries(partition)) {
+        esk_block_release(block);
+        if (submit != NULL) {
+            eski_submit_end(submit, eski_leadership_refusal(partition));
+        }
+        return;
+    }
+    struct eski_pending *pending = eski_pending_create(partition, kind, block);
     pending->append.strict = kind != ESK_ENTRY_SEGMENT_ROLL;
     pending->submit = submit;
     append(pending, 0);
@@ -195,6 +70,9 @@ struct esk_block *eski_offset_payload(uint64_t offset) {
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit) {
     eski_submit_internal(partition, ESK_ENTRY_SEGMENT_ROLL,
                          eski_offset_payload(partition->submit_offset), submit);
+    if (!eski_partition_takes_entries(partition)) {
+        return;
+    }
     partition->submit_segment_offset = partition->submit_offset;
     partition->submit_segment_bytes = 0;
     partition->submit_segment_limit = partition->settings.segment_bytes;
@@ -265,7 +143,7 @@ void eski_submit_now(struct esk_submit *submit) {
     if (batch) {
         roll_if_full(partition, submit->block->size);
     }
-    struct eski_pending *pending = pending_create(
+    struct eski_pending *pending = eski_pending_create(
         partition, trailer_bytes > 0 ? ESK_ENTRY_NUMBERED : submit->kind, submit->block);
     pending->append.strict = submit->strict || trailer_bytes > 0;
     submit->block = NULL;
@@ -302,8 +180,8 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     eski_assert_in_loop(shard);
     ESK_ASSERT(partition->machine == NULL);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
-    if (!partition->serving || shard->stopping || shard->failed) {
-        eski_submit_fail(submit, ESK_ERR_UNAVAILABLE);
+    if (!eski_partition_takes_entries(partition) || shard->stopping || shard->failed) {
+        eski_submit_fail(submit, eski_leadership_refusal(partition));
         return;
     }
     if (offset > partition->next_offset || offset <= partition->log_start) {
@@ -319,18 +197,4 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         submit = NULL;
     }
     eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
-}
-
-/* --- the first entry of a term --- */
-
-void eski_partition_begin(struct esk_partition *partition) {
-    struct esk_update update;
-    esk_group_state_stored(partition->group);
-    esk_group_update(partition->group, &update);
-    ESK_ASSERT(update.append_term_entry);
-    struct eski_pending *pending = pending_create(partition, ESK_ENTRY_TERM, NULL);
-    pending->append.strict = true;
-    pending->entry.entry.index = update.append_index;
-    pending->entry.entry.term = esk_group_term(partition->group);
-    queue(pending);
 }

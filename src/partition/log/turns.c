@@ -4,16 +4,38 @@
  * Invariants: at most one produce holds a producer's turn; only the holder judges and submits, so
  * what it was told still holds when its entry gets its index. The turn ends there, not when the
  * entry is durable: the next one is judged over what is in flight. */
-#include "partition/log/log.h"
+#include "partition/log/agreement.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
 
+static void taken_run(struct esk_mail *mail) {
+    struct esk_sequences *sequences = ESK_CONTAINER(mail, struct esk_sequences, mail);
+    struct esk_partition *partition = sequences->partition;
+    enum esk_err err = sequences->err;
+    if (err == ESK_OK && (partition->removed || eski_sequences_are_stale(sequences))) {
+        err = partition->removed ? ESK_ERR_NOT_FOUND : eski_leadership_refusal(partition);
+        esk_sequences_release(sequences);
+    }
+    sequences->taken(sequences, err);
+}
+
+static void tell(struct esk_sequences *sequences, enum esk_err err) {
+    sequences->err = err;
+    sequences->mail.run = taken_run;
+    esk_post(&sequences->partition->shard->loop->executor, &sequences->mail);
+}
+
 bool esk_sequences_take(struct esk_partition *partition, struct esk_sequences *sequences) {
     eski_assert_in_loop(partition->shard);
+    sequences->partition = partition;
+    sequences->resignations = partition->producers.resignations;
+    if (partition->replica != NULL && !partition->leadership.leads) {
+        tell(sequences, eski_leadership_refusal(partition));
+        return false;
+    }
     struct eski_producer *producer =
         eski_producer_obtain(&partition->producers, sequences->producer_id);
-    sequences->partition = partition;
     sequences->producer = producer;
     eski_partition_retain(partition);
     if (producer->holder == NULL) {
@@ -24,23 +46,6 @@ bool esk_sequences_take(struct esk_partition *partition, struct esk_sequences *s
     partition->in_line++;
     esk_list_append(&producer->line, &sequences->link);
     return false;
-}
-
-static void taken_run(struct esk_mail *mail) {
-    struct esk_sequences *sequences = ESK_CONTAINER(mail, struct esk_sequences, mail);
-    struct esk_partition *partition = sequences->partition;
-    enum esk_err err = sequences->err;
-    if (err == ESK_OK && partition->removed) { /* deleted on the way */
-        esk_sequences_release(sequences);
-        err = ESK_ERR_NOT_FOUND;
-    }
-    sequences->taken(sequences, err);
-}
-
-static void tell(struct esk_sequences *sequences, enum esk_err err) {
-    sequences->err = err;
-    sequences->mail.run = taken_run;
-    esk_post(&sequences->partition->shard->loop->executor, &sequences->mail);
 }
 
 void esk_sequences_release(struct esk_sequences *sequences) {
@@ -70,27 +75,17 @@ void eski_sequences_submitted(struct esk_sequences *sequences, uint64_t base_off
 
 /* --- duplicates of what is in flight --- */
 
-static void await_done(struct esk_mail *mail) {
-    struct esk_submit *submit = ESK_CONTAINER(mail, struct esk_submit, mail);
-    submit->done(submit, submit->err);
-}
-
-static void await_end(struct esk_submit *submit, enum esk_err err) {
-    struct esk_partition *partition = submit->partition;
-    submit->err = err;
-    submit->mail.run = await_done;
-    esk_post(&partition->shard->loop->executor, &submit->mail);
-}
-
 void esk_sequences_await(struct esk_sequences *sequences, struct esk_submit *submit) {
     struct esk_partition *partition = sequences->partition;
     submit->partition = partition;
     submit->sequences = sequences;
     submit->base_offset = 0;
     if (partition->removed) {
-        await_end(submit, ESK_ERR_NOT_FOUND);
+        eski_submit_end(submit, ESK_ERR_NOT_FOUND);
+    } else if (eski_sequences_are_stale(sequences)) {
+        eski_submit_end(submit, eski_leadership_refusal(partition));
     } else if (sequences->producer->applied_next >= sequences->awaited) {
-        await_end(submit, ESK_OK);
+        eski_submit_end(submit, ESK_OK);
     } else {
         ESK_REACHED(RETRY_AWAITED);
         eski_partition_retain(partition);
@@ -107,7 +102,7 @@ static bool is_original_applied(const struct esk_submit *submit) {
 
 void eski_await_original(struct esk_submit *submit) {
     if (is_original_applied(submit) || ESK_MUTATED(REPEAT_BEFORE_DURABLE)) {
-        await_end(submit, ESK_OK);
+        eski_submit_end(submit, ESK_OK);
         return;
     }
     ESK_REACHED(REPEAT_AWAITED);
@@ -122,7 +117,7 @@ void eski_awaits_wake(struct esk_partition *partition) {
         next = link->next;
         if (is_original_applied(submit)) {
             esk_list_remove(link);
-            await_end(submit, ESK_OK);
+            eski_submit_end(submit, ESK_OK);
             eski_partition_release(partition);
         }
     }
@@ -132,7 +127,7 @@ void eski_awaits_end(struct esk_partition *partition, enum esk_err err) {
     struct esk_link *link;
     while ((link = esk_list_first(&partition->awaits)) != NULL) {
         esk_list_remove(link);
-        await_end(ESK_CONTAINER(link, struct esk_submit, link), err);
+        eski_submit_end(ESK_CONTAINER(link, struct esk_submit, link), err);
         eski_partition_release(partition);
     }
 }

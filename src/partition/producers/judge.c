@@ -42,7 +42,8 @@ enum esk_sequence_verdict esk_sequences_judge(struct esk_sequences *sequences) {
         known = producer->applied;
         next = producer->applied_next;
     }
-    if (!known && !eski_producer_index_has_room(producer->owner->index)) {
+    if (eski_sequences_are_stale(sequences) ||
+        (!known && !eski_producer_index_has_room(producer->owner->index))) {
         return ESK_SEQUENCE_FULL;
     }
     sequences->new_count = 0;

@@ -55,7 +55,7 @@ static size_t windows_max(const struct eski_producer_index *index) {
 }
 
 /* Those in flight were used last, so the first of them ends the search. */
-static void drop_longest_unused(struct eski_producer_index *index) {
+void eski_numbered_trim(struct eski_producer_index *index) {
     while (index->numbered_count > windows_max(index)) {
         struct eski_numbered *window =
             ESK_CONTAINER(index->numbered.next, struct eski_numbered, in_shard);
@@ -63,6 +63,18 @@ static void drop_longest_unused(struct eski_producer_index *index) {
             return;
         }
         destroy_window(window);
+    }
+}
+
+void eski_numbered_discard(struct eski_producers *producers) {
+    for (struct esk_link *link = producers->numbered.next; link != &producers->numbered;) {
+        struct eski_numbered *window = ESK_CONTAINER(link, struct eski_numbered, in_partition);
+        link = link->next;
+        window->submitted = window->applied;
+        window->in_flight = 0;
+        if (window->applied.count == 0) {
+            destroy_window(window);
+        }
     }
 }
 
@@ -97,7 +109,7 @@ void eski_numbered_settle(struct eski_producer_index *index, bool is_last) {
         eski_numbered_use(windows[i]->producers, windows[i]->id);
     }
     free(windows);
-    drop_longest_unused(index);
+    eski_numbered_trim(index);
 }
 
 /* --- batches --- */
@@ -167,7 +179,7 @@ enum eski_batch_verdict eski_numbered_submit(struct eski_producers *producers,
         window->in_flight++;
         esk_list_remove(&window->in_shard);
         esk_list_append(&producers->index->numbered, &window->in_shard);
-        drop_longest_unused(producers->index);
+        eski_numbered_trim(producers->index);
     }
     return verdict;
 }
@@ -185,7 +197,7 @@ void eski_numbered_apply(struct eski_producers *producers, const struct esk_batc
     window->timestamp_ms = header->max_timestamp_ms;
     if (window->in_flight > 0) {
         window->in_flight--;
-    } else { /* replayed */
+    } else { /* replayed, or another leader's */
         window->submitted = window->applied;
     }
     eski_producers_note_change(producers, index);

@@ -71,6 +71,8 @@ void eski_numbered_end(struct eski_producers *producers, uint64_t idle_index);
 
 /* Finds or makes it; it becomes the one that was used last. */
 struct eski_numbered *eski_numbered_use(struct eski_producers *producers, uint64_t id);
+void eski_numbered_trim(struct eski_producer_index *index);   /* to the shard's bound */
+void eski_numbered_discard(struct eski_producers *producers); /* what is in flight */
 /* Frees up to `most`; false: there are more. */
 bool eski_numbered_reap(struct eski_producers *producers, size_t most);
 /* A recovery loads windows partition by partition: orders them by use, and drops what is too much.

@@ -120,6 +120,23 @@ void eski_producer_release(struct eski_producer *producer) {
     }
 }
 
+void eski_producers_discard(struct eski_producers *producers) {
+    for (struct esk_link *link = producers->list.next; link != &producers->list;) {
+        struct eski_producer *producer = ESK_CONTAINER(link, struct eski_producer, link);
+        link = link->next;
+        while (producer->count > 0 &&
+               producer->stretches[producer->head + producer->count - 1].sequence >=
+                   producer->applied_next) {
+            producer->count--;
+        }
+        producer->known = producer->applied;
+        producer->next = producer->applied_next;
+        producer->low = producer->applied_low;
+        eski_producer_release(producer);
+    }
+    eski_numbered_discard(producers);
+}
+
 /* --- the window --- */
 
 static struct eski_stretch *stretch_add(struct eski_producer *producer) {
@@ -205,10 +222,8 @@ enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_s
     }
     if (producer->applied && producer->applied_next != trailer.first &&
         !ESK_MUTATED(RETRY_WRITTEN_TWICE)) {
-        return esk_fail(
-            error, ESK_ERR_CORRUPT, "entry %llu has sequence %llu of producer %llu, not %llu",
-            (unsigned long long)batch->index, (unsigned long long)trailer.first,
-            (unsigned long long)producer->id, (unsigned long long)producer->applied_next);
+        producer->known = false; /* the leader had forgotten it, and this replica not yet */
+        producer->head = producer->count = 0;
     }
     if (!producer->known || producer->next < end) { /* else it was submitted here */
         eski_producer_accept(producer, trailer.first, batch->record_count, batch->base_offset);

@@ -32,6 +32,7 @@ struct eski_producers {
     uint64_t empty_stays_from;
     struct esk_link *cursor; /* of the snapshot that is being encoded; NULL: none */
     uint64_t applied_index;  /* of the last sequenced entry applied */
+    uint32_t resignations;   /* of the partition as a leader */
     bool changed;            /* since the last snapshot */
 };
 
@@ -42,7 +43,7 @@ struct eski_stretch {
 };
 
 /* One producer in one partition. Applied state: what lies below applied_next. Above it is in
- * flight, submitted in that order and sure to be applied, unless the partition is deleted. */
+ * flight, submitted in that order, and applied unless the partition resigns or is deleted. */
 struct eski_producer {
     struct eski_producers *owner;
     uint64_t id;
@@ -74,6 +75,11 @@ static inline void eski_producers_note_change(struct eski_producers *producers, 
     producers->changed = true;
 }
 
+/* In its turn: whether the partition resigned since it came. Then no judgement holds. */
+static inline bool eski_sequences_are_stale(const struct esk_sequences *sequences) {
+    return sequences->resignations != sequences->producer->owner->resignations;
+}
+
 /* --- windows.c --- */
 
 void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_max,
@@ -84,6 +90,8 @@ bool eski_producer_index_has_room(const struct eski_producer_index *index);
 void eski_producers_init(struct eski_producers *producers, struct eski_producer_index *index,
                          uint64_t group_id);
 void eski_producers_fini(struct eski_producers *producers);
+/* Forgets what is in flight; looks through all. */
+void eski_producers_discard(struct eski_producers *producers);
 /* Frees up to `most` of them; false: there are more. */
 bool eski_producers_reap(struct eski_producers *producers, size_t most);
 struct eski_producer *eski_producer_find(const struct eski_producers *producers, uint64_t id);
@@ -108,8 +116,7 @@ struct eski_sequenced {
     uint32_t record_count;
     struct eski_producer *producer; /* out; in: of one that was submitted here, else NULL */
 };
-/* Its window goes on. ESK_ERR_CORRUPT: it does not continue it. The caller releases the producer.
- */
+/* Its window goes on, or begins anew where the leader's had. The caller releases the producer. */
 enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_sequenced *batch,
                                  struct esk_error *error);
 /* Whether no window is of a later entry than this one. */

@@ -8,6 +8,7 @@
 #include "partition/recovery/recovery.h"
 
 #include "base/mutation.h"
+#include "storage/incoming.h"
 #include "storage/range.h"
 
 #include <stdlib.h>
@@ -23,7 +24,7 @@ static enum esk_err lost(const struct esk_partition *partition, uint64_t base_of
  * the lowest on, index first, and a power loss keeps any part of that. So what lies below the gap
  * counts for nothing, and eski_partition_ready refuses when the log should begin there. */
 static void leave_gap(struct esk_partition *partition, uint64_t missing_offset) {
-    eski_segments_forget(partition);
+    eski_segments_forget(partition, 0);
     partition->headless = true;
     partition->headless_offset = missing_offset;
 }
@@ -60,16 +61,7 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
         return ESK_OK;
     }
     check_gap(partition, base_offset);
-    struct eski_segment *segment = eski_segment_add(partition, base_offset);
-    segment->end_offset = summary.end_offset;
-    segment->bytes = segment->written = segment->synced = segment->indexed = summary.bytes;
-    segment->timestamp_ms = segment->written_timestamp_ms = summary.timestamp_ms;
-    segment->sealed = segment->stored = segment->on_disk = true;
-    segment->index_ready = false;
-    segment->revision = summary.revision;
-    segment->horizon_ms = summary.horizon_ms;
-    segment->largest_ms = summary.largest_ms;
-    segment->largest_unknown = summary.largest_ms == INT64_MIN;
+    eski_segment_add_stored(partition, &summary);
     return ESK_OK;
 }
 
@@ -221,16 +213,14 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
 }
 
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error) {
-    const struct esk_group_start start = {.state = &partition->recovered,
-                                          .applied_index = partition->applied_index,
-                                          .applied_term = partition->applied_term};
-    partition->group = esk_group_create(&start);
+    if (partition->recovered.configuration.index == ESKI_INDEX_OF_SURVIVAL) {
+        partition->recovered.configuration.index = partition->applied_index;
+    }
     if (partition->machine != NULL) {
         return ESK_OK;
     }
     enum esk_err err = eski_partition_cut(partition, error);
     const struct eski_segment *first = partition->segments[0];
-    const struct eski_segment *last = eski_segment_open_one(partition);
     if (err == ESK_OK && first->base_offset > partition->log_start) {
         err =
             lost(partition, partition->headless ? partition->headless_offset : partition->log_start,
@@ -242,9 +232,6 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     if (err == ESK_OK) {
         eski_partition_check(partition);
     }
-    partition->submit_offset = partition->next_offset;
-    partition->submit_segment_bytes = last->bytes;
-    partition->submit_segment_limit = last->limit_bytes;
     return err;
 }
 
@@ -260,50 +247,38 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
     if (err != ESK_OK) {
         return err;
     }
-    ESK_REACHED(SNAPSHOT_USED);
-    struct esk_reader reader = esk_reader(esk_slice(payload, size));
-    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        struct esk_entry entry = {.index = index, .kind = partition->machine->entry_kind};
-        entry.payload = esk_read_bytes(&reader, esk_read_u32(&reader));
-        err = reader.failed
-                  ? esk_fail(error, ESK_ERR_CORRUPT,
-                             "snapshot %llu of group %016llx ends within an entry",
-                             (unsigned long long)index, (unsigned long long)partition->group_id)
-                  : partition->machine->ops->apply(partition->machine, &entry, error);
+    if (partition->machine != NULL) {
+        ESK_REACHED(SNAPSHOT_USED);
+    } else {
+        ESK_REACHED(PRODUCERS_SNAPSHOT_USED);
     }
+    err = eski_applied_decode(partition, index, esk_slice(payload, size), error);
     free(payload);
     return err;
 }
 
-static enum esk_err recover_windows(struct esk_partition *partition, struct esk_error *error) {
-    uint64_t index = partition->checkpoint.snapshot_index;
-    uint8_t *payload = NULL;
-    size_t size;
-    if (index == 0) {
-        return ESK_OK;
-    }
-    enum esk_err err = esk_snapshot_load(partition->shard->options.storage, partition->group_id,
-                                         index, &payload, &size, error);
-    if (err == ESK_OK) {
-        ESK_REACHED(PRODUCERS_SNAPSHOT_USED);
-        err = eski_windows_decode(&partition->producers, esk_slice(payload, size), error);
-        if (err != ESK_OK) {
-            esk_wrap(error, "snapshot %llu of group %016llx", (unsigned long long)index,
-                     (unsigned long long)partition->group_id);
-        }
-    }
-    free(payload);
-    return err;
+/* The last life may have ended within an install, also between a rename and its sync. */
+static enum esk_err recover_install(struct esk_partition *partition, struct esk_error *error) {
+    struct esk_shard *shard = partition->shard;
+    const struct esk_storage *storage = shard->options.storage;
+    enum esk_err err = shard->replicas.has_synced_names
+                           ? ESK_OK
+                           : esk_folder_sync(storage->platform, storage->folder, error);
+    shard->replicas.has_synced_names = true;
+    return err != ESK_OK ? err
+                         : esk_incoming_recover(storage, partition->group_id,
+                                                partition->recovered.install_index, error);
 }
 
 /* What the journal stored is intact, but may be of a program that does more. */
 static enum esk_err check_state(const struct esk_shard *shard, const struct esk_group_state *state,
                                 struct esk_error *error) {
     const struct esk_checkpoint *checkpoint = &state->checkpoint;
-    if (state->replica != shard->options.node || !esk_group_state_is_alone(state)) {
+    if (esk_replica_node(state->replica) != shard->options.node ||
+        (shard->options.peers == NULL && !esk_group_state_is_alone(state))) {
         return esk_fail(error, ESK_ERR_VERSION,
-                        "group %016llx has other voters than this node, which this program does "
-                        "not know",
+                        "group %016llx has replicas on other nodes, which this broker is not set "
+                        "up to reach",
                         (unsigned long long)state->group_id);
     }
     if (checkpoint->log_start_offset > checkpoint->next_offset ||
@@ -320,37 +295,34 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
                                          const struct esk_group_state *carried,
                                          struct esk_partition **partition,
                                          struct esk_error *error) {
-    struct esk_group_state state = {
-        .group_id = spec->group_id,
-        .replica = shard->options.node,
-        .configuration = esk_configuration_of_one(shard->options.node),
-        .checkpoint = {.segment_timestamp_ms = -1,
-                       .segment_limit_bytes = spec->settings.segment_bytes},
-    };
+    struct esk_group_state state = eski_first_state(shard, spec);
+    uint64_t replica = state.replica;
     const struct esk_group_state *known =
         carried != NULL ? carried : esk_journal_recovery_find(shard->recovery, spec->group_id);
     if (known != NULL) {
         state = *known;
         ESK_REACHED(CHECKPOINT_USED);
     }
+    bool had_others = !esk_group_state_is_alone(&state);
+    if (spec->survives_alone) {
+        state.replica = state.voted_for = replica;
+        state.configuration = esk_configuration_of_one(replica);
+        state.configuration.index = ESKI_INDEX_OF_SURVIVAL;
+    }
     enum esk_err err = check_state(shard, &state, error);
     if (err != ESK_OK) {
         return err;
     }
     struct esk_partition *made = eski_partition_create(shard, spec);
-    const struct esk_checkpoint *checkpoint = &state.checkpoint;
     made->recovered = state;
     made->cut.placed_index = esk_journal_recovery_placed(shard->recovery, spec->group_id);
-    made->checkpoint = *checkpoint;
-    made->applied_index = made->durable_index = checkpoint->applied_index;
-    made->applied_term = made->durable_term = checkpoint->applied_term;
-    made->next_offset = made->moved_offset = checkpoint->next_offset;
-    made->log_start = checkpoint->log_start_offset;
+    eski_partition_stand_at(made, &state.checkpoint);
     eski_clock_begin(made, &state.clock);
-    err = spec->machine == NULL ? recover_segments(made, error) : recover_snapshot(made, error);
-    if (err == ESK_OK && spec->machine == NULL) {
-        err = recover_windows(made, error);
+    if (spec->machine == NULL) {
+        err = had_others ? recover_install(made, error) : ESK_OK;
+        err = err == ESK_OK ? recover_segments(made, error) : err;
     }
+    err = err == ESK_OK ? recover_snapshot(made, error) : err;
     if (err == ESK_OK && partition != NULL) {
         *partition = made;
     }

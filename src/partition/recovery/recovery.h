@@ -4,12 +4,15 @@
 #define ESK_PARTITION_RECOVERY_RECOVERY_H
 
 #include "model/record_batch.h"
-#include "partition/log/log.h"
+#include "partition/log/agreement.h"
+
+/* Of the configuration of a replica that survives alone, while no entry is to replace it. */
+#define ESKI_INDEX_OF_SURVIVAL UINT64_MAX
 
 /* Cuts the last segment that counts, see struct eski_cut. Before anything is written to it, but not
  * before esk_shard_verify found the journals whole: what lies behind may be all there is. */
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error);
-/* What replay left: makes the group, checks that no file is missing, drops those of nobody. */
+/* What replay left: checks that no file is missing, drops those of nobody. */
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error);
 
 /* --- placed.c --- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replay: the journal's entries above the checkpoints are applied by the same code as live ones.
- * Tails that outgrow their bound are moved on the way. Blocks; before anything is served. */
+/* Replay: the journal's entries above the checkpoints are applied by the same code as live ones, as
+ * far as they are known to be committed; later ones stay pending. Tails that outgrow their bound
+ * are moved on the way. Blocks; before anything is served. */
 #include "partition/recovery/recovery.h"
 
 #include "base/assert.h"
@@ -111,28 +112,49 @@ static enum esk_err take_batch(struct esk_partition *partition, struct eski_entr
     return err;
 }
 
+static bool is_committed(const struct esk_partition *partition, uint64_t index) {
+    return index <= partition->recovered.commit_index ||
+           esk_group_state_is_alone(&partition->recovered) || ESK_MUTATED(REPLAY_APPLIES_ALL);
+}
+
+static enum esk_err keep_pending(struct esk_partition *partition, const struct esk_entry *entry,
+                                 struct esk_error *error) {
+    struct eski_pending *pending = eski_pending_copy(partition, entry);
+    if (pending == NULL) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "entry %llu has no batch",
+                        (unsigned long long)entry->index);
+    }
+    ESK_REACHED(REPLAY_KEEPS_PENDING);
+    pending->durable = true;
+    eski_pending_link(pending);
+    return make_room(partition, pending->batch_bytes, error);
+}
+
 static enum esk_err replay_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
                                  struct esk_error *error) {
     struct esk_shard *shard = context;
     struct esk_partition *partition = esk_shard_find(shard, group_id);
-    if (partition == NULL || entry->index <= partition->applied_index) {
-        return ESK_OK; /* deleted, or applied in an earlier pass */
+    if (partition == NULL || entry->index <= partition->durable_index) {
+        return ESK_OK; /* deleted, or met in an earlier pass */
     }
     enum esk_err err = ESK_OK;
     struct eski_entry applied = {.entry = *entry};
-    if (entry->index != partition->applied_index + 1) {
+    bool applies = is_committed(partition, entry->index);
+    if (entry->index != partition->durable_index + 1) {
         err = esk_fail(error, ESK_ERR_CORRUPT, "entry %llu follows entry %llu",
                        (unsigned long long)entry->index,
-                       (unsigned long long)partition->applied_index);
+                       (unsigned long long)partition->durable_index);
     } else if (entry->term > partition->recovered.term) {
         err = esk_fail(error, ESK_ERR_CORRUPT, "entry %llu is of term %llu, the group's is %llu",
                        (unsigned long long)entry->index, (unsigned long long)entry->term,
                        (unsigned long long)partition->recovered.term);
+    } else if (!applies) {
+        err = keep_pending(partition, entry, error);
     } else if ((esk_entry_has_batch(entry->kind) || entry->kind == ESK_ENTRY_PLACED) &&
                partition->machine == NULL) {
         err = take_batch(partition, &applied, error);
     }
-    if (err == ESK_OK) {
+    if (err == ESK_OK && applies) {
         err = eski_apply(partition, &applied, error);
         ESK_REACHED(REPLAY);
     }
@@ -160,7 +182,8 @@ enum esk_err esk_shard_replay(struct esk_shard *shard, uint64_t only_group,
 /* --- was anything lost --- */
 
 /* Only durable entries reach segments and snapshots, so a file of a later entry than the last one
- * replayed tells that the journal lost its end. */
+ * replayed tells that the journal lost its end. Not so where there were other replicas: an install
+ * may have left such files, and it is the leader that notices a loss. */
 static enum esk_err verify(const struct esk_partition *partition, struct esk_error *error) {
     const struct esk_shard *shard = partition->shard;
     uint64_t snapshot_index = 0;
@@ -172,9 +195,12 @@ static enum esk_err verify(const struct esk_partition *partition, struct esk_err
     if (err != ESK_OK) {
         return err;
     }
-    if (snapshot_index > partition->applied_index ||
-        !eski_producers_covered(&partition->producers, partition->applied_index) ||
-        (partition->voids && partition->void_offset > partition->next_offset)) {
+    bool was_alone = esk_group_state_is_alone(&partition->recovered) &&
+                     partition->recovered.configuration.index == 0;
+    bool has_later_files = snapshot_index > partition->applied_index ||
+                           (partition->voids && partition->void_offset > partition->next_offset);
+    if ((was_alone && has_later_files) ||
+        !eski_producers_covered(&partition->producers, partition->applied_index)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "%s: it lost its end: of group %016llx it has entries up to %llu (offset "
                         "%llu), files in %s have later ones",
@@ -222,4 +248,40 @@ enum esk_err esk_shard_settle(struct esk_shard *shard, struct esk_group_state **
     *states = all;
     *count = made;
     return ESK_OK;
+}
+
+/* Its payload follows it; they never leave the process. */
+struct packed_entry {
+    uint64_t group_id;
+    struct esk_entry entry;
+};
+
+void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffer *entries) {
+    const struct esk_partition *partition;
+    size_t position = 0;
+    while ((partition = esk_shard_next_partition(shard, &position)) != NULL &&
+           !ESK_MUTATED(LAYOUT_DROPS_OPEN_ENTRIES)) {
+        for (struct eski_pending *pending = eski_pending_at(partition, partition->unapplied);
+             pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+            const struct packed_entry packed = {partition->group_id, pending->entry.entry};
+            esk_buffer_append(entries, &packed, sizeof(packed));
+            esk_buffer_append(entries, packed.entry.payload.data, packed.entry.payload.size);
+        }
+    }
+}
+
+enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_slice entries,
+                                           struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (size_t at = 0; at < entries.size && err == ESK_OK;) {
+        struct packed_entry packed;
+        memcpy(&packed, entries.data + at, sizeof(packed));
+        packed.entry.payload.data = entries.data + at + sizeof(packed);
+        at += sizeof(packed) + packed.entry.payload.size;
+        if (esk_shard_find(shard, packed.group_id) != NULL) {
+            esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);
+            err = replay_entry(shard, packed.group_id, &packed.entry, error);
+        }
+    }
+    return err;
 }

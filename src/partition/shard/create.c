@@ -6,6 +6,8 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/replication/replication.h"
+#include "storage/incoming.h"
 
 #include <stdlib.h>
 
@@ -33,29 +35,16 @@ static void founding_durable(struct esk_journal_append *append) {
 static void found(struct esk_shard *shard, const struct esk_partition_spec *spec,
                   struct esk_partition_creation *creation) {
     struct esk_partition *partition = eski_partition_create(shard, spec);
-    const struct esk_group_state nothing = {
-        .group_id = spec->group_id,
-        .replica = shard->options.node,
-        .configuration = esk_configuration_of_one(shard->options.node),
-        .checkpoint = {.segment_timestamp_ms = -1,
-                       .segment_limit_bytes = spec->settings.segment_bytes},
-    };
+    partition->recovered = eski_first_state(shard, spec);
     partition->creation = creation;
-    eski_clock_begin(partition, &nothing.clock);
-    partition->checkpoint = nothing.checkpoint;
-    partition->group = esk_group_create(&(struct esk_group_start){.state = &nothing});
-    partition->submit_segment_limit = spec->settings.segment_bytes;
+    eski_clock_begin(partition, &partition->recovered.clock);
+    partition->checkpoint = partition->recovered.checkpoint;
     if (spec->machine == NULL) {
         eski_segment_add(partition, 0)->begun_ms = esk_partition_time_ms(partition);
     }
-    struct esk_update update;
-    esk_group_campaign(partition->group);
-    esk_group_update(partition->group, &update);
     struct founding *founding = esk_alloc_zeroed(1, sizeof(*founding));
     founding->partition = partition;
-    founding->state = nothing;
-    esk_group_fill_state(partition->group, &founding->state);
-    founding->state.clock = eski_clock_mark(partition, &nothing.checkpoint);
+    eski_partition_enlist(partition, &founding->state);
     founding->append.group_id = spec->group_id;
     founding->append.state = &founding->state;
     founding->append.strict = true;
@@ -63,6 +52,9 @@ static void found(struct esk_shard *shard, const struct esk_partition_spec *spec
     founding->append.durable = founding_durable;
     eski_partition_retain(partition);
     esk_journal_append(shard->journal, &founding->append);
+    if (partition->replica != NULL) {
+        eski_replication_found(partition, spec->leads_first);
+    }
 }
 
 void esk_shard_create_partitions(struct esk_shard *shard, struct esk_partition_creation *creation) {
@@ -100,6 +92,9 @@ static void remove_files(struct esk_mail *mail) {
         }
         enum esk_err err =
             esk_group_files_remove(shard->options.storage, removal->group_ids[i], &error);
+        if (err == ESK_OK && shard->options.peers != NULL) {
+            err = esk_incoming_discard(shard->options.storage, removal->group_ids[i], &error);
+        }
         if (err == ESK_ERR_IO) {
             removal->err = err; /* maybe a failed sync: who knows what else it took along */
             removal->error = error;
@@ -135,6 +130,7 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     eski_retention_settled(partition);
     eski_placer_flush(partition); /* no entry may follow the end of its group */
     shard->placer.out_removed += partition->placing.out;
+    eski_replication_end(partition);
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
     eski_sequences_end(partition);
@@ -176,7 +172,7 @@ void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_r
             drop(shard, partition);
         }
     }
-    eski_waiting_drop_removed(shard);
+    eski_waiting_drop_refused(shard);
     shard->removing++;
     remove_behind_ranges(&removal->mail);
 }

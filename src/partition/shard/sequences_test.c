@@ -380,6 +380,7 @@ static void windows_may_be_later_than_their_checkpoint(void **state) {
     eski_partition_release(partition);
     struct esk_journal_append append = {.group_id = FIRST_GROUP,
                                         .state = &group_state,
+                                        .part = ESK_STATE_CHECKPOINT,
                                         .strict = true,
                                         .persisted = checkpoint_told,
                                         .durable = checkpoint_told};

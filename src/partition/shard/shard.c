@@ -2,6 +2,7 @@
 /* The shard, from recovery to the loop. */
 #include "partition/cleaning/cleaning.h"
 #include "partition/recovery/recovery.h"
+#include "partition/replication/replication.h"
 #include "partition/shard/supervisor_private.h"
 
 #include "base/assert.h"
@@ -46,6 +47,7 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
     esk_list_init(&made->placer.line);
     esk_list_init(&made->files.recent);
     eski_mover_init(made);
+    eski_replication_init(made);
     enum esk_err err = esk_journal_recover(&made->options.journal, &made->recovery, error);
     if (err != ESK_OK) {
         esk_shard_destroy(made);
@@ -59,7 +61,13 @@ bool esk_shard_knows(const struct esk_shard *shard, uint64_t group_id) {
     return esk_journal_recovery_find(shard->recovery, group_id) != NULL;
 }
 
+uint64_t esk_shard_stored_replica(const struct esk_shard *shard, uint64_t group_id) {
+    const struct esk_group_state *state = esk_journal_recovery_find(shard->recovery, group_id);
+    return state == NULL ? 0 : state->replica;
+}
+
 void esk_shard_destroy(struct esk_shard *shard) {
+    eski_replication_fini(shard);
     size_t position = 0;
     uint64_t group_id;
     void *partition;
@@ -85,20 +93,6 @@ void esk_shard_destroy(struct esk_shard *shard) {
 
 /* --- start --- */
 
-/* Raises a group's term; state is what the journal is to store. */
-static void raise_term(struct esk_partition *partition, struct esk_group_state *state) {
-    struct esk_update update;
-    esk_group_campaign(partition->group);
-    esk_group_update(partition->group, &update);
-    ESK_ASSERT(update.store_state);
-    *state = (struct esk_group_state){
-        .group_id = partition->group_id,
-        .checkpoint = partition->checkpoint,
-        .clock = eski_clock_mark(partition, &partition->checkpoint),
-    };
-    esk_group_fill_state(partition->group, state);
-}
-
 enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
     size_t count = shard->partitions.count;
     struct esk_group_state *states = esk_alloc_zeroed(count + 1, sizeof(*states));
@@ -111,7 +105,7 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
            esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
         err = eski_partition_ready(partition, error);
         if (err == ESK_OK) {
-            raise_term(partition, &states[i++]);
+            eski_partition_enlist(partition, &states[i++]);
         }
     }
     if (err == ESK_OK) {
@@ -131,7 +125,7 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
 static void start_run(struct esk_mail *mail) {
     struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, mail);
     shard->started = true;
-    shard->starting = shard->partitions.count;
+    shard->starting = shard->partitions.count + 1;
     size_t position = 0;
     uint64_t group_id;
     void *value;
@@ -148,7 +142,7 @@ static void start_run(struct esk_mail *mail) {
                 partition); /* files that the last life did not get to */
         }
     }
-    if (shard->starting == 0) {
+    if (--shard->starting == 0) {
         shard->done(shard->done_context);
     }
     eski_mover_kick(shard);

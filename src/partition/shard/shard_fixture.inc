@@ -48,6 +48,7 @@ struct world {
     struct esk_partition *partitions[PARTITIONS_MAX];
     struct numbers numbers; /* of partition 0 when it is a machine's */
     bool machine;
+    struct esk_partition_spec membership; /* what all specs say of replicas */
     uint64_t segment_bytes;
     int64_t wall_ahead_ms; /* of what the machine's clock should show */
     int64_t retention_ms;
@@ -189,7 +190,12 @@ static void numbers_snapshot(struct esk_machine *machine,
     }
 }
 
-static const struct esk_machine_ops numbers_ops = {numbers_apply, numbers_snapshot};
+static void numbers_clear(struct esk_machine *machine) {
+    ESK_CONTAINER(machine, struct numbers, machine)->count = 0;
+}
+
+static const struct esk_machine_ops numbers_ops = {numbers_apply, numbers_snapshot, numbers_clear,
+                                                   NULL};
 
 /* --- life --- */
 
@@ -260,6 +266,10 @@ static enum esk_err world_recover(struct world *world) {
                                                : ESK_CLEANUP_DELETE,
                          .tombstone_retention_ms = world->tombstone_retention_ms},
             .machine = i == 0 && world->machine ? &world->numbers.machine : NULL,
+            .never_goes_back = i == 0 && world->machine,
+            .survives_alone = world->membership.survives_alone,
+            .replica = world->membership.replica,
+            .founders = world->membership.founders,
         };
         err = esk_shard_recover_partition(world->shard, &spec, NULL, &world->partitions[i],
                                           &world->error);

@@ -7,6 +7,7 @@
 #include "partition/shard/supervisor_private.h"
 
 #include "base/mutation.h"
+#include "partition/replication/replication.h"
 
 #define PATIENCE_NS UINT64_C(1000000000) /* 1 s */
 
@@ -36,7 +37,7 @@ static void step_stop(struct esk_shard *shard) {
          (eski_mover_idle(shard) || shard->mover.stuck || shard->moves_end));
     if (!settled || shard->cleaner->runs(shard) || shard->mover.moving || shard->placer.out > 0 ||
         shard->placer.posted || shard->admission.growing || shard->removing > 0 ||
-        shard->reads.away > 0) {
+        shard->reads.away > 0 || eski_replication_is_busy(shard)) {
         eski_mover_kick(shard);
         return;
     }
@@ -92,6 +93,7 @@ void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *
     shard->stopping = true;
     atomic_store(&shard->moves_end, atomic_load(&shard->files_stay));
     esk_shard_end_waits(shard);
+    eski_replication_stop(shard);
     size_t position = 0;
     void *partition;
     while (esk_u64_map_next(&shard->partitions, &position, NULL, &partition)) {

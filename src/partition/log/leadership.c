@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* When a partition takes submits. It *leads* from when consensus made it the leader and its whole
+ * log is applied: offsets, the open segment's size and producers' windows then follow from applied
+ * state alone. It *resigns* when it is deposed, or has waited too long for a majority, and forgets
+ * what it had in flight: those entries are then like any leader's, to be applied or cut. */
+#include "partition/log/agreement.h"
+
+#include "base/mutation.h"
+
+void eski_partition_touch(struct esk_partition *partition) {
+    struct esk_shard *shard = partition->shard;
+    if (!esk_list_empty(&partition->leadership.touched) || partition->removed || shard->stopping ||
+        (shard->options.peers == NULL && partition->replica == NULL)) {
+        return;
+    }
+    esk_list_append(&shard->replicas.touched, &partition->leadership.touched);
+    if (!shard->replicas.posted) {
+        shard->replicas.posted = true;
+        esk_post(&shard->loop->executor, &shard->replicas.mail);
+    }
+}
+
+struct esk_node_health eski_replica_health(const struct esk_shard *shard, uint64_t replica) {
+    uint32_t node = esk_replica_node(replica);
+    for (size_t i = 0; i < shard->replicas.node_count; i++) {
+        if (shard->replicas.nodes[i].node == node) {
+            return shard->replicas.nodes[i].health;
+        }
+    }
+    return (struct esk_node_health){.is_alive = false};
+}
+
+bool eski_majority_lives(const struct esk_partition *partition) {
+    const struct eski_replica *replica = partition->replica;
+    int margin = replica == NULL ? 1 : 0;
+    for (uint32_t i = 0; replica != NULL && i < replica->partner_count; i++) {
+        uint64_t id = replica->partners[i].replica;
+        if (replica->partners[i].votes) {
+            margin +=
+                id == replica->id || eski_replica_health(partition->shard, id).is_alive ? 1 : -1;
+        }
+    }
+    return margin > 0;
+}
+
+bool esk_partition_leads(const struct esk_partition *partition) {
+    return partition->leadership.leads;
+}
+
+bool eski_partition_takes_entries(const struct esk_partition *partition) {
+    return partition->leadership.leads &&
+           (partition->replica == NULL || esk_group_can_submit(partition->group));
+}
+
+static bool has_led_this_term(const struct esk_partition *partition) {
+    return esk_group_role(partition->group) == ESK_ROLE_LEADER &&
+           esk_group_term(partition->group) == partition->leadership.term;
+}
+
+uint32_t esk_partition_leader(const struct esk_partition *partition) {
+    return esk_group_role(partition->group) != ESK_ROLE_LEADER || has_led_this_term(partition)
+               ? esk_group_leader(partition->group)
+               : 0;
+}
+
+enum esk_err eski_leadership_refusal(const struct esk_partition *partition) {
+    if (partition->replica == NULL) {
+        return ESK_ERR_UNAVAILABLE;
+    }
+    return !partition->leadership.leads && has_led_this_term(partition) ? ESK_ERR_NO_QUORUM
+                                                                        : ESK_ERR_NOT_LEADER;
+}
+
+void eski_leadership_claim(struct esk_partition *partition) {
+    struct eski_leading *leadership = &partition->leadership;
+    if (!esk_group_can_submit(partition->group) || leadership->told_leads || partition->removed ||
+        (partition->unapplied != NULL && !ESK_MUTATED(LEADS_BEFORE_APPLIED)) ||
+        !eski_majority_lives(partition)) {
+        return;
+    }
+    leadership->leads = true;
+    leadership->term = esk_group_term(partition->group);
+    if (partition->machine == NULL) {
+        const struct eski_segment *open = eski_segment_open_one(partition);
+        partition->submit_offset = partition->next_offset;
+        partition->submit_segment_bytes = open->bytes;
+        partition->submit_segment_limit = open->limit_bytes;
+    }
+    eski_partition_touch(partition);
+    if (!partition->has_served) {
+        eski_partition_serve(partition);
+    }
+}
+
+static void tell_confirmation(struct esk_mail *mail) {
+    struct esk_confirmation *confirmation = ESK_CONTAINER(mail, struct esk_confirmation, mail);
+    confirmation->done(confirmation, confirmation->err);
+}
+
+void eski_confirmation_end(struct esk_partition *partition, struct esk_confirmation *confirmation,
+                           enum esk_err err) {
+    esk_list_remove(&confirmation->link);
+    confirmation->err = err;
+    confirmation->mail.run = tell_confirmation;
+    esk_post(&partition->shard->loop->executor, &confirmation->mail);
+}
+
+static void abandon_in_flight(struct esk_partition *partition) {
+    for (struct eski_pending *pending = eski_pending_at(partition, partition->unapplied);
+         pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
+        if (pending->submit != NULL) {
+            ESK_REACHED(OUTCOME_UNKNOWN);
+            eski_submit_end(pending->submit, ESK_ERR_OUTCOME_UNKNOWN);
+        }
+        pending->submit = NULL;
+        pending->entry.producer = NULL;
+    }
+    eski_awaits_end(partition, ESK_ERR_OUTCOME_UNKNOWN);
+    if (partition->unapplied != NULL && !ESK_MUTATED(IN_FLIGHT_KEPT)) {
+        eski_producers_discard(&partition->producers);
+    }
+}
+
+void eski_leadership_resign(struct esk_partition *partition, enum esk_err why) {
+    struct eski_replica *replica = partition->replica;
+    struct esk_link *link;
+    partition->leadership.leads = false;
+    partition->producers.resignations++;
+    partition->submit_segment_offset = 0;
+    partition->submitted_empty_stays = false;
+    eski_partition_touch(partition);
+    abandon_in_flight(partition);
+    if (partition->leadership.waiting_bytes > 0) {
+        eski_waiting_drop_refused(partition->shard);
+    }
+    while ((link = esk_list_first(&replica->line)) != NULL) {
+        esk_list_remove(link);
+        eski_submit_fail(ESK_CONTAINER(link, struct esk_submit, link), why);
+    }
+    while ((link = esk_list_first(&replica->confirmations)) != NULL) {
+        eski_confirmation_end(partition, ESK_CONTAINER(link, struct esk_confirmation, link), why);
+    }
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A partition's applied state as starts and installs find it: a checkpoint, stored segments, and a
+ * snapshot, which has a machine's entries or what producers left. */
+#include "partition/log/log.h"
+
+struct esk_group_state eski_first_state(const struct esk_shard *shard,
+                                        const struct esk_partition_spec *spec) {
+    uint64_t replica = spec->replica != 0 ? spec->replica : esk_replica_id(shard->options.node, 0);
+    return (struct esk_group_state){
+        .group_id = spec->group_id,
+        .replica = replica,
+        .configuration = spec->replica != 0 ? spec->founders : esk_configuration_of_one(replica),
+        .checkpoint = {.segment_timestamp_ms = -1,
+                       .segment_limit_bytes = spec->settings.segment_bytes},
+    };
+}
+
+void eski_partition_stand_at(struct esk_partition *partition,
+                             const struct esk_checkpoint *checkpoint) {
+    partition->checkpoint = *checkpoint;
+    partition->applied_index = partition->durable_index = checkpoint->applied_index;
+    partition->applied_term = partition->durable_term = checkpoint->applied_term;
+    partition->next_offset = partition->moved_offset = checkpoint->next_offset;
+    partition->log_start = checkpoint->log_start_offset;
+}
+
+struct eski_segment *eski_segment_add_stored(struct esk_partition *partition,
+                                             const struct esk_segment_summary *summary) {
+    struct eski_segment *segment = eski_segment_add(partition, summary->base_offset);
+    segment->end_offset = summary->end_offset;
+    segment->bytes = segment->written = segment->synced = segment->indexed = summary->bytes;
+    segment->timestamp_ms = segment->written_timestamp_ms = summary->timestamp_ms;
+    segment->sealed = segment->stored = segment->on_disk = true;
+    segment->index_ready = false;
+    segment->revision = summary->revision;
+    segment->horizon_ms = summary->horizon_ms;
+    segment->largest_ms = summary->largest_ms;
+    segment->largest_unknown = summary->largest_ms == INT64_MIN;
+    return segment;
+}
+
+static void emit_payload(void *context, struct esk_slice payload) {
+    struct esk_buffer *buffer = context;
+    esk_buffer_u32(buffer, (uint32_t)payload.size);
+    esk_buffer_append(buffer, payload.data, payload.size);
+}
+
+void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buffer) {
+    struct eski_producers *producers = &partition->producers;
+    if (partition->machine != NULL) {
+        partition->machine->ops->snapshot(partition->machine, emit_payload, buffer);
+        return;
+    }
+    struct esk_link *cursor = producers->cursor; /* a move may be half way through them */
+    struct esk_link *numbered_cursor = producers->numbered_cursor;
+    eski_windows_begin(producers, buffer);
+    ESK_ASSERT(eski_windows_encode(producers, buffer, SIZE_MAX));
+    producers->cursor = cursor;
+    producers->numbered_cursor = numbered_cursor;
+}
+
+enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index,
+                                 struct esk_slice bytes, struct esk_error *error) {
+    struct esk_machine *machine = partition->machine;
+    struct esk_reader reader = esk_reader(bytes);
+    enum esk_err err =
+        machine == NULL ? eski_windows_decode(&partition->producers, bytes, error) : ESK_OK;
+    while (machine != NULL && err == ESK_OK && esk_reader_left(&reader) > 0) {
+        struct esk_entry entry = {.index = index, .kind = machine->entry_kind};
+        entry.payload = esk_read_bytes(&reader, esk_read_u32(&reader));
+        err = reader.failed ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within an entry")
+                            : machine->ops->apply(machine, &entry, error);
+    }
+    if (err != ESK_OK) {
+        esk_wrap(error, "snapshot %llu of group %016llx", (unsigned long long)index,
+                 (unsigned long long)partition->group_id);
+    }
+    return err;
+}

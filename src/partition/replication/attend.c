@@ -1,0 +1,305 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What makes a shard's replicas act. One mail a turn attends to all that were touched, so that the
+ * submits of a turn share their messages. One timer looks at those that are awake; a group that
+ * rests is in no list, and costs nothing but its memory. */
+#include "partition/replication/replication_private.h"
+
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define LOOK_NS (50 * ESKI_MS)
+#define CARRY_AFTER_NS (250 * ESKI_MS) /* without a commit */
+#define LEAVE_NS (3000 * ESKI_MS)
+#define ATTENDED_PER_TURN 256 /* about 1 ms */
+
+static void keep_looking(struct esk_shard *shard) {
+    if (!shard->replicas.timer_runs && !shard->stopping) {
+        shard->replicas.timer_runs = true;
+        esk_timer_start(shard->loop, &shard->replicas.timer,
+                        esk_loop_now_ns(shard->loop) + LOOK_NS);
+    }
+}
+
+static void wake_replica(struct eski_replica *replica) {
+    if (esk_list_empty(&replica->awake)) {
+        esk_list_append(&replica->partition->shard->replicas.awake, &replica->awake);
+        keep_looking(replica->partition->shard);
+    }
+}
+
+static bool has_ended(const struct esk_partition *partition) {
+    return partition->removed || partition->shard->stopping || partition->shard->failed;
+}
+
+/* --- touched --- */
+
+static void tell_cluster(struct esk_partition *partition) {
+    const struct esk_peer_ops *ops = partition->shard->options.peers;
+    void *context = partition->shard->options.peers_context;
+    struct eski_leading *leadership = &partition->leadership;
+    uint32_t leader = esk_partition_leader(partition);
+    uint64_t term = esk_group_term(partition->group);
+    if (leadership->told_leads != leadership->leads || leadership->told_leader != leader ||
+        leadership->told_term != term) {
+        bool has_resigned = leadership->told_leads && !leadership->leads;
+        leadership->told_leads = leadership->leads;
+        leadership->told_leader = leader;
+        leadership->told_term = term;
+        leadership->told_placed = false;
+        ops->leadership(context, partition);
+        if (has_resigned) {
+            eski_reads_end(partition, ESK_OK); /* who waits for records asks the next leader */
+            eski_partition_touch(partition);
+        }
+    }
+    if (!has_ended(partition) && !leadership->told_placed && esk_partition_is_placed(partition)) {
+        leadership->told_placed = true;
+        ops->placed(context, partition);
+    }
+    if (!has_ended(partition) && esk_group_is_lost(partition->group) &&
+        !partition->replica->told_lost) {
+        partition->replica->told_lost = true;
+        ESK_LOG(partition->shard->options.log, ESK_LOG_ERROR, "replica-lost",
+                "a replica lacks entries that it had confirmed, and is given up",
+                esk_field_u64("group", partition->group_id));
+        ops->lost(context, partition);
+    }
+}
+
+static void attend_replica(struct esk_partition *partition) {
+    eski_line_kick(partition);
+    if (eski_is_elected(partition)) {
+        eski_leader_attend(partition);
+    }
+    eski_messages_send(partition);
+    eski_backlog_trim(partition->replica);
+    eski_install_review(partition);
+    wake_replica(partition->replica);
+}
+
+/* Whatever applies or tells may remove the partition. */
+static void attend_partition(struct esk_partition *partition) {
+    if (partition->replica != NULL) {
+        eski_partition_advance(partition, NULL);
+    }
+    if (partition->replica != NULL && !has_ended(partition)) {
+        eski_election_attend(partition);
+    }
+    if (has_ended(partition)) {
+        return;
+    }
+    eski_members_attend(partition);
+    if (partition->replica != NULL) {
+        attend_replica(partition);
+    }
+    if (partition->shard->options.peers != NULL) {
+        tell_cluster(partition);
+    }
+}
+
+static void attend_touched(struct esk_mail *mail) {
+    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, replicas.mail);
+    struct esk_link *touched = &shard->replicas.touched;
+    for (int i = 0; i < ATTENDED_PER_TURN && !esk_list_empty(touched); i++) {
+        struct esk_partition *partition =
+            ESK_CONTAINER(touched->next, struct esk_partition, leadership.touched);
+        esk_list_remove(touched->next);
+        if (!has_ended(partition)) {
+            eski_partition_retain(partition);
+            attend_partition(partition);
+            eski_partition_release(partition);
+        }
+    }
+    shard->replicas.posted = !esk_list_empty(touched);
+    if (shard->replicas.posted) {
+        esk_post(&shard->loop->executor, mail);
+    }
+    eski_mover_kick(shard);
+    eski_shard_step_stop(shard);
+}
+
+/* --- awake --- */
+
+/* What waits for a majority must not keep the journal from using its files again. */
+static void carry_open_entries(struct esk_partition *partition) {
+    struct esk_journal *journal = partition->shard->journal;
+    if (partition->unapplied != NULL && !ESK_MUTATED(OPEN_ENTRIES_HOLD_JOURNAL) &&
+        esk_journal_should_carry(journal, partition->group_id, partition->applied_index + 1)) {
+        size_t count;
+        struct esk_entry *entries = eski_pending_entries(partition, &count);
+        (void)esk_journal_carry(journal, partition->group_id, entries, count);
+        free(entries);
+    }
+}
+
+/* Returns whether it stays awake. Applies nothing and tells nobody. */
+static bool look_at_replica(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    bool is_awake = partition->unapplied != NULL || !esk_list_empty(&replica->line) ||
+                    !esk_list_empty(&replica->confirmations);
+    if (!is_awake || replica->stuck_since_ns == 0) {
+        replica->stuck_since_ns = is_awake ? eski_now_ns(partition) : 0;
+    } else if (eski_now_ns(partition) >= replica->stuck_since_ns + CARRY_AFTER_NS) {
+        carry_open_entries(partition);
+    }
+    if (eski_partition_is_copied(partition)) {
+        is_awake = true;
+        eski_sources_sweep(partition, !eski_is_elected(partition));
+        partition->shard->cleaner->log_start_applied(partition); /* its files have waited */
+    }
+    is_awake |= eski_is_elected(partition) && eski_leader_look(partition);
+    is_awake |= eski_election_look(partition);
+    is_awake |= eski_members_look(partition);
+    return is_awake;
+}
+
+static void look_at_awake(struct esk_timer *timer) {
+    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, replicas.timer);
+    struct eski_replication *replicas = &shard->replicas;
+    bool still_leads = false;
+    replicas->timer_runs = false;
+    for (struct esk_link *link = replicas->awake.next;
+         link != &replicas->awake && !shard->failed;) {
+        struct eski_replica *replica = ESK_CONTAINER(link, struct eski_replica, awake);
+        bool is_handing_over = replicas->left != NULL && eski_hand_over_is_open(replica->partition);
+        link = link->next;
+        still_leads |= is_handing_over;
+        if (!look_at_replica(replica->partition) && !is_handing_over) {
+            esk_list_remove(&replica->awake);
+            esk_group_shrink(replica->partition->group);
+        }
+    }
+    if (!esk_list_empty(&replicas->awake) && !shard->failed) {
+        keep_looking(shard);
+    }
+    if (replicas->left != NULL &&
+        (!still_leads || esk_loop_now_ns(shard->loop) >= replicas->leave_ns)) {
+        void (*left)(void *context) = replicas->left;
+        replicas->left = NULL;
+        left(replicas->left_context);
+    }
+}
+
+/* --- nodes --- */
+
+/* For walks over a shard's replicas; *position starts at 0. */
+static struct esk_partition *next_replicated(const struct esk_shard *shard, size_t *position) {
+    struct esk_partition *partition;
+    do {
+        partition = esk_shard_next_partition(shard, position);
+    } while (partition != NULL && partition->replica == NULL);
+    return partition;
+}
+
+static struct esk_node_health *obtain_health(struct eski_replication *replicas, uint32_t node) {
+    size_t i = 0;
+    while (i < replicas->node_count && replicas->nodes[i].node != node) {
+        i++;
+    }
+    if (i == replicas->node_count) {
+        replicas->nodes =
+            esk_realloc(replicas->nodes, ++replicas->node_count * sizeof(*replicas->nodes));
+        replicas->nodes[i] = (struct eski_known_node){.node = node};
+    }
+    return &replicas->nodes[i].health;
+}
+
+void esk_shard_note_node(struct esk_shard *shard, uint32_t node, struct esk_node_health health) {
+    eski_assert_in_loop(shard);
+    ESK_ASSERT(shard->options.peers != NULL);
+    ESK_ASSERT(node != shard->options.node);
+    struct esk_node_health *known = obtain_health(&shard->replicas, node);
+    health.is_willing &= health.is_alive;
+    bool is_gone = !health.is_alive || (known->start != 0 && health.start != known->start);
+    bool has_changed = health.is_alive != known->is_alive || health.start != known->start ||
+                       health.is_willing != known->is_willing;
+    struct esk_partition *partition;
+    size_t position = 0;
+    *known = health;
+    while (has_changed && shard->started && !shard->stopping &&
+           (partition = next_replicated(shard, &position)) != NULL) {
+        uint32_t leader = esk_group_leader(partition->group);
+        if (leader == node && is_gone && !ESK_MUTATED(DEAD_LEADER_TRUSTED)) {
+            eski_election_drop_leader(partition);
+        } else if (leader == 0 || eski_is_elected(partition)) {
+            eski_partition_touch(partition);
+        }
+    }
+}
+
+void esk_shard_hand_over(struct esk_shard *shard, void (*done)(void *context), void *context) {
+    eski_assert_in_loop(shard);
+    ESK_ASSERT(!shard->stopping);
+    struct esk_partition *partition;
+    size_t position = 0;
+    shard->replicas.is_leaving = true;
+    shard->replicas.leave_ns = esk_loop_now_ns(shard->loop) + LEAVE_NS;
+    shard->replicas.left = done;
+    shard->replicas.left_context = context;
+    while ((partition = next_replicated(shard, &position)) != NULL) {
+        if (eski_is_elected(partition)) {
+            eski_partition_touch(partition);
+            wake_replica(partition->replica);
+        }
+    }
+    keep_looking(shard);
+}
+
+/* --- life --- */
+
+void eski_replication_init(struct esk_shard *shard) {
+    struct eski_replication *replicas = &shard->replicas;
+    esk_list_init(&replicas->keeping);
+    esk_list_init(&replicas->touched);
+    esk_list_init(&replicas->awake);
+    esk_list_init(&replicas->offered);
+    replicas->mail.run = attend_touched;
+    replicas->timer.run = look_at_awake;
+}
+
+void eski_replication_end(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    esk_list_remove(&partition->leadership.touched);
+    if (replica == NULL) {
+        partition->leadership.leads = false;
+        return;
+    }
+    esk_list_remove(&replica->awake);
+    esk_list_remove(&replica->offered);
+    eski_leadership_resign(partition, ESK_ERR_NOT_LEADER);
+    eski_sources_sweep(partition, true);
+    eski_install_review(partition);
+    if (partition->removed) {
+        eski_pending_cut(partition, replica->backlog.applied_index + 1);
+    }
+}
+
+void eski_replication_stop(struct esk_shard *shard) {
+    struct esk_partition *partition;
+    size_t position = 0;
+    esk_timer_stop(shard->loop, &shard->replicas.timer);
+    while ((partition = next_replicated(shard, &position)) != NULL) {
+        eski_replication_end(partition);
+    }
+}
+
+bool eski_replication_is_busy(const struct esk_shard *shard) {
+    return shard->replicas.posted || shard->replicas.jobs_out > 0;
+}
+
+void eski_replication_fini(struct esk_shard *shard) {
+    struct esk_partition *partition;
+    size_t position = 0;
+    while ((partition = next_replicated(shard, &position)) != NULL) {
+        eski_sources_sweep(partition, true);
+        if (partition->replica->install != NULL) {
+            eski_install_destroy(partition->replica->install);
+        }
+    }
+    if (shard->replicas.desk != NULL) {
+        esk_buffer_fini(&shard->replicas.desk->head);
+    }
+    free(shard->replicas.desk);
+    free(shard->replicas.nodes);
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* When a replica stands for election. Heartbeats go between nodes, not groups: a follower trusts
+ * its leader for as long as that one's node lives, unless the leader itself asks for votes, or a
+ * third replica does and the leader, asked, stays silent. Time decides only who tries when:
+ * whatever a clock does, consensus is safe. */
+#include "partition/replication/replication_private.h"
+
+#include "base/mutation.h"
+
+#define TURN_NS (200 * ESKI_MS)      /* between two voters */
+#define RETRY_NS (50 * ESKI_MS)      /* of a campaign that nobody followed */
+#define ELECTION_NS (400 * ESKI_MS)  /* for one that raised the term: votes are being stored */
+#define FOUNDING_NS (1000 * ESKI_MS) /* for the first leader of a new group */
+#define DOUBLINGS 5                  /* of RETRY_NS */
+#define DOUBT_NS (1500 * ESKI_MS)
+
+/* How many live voters come before this one, counted from behind `last` in the configuration. */
+static uint64_t voters_ahead(const struct esk_partition *partition, uint64_t last) {
+    const struct eski_replica *replica = partition->replica;
+    const struct eski_partner *known = eski_partner_find(replica, last);
+    uint64_t first = known != NULL ? (uint64_t)(known - replica->partners) + 1
+                                   : partition->group_id + esk_group_term(partition->group);
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < replica->partner_count; i++) {
+        const struct eski_partner *partner =
+            &replica->partners[(first + i) % replica->partner_count];
+        if (partner->replica == replica->id) {
+            break;
+        }
+        count += partner->votes && eski_replica_health(partition->shard, partner->replica).is_alive;
+    }
+    return count;
+}
+
+static void plan_campaign(struct esk_partition *partition, uint64_t wait_ns, uint64_t last) {
+    partition->replica->election_term = esk_group_term(partition->group);
+    partition->replica->campaign_ns =
+        eski_now_ns(partition) + wait_ns + voters_ahead(partition, last) * TURN_NS;
+}
+
+static void ask_for_heartbeat(struct esk_partition *partition, uint64_t to) {
+    eski_letter_send(partition, to, &(struct eski_letter){.kind = ESKI_LETTER_QUERY}, NULL);
+}
+
+static void ask_who_leads(struct esk_partition *partition) {
+    const struct eski_replica *replica = partition->replica;
+    for (uint32_t i = 0; i < replica->partner_count; i++) {
+        if (replica->partners[i].votes && replica->partners[i].replica != replica->id) {
+            ask_for_heartbeat(partition, replica->partners[i].replica);
+        }
+    }
+}
+
+void eski_replication_found(struct esk_partition *partition, bool leads_first) {
+    partition->replica->stands_first = leads_first;
+    if (!leads_first) {
+        plan_campaign(partition, FOUNDING_NS, 0);
+        ask_who_leads(partition);
+    }
+    eski_partition_touch(partition);
+}
+
+void eski_election_drop_leader(struct esk_partition *partition) {
+    ESK_REACHED(LEADER_DROPPED);
+    plan_campaign(partition, 0, esk_group_leader_replica(partition->group));
+    partition->replica->doubt_ns = 0;
+    esk_group_drop_leader(partition->group);
+    eski_partition_touch(partition);
+}
+
+void eski_election_hear(struct esk_partition *partition, const struct eski_letter *letter) {
+    struct eski_replica *replica = partition->replica;
+    const struct esk_message *message = &letter->message;
+    uint64_t leader = esk_group_leader_replica(partition->group);
+    uint64_t term = esk_group_term(partition->group);
+    bool stands = message->kind == ESK_RAFT_PRE_VOTE; /* which names the term to come */
+    if (message->kind == ESK_RAFT_HEARTBEAT && message->term >= term) {
+        replica->doubt_ns = 0;
+        replica->had_heartbeat = true;
+    } else if (leader == 0 || leader == replica->id) {
+        return;
+    } else if (message->from == leader && message->term >= term + stands &&
+               (stands || letter->kind == ESKI_LETTER_QUERY)) {
+        eski_election_drop_leader(partition);
+        replica->campaign_ns += TURN_NS;
+    } else if (stands && replica->doubt_ns == 0) {
+        replica->doubt_ns = eski_now_ns(partition);
+    }
+}
+
+static void stand(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    const struct eski_partner *self = eski_partner_find(replica, replica->id);
+    uint8_t jitter;
+    esk_random_bytes(partition->shard->platform, &jitter, 1);
+    replica->campaign_ns =
+        eski_now_ns(partition) + (RETRY_NS << replica->campaigns) * (256u + jitter) / 256;
+    replica->campaigns += replica->campaigns < DOUBLINGS;
+    replica->stands_first = false;
+    if (self == NULL || !self->votes || partition->shard->replicas.is_leaving ||
+        esk_group_is_lost(partition->group)) {
+        ask_who_leads(partition);
+    } else {
+        esk_group_campaign(partition->group);
+        eski_partition_advance(partition, NULL);
+    }
+}
+
+void eski_election_attend(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    if (esk_group_leader_replica(partition->group) != 0 || !eski_majority_lives(partition)) {
+        replica->election_term = esk_group_term(partition->group);
+        replica->campaign_ns = 0;
+        replica->campaigns = 0;
+        replica->stands_first &= esk_group_leader_replica(partition->group) == 0;
+    } else if (replica->election_term != esk_group_term(partition->group) ||
+               replica->votes_out > 0) {
+        plan_campaign(partition, ELECTION_NS + (RETRY_NS << replica->campaigns), 0);
+    } else if (replica->campaign_ns == 0 && !replica->stands_first) {
+        plan_campaign(partition, TURN_NS, 0);
+        ask_who_leads(partition);
+    } else if (eski_now_ns(partition) >= replica->campaign_ns) {
+        stand(partition);
+    }
+}
+
+bool eski_election_look(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    uint64_t leader = esk_group_leader_replica(partition->group);
+    if (leader == 0 || leader == replica->id) {
+        replica->doubt_ns = 0;
+    } else if (replica->doubt_ns != 0 && eski_now_ns(partition) >= replica->doubt_ns + DOUBT_NS) {
+        eski_election_drop_leader(partition);
+    } else if (replica->doubt_ns != 0 ||
+               (!replica->had_heartbeat && partition->unapplied != NULL)) {
+        ask_for_heartbeat(partition, leader);
+    }
+    if (replica->campaign_ns != 0 && eski_now_ns(partition) >= replica->campaign_ns) {
+        eski_partition_touch(partition);
+    }
+    return replica->doubt_ns != 0 || replica->campaign_ns != 0;
+}

@@ -1,0 +1,388 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The follower's side of an install, for one that lacks more than its leader has in memory.
+ *
+ * It stops applying, checkpoints, and waits until nothing holds its partition. Then it pulls the
+ * image piece by piece, each when the last is written, and asks again for what does not come. When
+ * all is durable, consensus decides whether the image still counts, and one record of the journal
+ * makes it so. Until then the replica votes by its old log, and the install may be given up at any
+ * time; from then on it is finished, by the next start if need be. */
+#include "partition/replication/copy_private.h"
+
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define INSTALLS_MAX 4 /* of a shard; machines go beside them */
+#define PIECE_BYTES (1u << 20)
+#define HURRIED_PIECE_BYTES (4u << 20)
+#define DESCRIPTION_BYTES_MAX (UINT64_C(1) << 32)
+#define SETTLE_LOOK_NS (2 * ESKI_MS)
+#define PULL_AGAIN_NS (250 * ESKI_MS) /* times the number of tries, */
+#define PULLS_MAX 8                   /* 9 s in all */
+#define PAUSE_NS_MAX (200 * ESKI_MS)
+#define ROUND_NS (5000 * ESKI_MS)   /* an install so soon after another was outrun by the ingest */
+#define FAILURE_NS (5000 * ESKI_MS) /* after the disk refused one */
+
+enum stage { SETTLING, PULLING, WRITING, DISCARDING, RECORDING, SWITCHING };
+
+struct eski_install {
+    struct esk_partition *partition; /* held */
+    enum stage stage;
+    uint64_t leader, term;
+    uint64_t session, image; /* our name for it, and the leader's */
+    bool is_hurried, is_leader_busy;
+    uint64_t position;
+    uint64_t pulled_ns;
+    unsigned pulls; /* of this piece */
+    size_t piece_bytes;
+    struct esk_timer timer;
+    struct esk_buffer description;
+    struct eski_log_copy copy;
+
+    enum esk_err (*job)(struct eski_log_copy *copy, struct esk_error *error);
+    void (*job_done)(struct eski_install *install);
+    struct esk_mail mail;
+    enum esk_err err;
+    struct esk_error error;
+
+    struct esk_journal_append append;
+    struct esk_group_state state;
+};
+
+static void begin_offered(struct esk_shard *shard);
+
+/* --- the end --- */
+
+void eski_install_destroy(struct eski_install *install) {
+    install->partition->replica->install = NULL;
+    eski_copy_fini(&install->copy);
+    esk_buffer_fini(&install->description);
+    free(install);
+}
+
+static void end_install(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    struct esk_shard *shard = partition->shard;
+    eski_install_destroy(install);
+    shard->replicas.installs -= partition->machine == NULL;
+    partition->serving = !partition->removed;
+    eski_partition_touch(partition);
+    eski_partition_release(partition);
+    begin_offered(shard);
+}
+
+static void job_returns(struct esk_mail *mail) {
+    struct eski_install *install = ESK_CONTAINER(mail, struct eski_install, mail);
+    struct esk_shard *shard = install->partition->shard;
+    shard->replicas.jobs_out--;
+    if (install->err == ESK_ERR_IO || (install->err != ESK_OK && install->stage == SWITCHING)) {
+        eski_shard_fail(shard, &install->error);
+    }
+    install->job_done(install);
+    eski_shard_step_stop(shard);
+}
+
+static void run_job(struct esk_mail *mail) {
+    struct eski_install *install = ESK_CONTAINER(mail, struct eski_install, mail);
+    install->err = install->job(&install->copy, &install->error);
+    mail->run = job_returns;
+    esk_post(&install->partition->shard->loop->executor, mail);
+}
+
+/* In the writer, and so in order with all else that changes the partition's files. */
+static void start_job(struct eski_install *install, enum stage stage,
+                      enum esk_err (*job)(struct eski_log_copy *copy, struct esk_error *error),
+                      void (*done)(struct eski_install *install)) {
+    struct esk_shard *shard = install->partition->shard;
+    install->stage = stage;
+    install->job = job;
+    install->job_done = done;
+    install->mail.run = run_job;
+    shard->replicas.jobs_out++;
+    esk_post(shard->writer, &install->mail);
+}
+
+/* Its files are then the business of the removal, or of the next start. */
+static bool is_cut_short(const struct eski_install *install) {
+    const struct esk_partition *partition = install->partition;
+    return partition->removed || partition->shard->stopping || partition->shard->failed;
+}
+
+static bool is_outdated(const struct eski_install *install) {
+    const struct esk_group *group = install->partition->group;
+    return is_cut_short(install) || esk_group_term(group) != install->term ||
+           esk_group_leader_replica(group) != install->leader;
+}
+
+static void give_up(struct eski_install *install) {
+    ESK_REACHED(INSTALL_GIVEN_UP);
+    esk_timer_stop(install->partition->shard->loop, &install->timer);
+    if (install->copy.has_begun && !is_cut_short(install)) {
+        start_job(install, DISCARDING, eski_copy_discard, end_install);
+    } else {
+        end_install(install);
+    }
+}
+
+void eski_install_review(struct esk_partition *partition) {
+    struct eski_install *install = partition->replica->install;
+    if (install != NULL && install->stage <= PULLING && is_outdated(install)) {
+        give_up(install);
+    }
+}
+
+/* --- the switch --- */
+
+static void adopt_image(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    struct esk_shard *shard = partition->shard;
+    if (partition->removed) {
+        end_install(install);
+        return;
+    }
+    if (is_cut_short(install)) {
+        return; /* it stays closed: its memory is older than its files */
+    }
+    if (eski_copy_adopt(&install->copy, partition, &install->error) != ESK_OK) {
+        esk_wrap(&install->error, "install group %016llx", (unsigned long long)partition->group_id);
+        eski_shard_fail(shard, &install->error);
+        return;
+    }
+    ESK_LOG(shard->options.log, ESK_LOG_DEBUG, "replica-installed",
+            "a replica has caught up from its leader's files",
+            esk_field_u64("group", partition->group_id), esk_field_u64("bytes", install->position));
+    partition->replica->installed_ns = eski_now_ns(partition);
+    if (!partition->removed) {
+        esk_group_state_stored(partition->group);
+        eski_partition_advance(partition, NULL);
+        shard->cleaner->settled(partition);
+    }
+    end_install(install);
+}
+
+static void record_persisted(struct esk_journal_append *append) {
+    (void)append; /* it counts when it is durable */
+}
+
+static void record_durable(struct esk_journal_append *append) {
+    struct eski_install *install = ESK_CONTAINER(append, struct eski_install, append);
+    install->partition->shard->admission.in_journal--;
+    eski_partition_release(install->partition);
+    if (install->copy.image.replaces && !is_cut_short(install)) {
+        ESK_REACHED(INSTALL_REPLACES);
+        start_job(install, SWITCHING, eski_copy_switch, adopt_image);
+    } else {
+        ESK_REACHED(INSTALL_CONTINUES);
+        adopt_image(install);
+    }
+}
+
+static void record_install(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    const struct esk_group_snapshot *snapshot = &install->copy.image.snapshot;
+    install->stage = RECORDING;
+    eski_pending_cut(partition, partition->applied_index + 1);
+    eski_backlog_restart(partition->replica, snapshot->index);
+    eski_partners_renew(partition);
+    partition->commit_index = snapshot->index;
+    partition->recovered.install_index = install->copy.image.replaces ? snapshot->index : 0;
+    partition->recovered.configuration = snapshot->configuration;
+    eski_partition_state(partition, &install->state);
+    install->state.checkpoint = eski_copy_checkpoint(&install->copy);
+    install->state.clock.segment_begun_ms = install->copy.image.begun_ms;
+    install->append = (struct esk_journal_append){
+        .group_id = partition->group_id,
+        .state = &install->state,
+        .part = ESK_STATE_INSTALL,
+        .strict = true,
+        .persisted = record_persisted,
+        .durable = record_durable,
+    };
+    eski_partition_append(partition, &install->append);
+}
+
+static void conclude_copy(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    bool counts = esk_group_install(partition->group, &install->copy.image.snapshot);
+    if (counts) {
+        record_install(install);
+    }
+    eski_partition_advance(partition, NULL);
+    if (!counts) {
+        give_up(install);
+    }
+}
+
+/* --- pulling --- */
+
+static void pull_piece(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    uint64_t size = install->is_hurried ? HURRIED_PIECE_BYTES : PIECE_BYTES;
+    uint64_t size_max = partition->shard->options.tail_bytes_max / INSTALLS_MAX;
+    struct eski_letter pull = {
+        .kind = ESKI_LETTER_PULL,
+        .session = install->session,
+        .position = install->position,
+        .size = size < size_max ? size : size_max,
+        .applied_index = partition->checkpoint.applied_index,
+        .segment_offset = partition->checkpoint.segment_offset,
+        .segment_bytes = partition->checkpoint.segment_bytes,
+    };
+    install->stage = PULLING;
+    install->pulled_ns = eski_now_ns(partition);
+    esk_timer_start(partition->shard->loop, &install->timer,
+                    install->pulled_ns + ++install->pulls * PULL_AGAIN_NS);
+    eski_letter_send(partition, install->leader, &pull, NULL);
+}
+
+/* While clients write on either side, a shard's installs together pause twice as long as their
+ * pieces took: the slower disks and network answer, the more they are left to the clients. */
+static void pull_in_time(struct eski_install *install) {
+    struct esk_shard *shard = install->partition->shard;
+    if (install->is_hurried || install->piece_bytes < PIECE_BYTES / 2 ||
+        !(install->is_leader_busy || eski_node_is_busy(shard))) {
+        pull_piece(install);
+        return;
+    }
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    uint64_t pause_ns = 2 * (now_ns - install->pulled_ns);
+    uint64_t *next_ns = &shard->replicas.next_pull_ns;
+    *next_ns = (*next_ns > now_ns ? *next_ns : now_ns) +
+               (pause_ns < PAUSE_NS_MAX ? pause_ns : PAUSE_NS_MAX);
+    install->stage = PULLING;
+    esk_timer_start(shard->loop, &install->timer, *next_ns);
+}
+
+static void fail_install(struct eski_install *install, const char *detail) {
+    struct esk_partition *partition = install->partition;
+    ESK_LOG(partition->shard->options.log, ESK_LOG_WARN, "install-failed",
+            "a replica could not take its leader's files, and will try again",
+            esk_field_u64("group", partition->group_id), esk_field_text("detail", detail));
+    partition->replica->install_after_ns = eski_now_ns(partition) + FAILURE_NS;
+    give_up(install);
+}
+
+static void piece_written(struct eski_install *install) {
+    if (is_outdated(install)) {
+        give_up(install);
+    } else if (install->err != ESK_OK) {
+        fail_install(install, install->error.text);
+    } else if (eski_copy_is_whole(&install->copy)) {
+        conclude_copy(install);
+    } else {
+        pull_in_time(install);
+    }
+}
+
+static void take_piece(struct eski_install *install, const struct eski_letter *piece) {
+    struct esk_buffer *description = &install->description;
+    esk_timer_stop(install->partition->shard->loop, &install->timer);
+    install->image = piece->image;
+    install->is_leader_busy = piece->is_busy != 0;
+    install->piece_bytes = piece->bytes.size;
+    install->position += piece->bytes.size;
+    install->pulls = 0;
+    if (install->copy.has_begun) {
+        install->copy.piece = esk_block_copy(piece->bytes);
+        start_job(install, WRITING, eski_copy_write, piece_written);
+        return;
+    }
+    esk_buffer_append(description, piece->bytes.data, piece->bytes.size);
+    if (description->size < piece->size && piece->size <= DESCRIPTION_BYTES_MAX) {
+        pull_piece(install);
+    } else if (description->size == piece->size &&
+               eski_copy_init(&install->copy, install->partition, esk_buffer_slice(description))) {
+        start_job(install, WRITING, eski_copy_write, piece_written);
+    } else {
+        fail_install(install, "their description is malformed");
+    }
+}
+
+static void install_is_due(struct esk_timer *timer) {
+    struct eski_install *install = ESK_CONTAINER(timer, struct eski_install, timer);
+    struct esk_partition *partition = install->partition;
+    bool is_dirty = partition->applied_index > partition->checkpoint.applied_index;
+    if (is_outdated(install) || install->pulls == PULLS_MAX) {
+        give_up(install);
+    } else if (install->stage == SETTLING && (is_dirty || partition->busy > 1)) {
+        if (is_dirty) {
+            eski_mover_settle(partition);
+        }
+        eski_reads_end(partition, ESK_OK);
+        esk_timer_start(partition->shard->loop, timer, eski_now_ns(partition) + SETTLE_LOOK_NS);
+    } else {
+        pull_piece(install);
+    }
+}
+
+/* --- the beginning --- */
+
+static void begin_install(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    struct esk_shard *shard = partition->shard;
+    uint64_t leader = esk_group_leader_replica(partition->group);
+    uint64_t now_ns = eski_now_ns(partition);
+    if (leader == 0 || leader == replica->id) {
+        return;
+    }
+    struct eski_install *install = esk_alloc_zeroed(1, sizeof(*install));
+    install->partition = partition;
+    install->leader = leader;
+    install->term = esk_group_term(partition->group);
+    install->session = now_ns;
+    install->is_hurried = replica->installed_ns != 0 && now_ns < replica->installed_ns + ROUND_NS;
+    install->timer.run = install_is_due;
+    replica->install = install;
+    partition->serving = false;
+    shard->replicas.installs += partition->machine == NULL;
+    eski_partition_retain(partition);
+    esk_timer_start(shard->loop, &install->timer, now_ns);
+}
+
+static void begin_offered(struct esk_shard *shard) {
+    struct esk_link *link;
+    while (shard->replicas.installs < INSTALLS_MAX && !shard->stopping &&
+           (link = esk_list_first(&shard->replicas.offered)) != NULL) {
+        esk_list_remove(link);
+        begin_install(ESK_CONTAINER(link, struct eski_replica, offered)->partition);
+    }
+}
+
+static void take_offer(struct esk_partition *partition, const struct eski_letter *offer) {
+    struct eski_replica *replica = partition->replica;
+    struct esk_link *line = &partition->shard->replicas.offered;
+    if (!partition->serving || !esk_list_empty(&replica->offered) ||
+        partition->applied_index >= offer->shared_index ||
+        eski_now_ns(partition) < replica->install_after_ns) {
+        return;
+    }
+    if (partition->machine != NULL) {
+        begin_install(partition);
+        return;
+    }
+    if (replica->installed_ns != 0 && eski_now_ns(partition) < replica->installed_ns + ROUND_NS) {
+        esk_list_prepend(line, &replica->offered);
+    } else {
+        esk_list_append(line, &replica->offered);
+    }
+    begin_offered(partition->shard);
+}
+
+void eski_install_hear(struct esk_partition *partition, const struct eski_letter *letter) {
+    struct eski_install *install = partition->replica->install;
+    if (letter->message.from != esk_group_leader_replica(partition->group) ||
+        letter->message.term != esk_group_term(partition->group)) {
+        return;
+    }
+    if (letter->kind == ESKI_LETTER_OFFER) {
+        take_offer(partition, letter);
+    } else if (install == NULL || install->stage != PULLING ||
+               letter->session != install->session) {
+        return;
+    } else if (letter->kind != ESKI_LETTER_PIECE ||
+               (install->position > 0 && letter->image != install->image)) {
+        give_up(install);
+    } else if (letter->position == install->position && letter->bytes.size > 0) {
+        take_piece(install, letter);
+    }
+}

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "partition/replication/letter.h"
+
+#include "base/assert.h"
+#include "model/limits.h"
+
+#define VERSION 1
+#define FIELDS_MAX 10
+#define SEGMENT_BYTES_MIN 7            /* in a description */
+#define TIME_MS_MAX (INT64_C(1) << 60) /* so that clocks can be subtracted */
+
+#define FIELD(name) offsetof(struct eski_letter, name)
+#define ADDRESS FIELD(message.from), FIELD(message.to), FIELD(message.term)
+
+/* The numbers that each kind has, in their order; 0 ends them. */
+static const size_t fields[][FIELDS_MAX] = {
+    [ESKI_LETTER_CONSENSUS] = {FIELD(shared_index), FIELD(log_start)},
+    [ESKI_LETTER_QUERY] = {ADDRESS},
+    [ESKI_LETTER_FULL] = {ADDRESS},
+    [ESKI_LETTER_OFFER] = {ADDRESS, FIELD(shared_index)},
+    [ESKI_LETTER_PULL] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
+                          FIELD(applied_index), FIELD(segment_offset), FIELD(segment_bytes)},
+    [ESKI_LETTER_PIECE] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size), FIELD(image),
+                           FIELD(is_busy)},
+    [ESKI_LETTER_GONE] = {ADDRESS, FIELD(session)},
+};
+
+void eski_letter_write(struct esk_buffer *buffer, const struct eski_letter *letter,
+                       const struct esk_entry *entries) {
+    esk_buffer_u8(buffer, VERSION);
+    esk_buffer_u8(buffer, letter->kind);
+    for (const size_t *field = fields[letter->kind]; *field != 0; field++) {
+        uint64_t number;
+        memcpy(&number, (const char *)letter + *field, sizeof(number));
+        esk_buffer_uvarint(buffer, number);
+    }
+    if (letter->kind != ESKI_LETTER_CONSENSUS) {
+        return;
+    }
+    struct esk_writer writer =
+        esk_writer(esk_buffer_grow(buffer, ESK_MESSAGE_BYTES_MAX), ESK_MESSAGE_BYTES_MAX);
+    esk_message_write(&writer, &letter->message);
+    ESK_ASSERT(!writer.failed);
+    buffer->size += esk_writer_size(&writer);
+    for (uint32_t i = 0; i < letter->message.count; i++) {
+        esk_buffer_u8(buffer, entries[i].kind);
+        esk_buffer_uvarint(buffer, entries[i].term);
+        esk_buffer_uvarint(buffer, entries[i].payload.size);
+    }
+}
+
+static void read_entries(struct esk_reader *reader, const struct esk_message *message,
+                         struct esk_entry *entries) {
+    uint64_t term = message->log_term;
+    reader->failed |= message->count > ESK_MESSAGE_ENTRIES_MAX || message->index > INT64_MAX;
+    for (uint32_t i = 0; i < message->count && !reader->failed; i++) {
+        struct esk_entry *entry = &entries[i];
+        entry->index = message->index + 1 + i;
+        entry->kind = esk_read_u8(reader);
+        entry->term = esk_read_uvarint(reader);
+        entry->payload.size = esk_read_uvarint32(reader);
+        reader->failed |= entry->kind == 0 || entry->kind == ESK_ENTRY_PLACED || entry->term == 0 ||
+                          entry->term < term || entry->term > message->term ||
+                          entry->payload.size > ESK_ENTRY_BYTES_MAX;
+        term = entry->term;
+    }
+    for (uint32_t i = 0; i < message->count && !reader->failed; i++) {
+        entries[i].payload = esk_read_bytes(reader, entries[i].payload.size);
+    }
+}
+
+bool eski_letter_read(struct esk_slice bytes, struct eski_letter *letter,
+                      struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX]) {
+    struct esk_reader reader = esk_reader(bytes);
+    uint8_t version = esk_read_u8(&reader);
+    *letter = (struct eski_letter){.kind = esk_read_u8(&reader)};
+    if (version != VERSION || letter->kind == 0 ||
+        letter->kind >= sizeof(fields) / sizeof(fields[0])) {
+        return false;
+    }
+    for (const size_t *field = fields[letter->kind]; *field != 0; field++) {
+        uint64_t number = esk_read_uvarint(&reader);
+        memcpy((char *)letter + *field, &number, sizeof(number));
+    }
+    if (letter->kind == ESKI_LETTER_CONSENSUS) {
+        esk_message_read(&reader, &letter->message);
+        read_entries(&reader, &letter->message, entries);
+    } else if (letter->kind == ESKI_LETTER_PIECE) {
+        letter->bytes = esk_read_bytes(&reader, esk_reader_left(&reader));
+    }
+    return !reader.failed && esk_reader_left(&reader) == 0;
+}
+
+/* --- images --- */
+
+void eski_description_write(struct esk_buffer *buffer, const struct eski_log_image *image) {
+    struct esk_writer writer = esk_writer(esk_buffer_grow(buffer, ESK_GROUP_SNAPSHOT_BYTES_MAX),
+                                          ESK_GROUP_SNAPSHOT_BYTES_MAX);
+    esk_group_snapshot_write(&writer, &image->snapshot);
+    ESK_ASSERT(!writer.failed);
+    buffer->size += esk_writer_size(&writer);
+    esk_buffer_u8(buffer, image->replaces);
+    esk_buffer_uvarint(buffer, image->held_bytes);
+    esk_buffer_uvarint(buffer, image->log_start);
+    esk_buffer_varint(buffer, image->time_ms);
+    esk_buffer_varint(buffer, image->begun_ms);
+    esk_buffer_uvarint(buffer, image->limit_bytes);
+    esk_buffer_uvarint(buffer, image->segment_count);
+    for (size_t i = 0; i < image->segment_count; i++) {
+        const struct esk_segment_summary *segment = &image->segments[i];
+        esk_buffer_uvarint(buffer, segment->base_offset);
+        esk_buffer_uvarint(buffer, segment->end_offset);
+        esk_buffer_uvarint(buffer, segment->bytes);
+        esk_buffer_uvarint(buffer, segment->revision);
+        esk_buffer_varint(buffer, segment->timestamp_ms);
+        esk_buffer_varint(buffer, segment->horizon_ms);
+        esk_buffer_varint(buffer, segment->largest_ms);
+    }
+    esk_buffer_append(buffer, image->state.data, image->state.size);
+}
+
+static int64_t read_time_ms(struct esk_reader *reader) {
+    int64_t time_ms = esk_read_varint(reader);
+    reader->failed |= time_ms < -1;
+    return time_ms < TIME_MS_MAX ? time_ms : TIME_MS_MAX;
+}
+
+static void read_segments(struct esk_reader *reader, struct eski_log_image *image, size_t count) {
+    image->segments = esk_alloc_zeroed(count, sizeof(*image->segments));
+    image->segment_count = count;
+    for (size_t i = 0; i < count; i++) {
+        struct esk_segment_summary *segment = &image->segments[i];
+        segment->base_offset = esk_read_uvarint(reader);
+        segment->end_offset = esk_read_uvarint(reader);
+        segment->bytes = esk_read_uvarint32(reader);
+        segment->revision = esk_read_uvarint32(reader);
+        segment->timestamp_ms = read_time_ms(reader);
+        segment->horizon_ms = read_time_ms(reader);
+        segment->largest_ms = esk_read_varint(reader);
+        reader->failed |= segment->end_offset < segment->base_offset ||
+                          (i > 0 && segment->base_offset != segment[-1].end_offset);
+    }
+    const struct esk_segment_summary *open = &image->segments[count - 1];
+    reader->failed |= image->held_bytes > image->segments[0].bytes || open->revision != 0 ||
+                      image->log_start > open->end_offset;
+}
+
+bool eski_description_read(struct esk_slice bytes, struct eski_log_image *image) {
+    struct esk_reader reader = esk_reader(bytes);
+    *image = (struct eski_log_image){0};
+    esk_group_snapshot_read(&reader, &image->snapshot);
+    image->replaces = esk_read_u8(&reader) != 0;
+    image->held_bytes = esk_read_uvarint(&reader);
+    image->log_start = esk_read_uvarint(&reader);
+    image->time_ms = read_time_ms(&reader);
+    image->begun_ms = read_time_ms(&reader);
+    image->limit_bytes = esk_read_uvarint(&reader);
+    uint64_t count = esk_read_uvarint(&reader);
+    if (count > esk_reader_left(&reader) / SEGMENT_BYTES_MIN ||
+        (image->held_bytes > 0 && (count == 0 || image->replaces))) {
+        return false;
+    }
+    if (count > 0) {
+        read_segments(&reader, image, count);
+    }
+    image->state = esk_read_bytes(&reader, esk_reader_left(&reader));
+    return !reader.failed;
+}
+
+uint64_t eski_image_batch_bytes(const struct eski_log_image *image) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < image->segment_count; i++) {
+        bytes += image->segments[i].bytes;
+    }
+    return bytes - image->held_bytes;
+}

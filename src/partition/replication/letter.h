@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What goes between the replicas of a partition, and its bytes (docs/replication.md). Pure. */
+#ifndef ESK_PARTITION_REPLICATION_LETTER_H
+#define ESK_PARTITION_REPLICATION_LETTER_H
+
+#include "base/memory.h"
+#include "consensus/consensus.h"
+#include "storage/segment.h"
+
+enum eski_letter_kind { /* bytes between nodes: numbers are never used again */
+                        ESKI_LETTER_CONSENSUS = 1,
+                        ESKI_LETTER_QUERY = 2, /* if you lead, send a heartbeat */
+                        ESKI_LETTER_FULL = 3,  /* no room for your append */
+                        ESKI_LETTER_OFFER = 4, /* you need an install */
+                        ESKI_LETTER_PULL = 5,
+                        ESKI_LETTER_PIECE = 6,
+                        ESKI_LETTER_GONE = 7, /* what you pull is not to be had */
+};
+
+struct eski_letter {
+    uint8_t kind;
+    struct esk_message message; /* other kinds than CONSENSUS have only from, to and term */
+    uint64_t shared_index;      /* CONSENSUS of a leader, OFFER: it sends no entry up to this one */
+    uint64_t log_start;         /* CONSENSUS of a leader */
+    uint64_t session;           /* PULL, PIECE, GONE: the follower's name for one install */
+    uint64_t position;          /* PULL, PIECE: in the image */
+    uint64_t size;              /* PULL: at most so much; PIECE: of the image's description */
+    uint64_t applied_index, segment_offset, segment_bytes; /* PULL: the follower's checkpoint */
+    uint64_t image;                                        /* PIECE: the leader's name for it */
+    uint64_t is_busy;                                      /* PIECE: 1 while clients write there */
+    struct esk_slice bytes;                                /* PIECE, when it was read */
+};
+
+/* All but the entries' payloads or the piece's bytes, which follow it. */
+void eski_letter_write(struct esk_buffer *buffer, const struct eski_letter *letter,
+                       const struct esk_entry *entries);
+/* Slices are borrowed from bytes. false: malformed, or of a later version. */
+bool eski_letter_read(struct esk_slice bytes, struct eski_letter *letter,
+                      struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX]);
+
+/* A partition's applied state at one index. It travels as this description, followed by the batches
+ * of its segments. Times are by the leader's clock. */
+struct eski_log_image {
+    struct esk_group_snapshot snapshot;
+    bool replaces;       /* the follower's files; else it continues them, */
+    uint64_t held_bytes; /* and so much of the first segment is left out */
+    uint64_t log_start;
+    int64_t time_ms;
+    int64_t begun_ms;                     /* of the last segment, the open one, */
+    uint64_t limit_bytes;                 /* likewise */
+    struct esk_segment_summary *segments; /* owned, free(); a machine has none */
+    size_t segment_count;
+    struct esk_slice state; /* as a snapshot file has it; borrowed */
+};
+
+void eski_description_write(struct esk_buffer *buffer, const struct eski_log_image *image);
+bool eski_description_read(struct esk_slice bytes,
+                           struct eski_log_image *image); /* false: malformed */
+/* Of the batches that follow the description. */
+uint64_t eski_image_batch_bytes(const struct eski_log_image *image);
+
+#endif

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes of a group's members and of its leader. A leader that hands over first lets no more
+ * submits in and applies what is in flight, so that every outcome is known. */
+#include "partition/replication/replication_private.h"
+
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define IN_SYNC_BYTES (16u << 20)     /* that a replica may lack */
+#define HAND_OVER_NS (2000 * ESKI_MS) /* then submits are taken again */
+
+static bool is_in_sync(const struct esk_partition *partition,
+                       const struct esk_consensus_replica *member) {
+    const struct eski_replica *replica = partition->replica;
+    if (replica == NULL || member->id == replica->id) {
+        return true;
+    }
+    if (!eski_replica_health(partition->shard, member->id).is_alive || member->is_behind) {
+        return false;
+    }
+    const struct eski_backlog *backlog = &replica->backlog;
+    const struct eski_backlog_entry *first = eski_backlog_at(backlog, member->match_index + 1);
+    const struct eski_backlog_entry *last = eski_backlog_at(backlog, partition->applied_index);
+    return member->match_index >= partition->applied_index ||
+           (first != NULL && last != NULL && last->position - first->position <= IN_SYNC_BYTES);
+}
+
+size_t esk_partition_progress(const struct esk_partition *partition,
+                              struct esk_replica_progress progress[ESK_REPLICAS_MAX]) {
+    struct eski_members members;
+    eski_members_get(partition, &members);
+    for (size_t i = 0; i < members.count; i++) {
+        const struct esk_consensus_replica *member = &members.all[i];
+        struct eski_copy_progress copy = {0};
+        if (partition->replica != NULL) {
+            copy = eski_source_progress(partition->replica, member->id);
+        }
+        progress[i] = (struct esk_replica_progress){
+            .replica = member->id,
+            .node = member->node,
+            .votes = member->voter,
+            .is_in_sync = is_in_sync(partition, member),
+            .match_index = member->match_index,
+            .copied_bytes = copy.copied_bytes,
+            .copy_bytes = copy.bytes,
+        };
+    }
+    return members.count;
+}
+
+/* --- the leader --- */
+
+static bool could_inherit(const struct esk_partition *partition,
+                          const struct eski_partner *partner) {
+    struct esk_node_health health = eski_replica_health(partition->shard, partner->replica);
+    return partner->votes && health.is_alive && health.is_willing;
+}
+
+/* Among equals the groups take turns. 0: nobody. */
+static uint64_t choose_heir(const struct esk_partition *partition, uint32_t node) {
+    const struct esk_configuration *wanted = partition->leadership.wanted;
+    const struct esk_consensus_replica *best = NULL;
+    struct eski_members members;
+    eski_members_get(partition, &members);
+    for (size_t i = 0; i < members.count; i++) {
+        const struct esk_consensus_replica *member =
+            &members.all[(i + partition->group_id / members.count) % members.count];
+        bool stays = wanted == NULL || esk_configuration_has_voter(wanted, member->id);
+        if ((node == 0 ? stays || partition->shard->replicas.is_leaving : member->node == node) &&
+            could_inherit(partition, eski_partner_find(partition->replica, member->id)) &&
+            is_in_sync(partition, member) &&
+            (best == NULL || member->match_index > best->match_index)) {
+            best = member;
+        }
+    }
+    return best == NULL ? 0 : best->id;
+}
+
+bool esk_partition_transfer(struct esk_partition *partition, uint32_t node) {
+    eski_assert_in_loop(partition->shard);
+    struct eski_replica *replica = partition->replica;
+    if (replica == NULL || !partition->leadership.leads) {
+        return false;
+    }
+    if (replica->heir == 0 && (replica->heir = choose_heir(partition, node)) != 0) {
+        replica->heir_until_ns = eski_now_ns(partition) + HAND_OVER_NS;
+        eski_partition_touch(partition);
+    }
+    return replica->heir != 0 && (node == 0 || esk_replica_node(replica->heir) == node);
+}
+
+bool eski_hand_over_is_open(const struct esk_partition *partition) {
+    const struct eski_replica *replica = partition->replica;
+    bool has_heirs = false;
+    for (uint32_t i = 0; i < replica->partner_count; i++) {
+        has_heirs |= could_inherit(partition, &replica->partners[i]);
+    }
+    return replica->heir != 0 ||
+           (has_heirs && eski_is_elected(partition) && eski_majority_lives(partition));
+}
+
+static void pursue_hand_over(struct esk_partition *partition) {
+    struct eski_replica *replica = partition->replica;
+    uint64_t leader = esk_group_leader_replica(partition->group);
+    if ((leader != 0 && leader != replica->id) ||
+        eski_now_ns(partition) >= replica->heir_until_ns ||
+        !eski_replica_health(partition->shard, replica->heir).is_willing) {
+        replica->heir = 0;
+        esk_group_transfer(partition->group, replica->id);
+        eski_partition_touch(partition);
+    } else if (partition->unapplied == NULL && partition->leadership.waiting_bytes == 0 &&
+               esk_group_can_submit(partition->group)) {
+        ESK_REACHED(HAND_OVER);
+        esk_group_transfer(partition->group, replica->heir);
+    }
+}
+
+/* --- the members --- */
+
+void esk_partition_place(struct esk_partition *partition, const struct esk_configuration *wanted) {
+    eski_assert_in_loop(partition->shard);
+    struct eski_leading *leadership = &partition->leadership;
+    free(leadership->wanted);
+    leadership->wanted = NULL;
+    leadership->told_placed = false;
+    if (wanted != NULL) {
+        ESK_ASSERT(esk_configuration_voter_count(wanted) > 0);
+        leadership->wanted = esk_alloc(sizeof(*wanted));
+        *leadership->wanted = *wanted;
+        eski_partition_touch(partition);
+    }
+}
+
+bool esk_partition_is_placed(const struct esk_partition *partition) {
+    const struct eski_leading *leadership = &partition->leadership;
+    return leadership->leads && leadership->wanted != NULL &&
+           esk_group_has_reached(partition->group, leadership->wanted);
+}
+
+static bool is_moving(const struct esk_partition *partition) {
+    const struct eski_leading *leadership = &partition->leadership;
+    return leadership->leads && leadership->wanted != NULL && !leadership->told_placed &&
+           !esk_partition_is_placed(partition);
+}
+
+static void approach_wanted(struct esk_partition *partition) {
+    struct esk_configuration next;
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < partition->replica->partner_count; i++) {
+        uint64_t id = partition->replica->partners[i].replica;
+        live |= (uint32_t)eski_replica_health(partition->shard, id).is_alive << i;
+    }
+    if (!esk_group_approach(partition->group, partition->leadership.wanted, live, &next)) {
+        return;
+    }
+    struct esk_block *block = esk_block_create(ESK_CONFIGURATION_BYTES_MAX);
+    struct esk_writer writer = esk_writer(block->data, block->capacity);
+    esk_configuration_write(&writer, &next);
+    block->size = (uint32_t)esk_writer_size(&writer);
+    struct eski_pending *pending = eski_pending_create(partition, ESK_ENTRY_CONFIGURATION, block);
+    pending->entry.entry.index = next.index;
+    pending->entry.entry.term = esk_group_term(partition->group);
+    pending->entry.entry.payload = esk_slice(block->data, block->size);
+    eski_pending_store(pending);
+}
+
+/* A leader that is to go stays until all who come vote: a change of leader ends their installs. */
+static bool is_replaced(const struct esk_partition *partition) {
+    const struct esk_configuration *wanted = partition->leadership.wanted;
+    if (wanted == NULL || esk_configuration_has_voter(wanted, partition->replica->id)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < wanted->count; i++) {
+        const struct eski_partner *partner =
+            eski_partner_find(partition->replica, wanted->replicas[i]);
+        if (esk_configuration_has_voter(wanted, wanted->replicas[i]) &&
+            (partner == NULL || !partner->votes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool should_hand_over(const struct esk_partition *partition) {
+    const struct esk_shard *shard = partition->shard;
+    return partition->leadership.leads &&
+           (shard->replicas.is_leaving || is_replaced(partition) ||
+            (esk_counter_get(&shard->metrics.is_full) != 0 && !ESK_MUTATED(FULL_LEADER_STAYS)));
+}
+
+void eski_members_attend(struct esk_partition *partition) {
+    bool moves = is_moving(partition);
+    if (partition->replica == NULL && moves) {
+        eski_replica_create(partition);
+    }
+    if (partition->replica == NULL) {
+        return;
+    }
+    if (partition->replica->heir != 0) {
+        pursue_hand_over(partition);
+    } else if (!(should_hand_over(partition) && esk_partition_transfer(partition, 0)) && moves) {
+        approach_wanted(partition);
+    }
+}
+
+bool eski_members_look(struct esk_partition *partition) {
+    if (partition->replica->heir != 0) { /* once more: the word may have been lost */
+        esk_group_transfer(partition->group, partition->replica->id);
+        pursue_hand_over(partition);
+        eski_partition_touch(partition);
+        return true;
+    }
+    if (is_moving(partition)) {
+        eski_members_attend(partition);
+        return true;
+    }
+    return false;
+}

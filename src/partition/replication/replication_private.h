@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parts of replication. Two occasions drive them (attend.c): a partition is *attended to*
+ * behind the mails of a turn in which it was touched, and *looked at* by a timer while it is awake.
+ * Whoever calls with a partition holds it. */
+#ifndef ESK_PARTITION_REPLICATION_REPLICATION_PRIVATE_H
+#define ESK_PARTITION_REPLICATION_REPLICATION_PRIVATE_H
+
+#include "partition/replication/letter.h"
+#include "partition/replication/replication.h"
+
+/* A shard's room for the message that it reads, and the one that it writes. */
+struct eski_desk {
+    struct esk_entry arrived[ESK_MESSAGE_ENTRIES_MAX];
+    struct esk_entry leaving[ESK_MESSAGE_ENTRIES_MAX];
+    struct esk_frame_part parts[ESK_MESSAGE_ENTRIES_MAX];
+    struct esk_buffer head;
+};
+
+/* What consensus knows of the members. */
+struct eski_members {
+    struct esk_consensus_replica all[ESK_REPLICAS_MAX];
+    size_t count;
+};
+
+static inline void eski_members_get(const struct esk_partition *partition,
+                                    struct eski_members *members) {
+    members->count = esk_group_replicas(partition->group, members->all, ESK_REPLICAS_MAX);
+}
+
+static inline uint64_t eski_now_ns(const struct esk_partition *partition) {
+    return esk_loop_now_ns(partition->shard->loop);
+}
+
+static inline bool eski_is_elected(const struct esk_partition *partition) {
+    return esk_group_role(partition->group) == ESK_ROLE_LEADER;
+}
+
+/* Who lacks this entry needs an install. So does who joins: no entry names the founders. */
+static inline uint64_t eski_forgotten_index(const struct esk_partition *partition) {
+    uint64_t index = partition->replica->backlog.before_index;
+    return index > 0 ? index : 1;
+}
+
+/* --- send.c --- */
+
+struct eski_desk *eski_desk_obtain(struct esk_shard *shard);
+/* Fills in sender and term. part: behind it, or NULL. */
+void eski_letter_send(struct esk_partition *partition, uint64_t to, struct eski_letter *letter,
+                      const struct esk_frame_part *part);
+/* All that consensus has to say. */
+void eski_messages_send(struct esk_partition *partition);
+
+/* --- leader.c --- */
+
+void eski_leader_hear(struct esk_partition *partition, const struct eski_letter *letter);
+void eski_leader_attend(struct esk_partition *partition);
+bool eski_leader_look(struct esk_partition *partition); /* false: it may rest */
+
+/* --- members.c --- */
+
+void eski_members_attend(struct esk_partition *partition);
+bool eski_members_look(struct esk_partition *partition); /* false: it may rest */
+/* Whether a shard that leaves has to wait for this one. */
+bool eski_hand_over_is_open(const struct esk_partition *partition);
+
+/* --- election.c --- */
+
+/* Before consensus gets it. */
+void eski_election_hear(struct esk_partition *partition, const struct eski_letter *letter);
+void eski_election_drop_leader(struct esk_partition *partition);
+void eski_election_attend(struct esk_partition *partition);
+bool eski_election_look(struct esk_partition *partition); /* false: it may rest */
+
+/* --- source.c: the leader's side of installs --- */
+
+struct eski_copy_progress {
+    uint64_t index; /* of the image; 0: there is none */
+    uint64_t copied_bytes, bytes;
+};
+struct eski_copy_progress eski_source_progress(const struct eski_replica *replica, uint64_t to);
+void eski_source_pull(struct esk_partition *partition, const struct eski_letter *pull);
+/* Ends those that are done or forsaken, or all. */
+void eski_sources_sweep(struct esk_partition *partition, bool all);
+/* Whether clients wrote to this node lately. */
+bool eski_node_is_busy(const struct esk_shard *shard);
+
+/* --- install.c: the follower's --- */
+
+void eski_install_hear(struct esk_partition *partition, const struct eski_letter *letter);
+/* Gives it up if its leader or term is past, its partition removed or its shard stopping. */
+void eski_install_review(struct esk_partition *partition);
+void eski_install_destroy(struct eski_install *install); /* of a shard that is destroyed */
+
+#endif

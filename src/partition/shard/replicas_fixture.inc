@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Three nodes of one shard each, whose letters the test carries. Partition 0 is a machine's. */
+#include "partition/shard/sequences_fixture.inc"
+
+#include "partition/replication/letter.h"
+
+#define NODES 3
+#define RECORDS 1 /* the partition that most tests write to */
+#define STEP_MS 5
+
+struct parcel {
+    struct esk_link link;
+    uint32_t from, to;
+    uint64_t group_id;
+    struct esk_buffer bytes;
+};
+
+static struct {
+    struct world *worlds[NODES + 1]; /* by node */
+    struct esk_link parcels;
+    bool is_dead[NODES + 1]; /* to the others, and they to it */
+    bool is_mute[NODES + 1]; /* its letters are lost, and nobody knows */
+    uint64_t starts[NODES + 1];
+    unsigned letters, pieces, placed, lost;
+    uint64_t piece_bytes;
+} net;
+
+static struct world *on_node(uint32_t node) {
+    return the_world = net.worlds[node];
+}
+
+static struct esk_partition *records_at(uint32_t node) {
+    return on_node(node)->partitions[RECORDS];
+}
+
+static bool net_send(void *context, uint32_t node, uint64_t group_id, struct esk_slice head,
+                     const struct esk_frame_part *parts, size_t part_count) {
+    struct parcel *parcel = esk_alloc_zeroed(1, sizeof(*parcel));
+    parcel->from = ((struct world *)context)->options.node;
+    parcel->to = node;
+    parcel->group_id = group_id;
+    esk_buffer_append(&parcel->bytes, head.data, head.size);
+    for (size_t i = 0; i < part_count; i++) {
+        esk_buffer_append(&parcel->bytes, parts[i].block->data + parts[i].position, parts[i].size);
+    }
+    net.letters++;
+    if (head.data[1] == ESKI_LETTER_PIECE && group_id == FIRST_GROUP + RECORDS) {
+        net.pieces++;
+        net.piece_bytes += parts[0].size;
+    }
+    esk_list_append(&net.parcels, &parcel->link);
+    return true;
+}
+
+static void net_leadership(void *context, struct esk_partition *partition) {
+    if (esk_partition_leads(partition)) {
+        assert_int_equal(esk_partition_leader(partition), ((struct world *)context)->options.node);
+    }
+}
+
+static void net_placed(void *context, struct esk_partition *partition) {
+    (void)context;
+    net.placed += esk_partition_is_placed(partition);
+}
+
+static void net_lost(void *context, struct esk_partition *partition) {
+    (void)context;
+    net.lost += partition->group_id == FIRST_GROUP + RECORDS;
+}
+
+static const struct esk_peer_ops net_ops = {net_send, net_leadership, net_placed, net_lost};
+
+static bool deliver_one(void) {
+    struct esk_link *link = esk_list_first(&net.parcels);
+    if (link == NULL) {
+        return false;
+    }
+    struct parcel *parcel = ESK_CONTAINER(link, struct parcel, link);
+    esk_list_remove(link);
+    if (!net.is_mute[parcel->from]) {
+        esk_shard_receive(on_node(parcel->to)->shard, parcel->from, parcel->group_id,
+                          esk_buffer_slice(&parcel->bytes));
+    }
+    esk_buffer_fini(&parcel->bytes);
+    free(parcel);
+    return true;
+}
+
+/* One mail or letter; false: there is none. */
+static bool happen(void) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        struct world *world = on_node(node);
+        assert_int_equal(world->failed, 0);
+        bool ran = run_one(&world->loop);
+        for (unsigned i = 0; !ran && i < world->worker_count; i++) {
+            ran = run_one(&world->workers[i]);
+        }
+        if (ran) {
+            return true;
+        }
+    }
+    return deliver_one();
+}
+
+static void step_clocks(void) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        advance(on_node(node), STEP_MS * ESKI_MS);
+    }
+}
+
+static void pass_ms(unsigned ms) {
+    for (unsigned passed = 0;; passed += STEP_MS) {
+        while (happen()) {
+        }
+        if (passed >= ms) {
+            return;
+        }
+        step_clocks();
+    }
+}
+
+static void tell_health(void) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        for (uint32_t other = 1; other <= NODES; other++) {
+            bool lives = !net.is_dead[node] && !net.is_dead[other];
+            if (other != node) {
+                esk_shard_note_node(on_node(node)->shard, other,
+                                    (struct esk_node_health){lives, lives, 1 + net.starts[other]});
+            }
+        }
+    }
+}
+
+static void set_dead(uint32_t node, bool is_dead) {
+    net.is_dead[node] = is_dead;
+    tell_health();
+}
+
+static void crash(uint32_t node) {
+    if (world_crash(on_node(node)) != ESK_OK) {
+        fail_msg("%s", on_node(node)->error.text);
+    }
+    net.starts[node]++;
+    tell_health();
+}
+
+/* Among those that are not dead; 0: none. */
+static uint32_t leader_of(unsigned partition) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        if (!net.is_dead[node] && esk_partition_leads(on_node(node)->partitions[partition])) {
+            return node;
+        }
+    }
+    return 0;
+}
+
+static struct esk_configuration all_nodes(void) {
+    return (struct esk_configuration){.count = NODES, .replicas = {1, 2, 3}};
+}
+
+static void start_node(uint32_t node, struct esk_configuration founders) {
+    struct world *world = net.worlds[node] = world_create(true);
+    world->options.node = node;
+    world->options.peers = &net_ops;
+    world->options.peers_context = world;
+    world->membership = (struct esk_partition_spec){.replica = node, .founders = founders};
+    assert_int_equal(world_start(world), ESK_OK);
+}
+
+/* Node 1 leads all; the others are its fellow founders, or wait to join. */
+static void start_nodes(bool are_founders) {
+    memset(&net, 0, sizeof(net));
+    esk_list_init(&net.parcels);
+    start_node(1, are_founders ? all_nodes() : esk_configuration_of_one(1));
+    for (uint32_t node = 2; node <= NODES; node++) {
+        start_node(node, are_founders ? all_nodes() : (struct esk_configuration){0});
+    }
+    tell_health();
+    pass_ms(500);
+    for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
+        assert_int_not_equal(leader_of(i), 0);
+        (void)esk_partition_transfer(on_node(leader_of(i))->partitions[i], 1);
+        pass_ms(0);
+        assert_int_equal(leader_of(i), 1);
+    }
+    pass_ms(500);
+}
+
+static int start_three(void **state) {
+    (void)state;
+    start_nodes(true);
+    return 0;
+}
+
+static int stop_nodes(void **state) {
+    (void)state;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        world_destroy(on_node(node));
+        net.is_mute[node] = true;
+    }
+    while (deliver_one()) {
+    }
+    return 0;
+}
+
+static enum esk_err outcome_of(const struct write *write) {
+    pass_ms(0);
+    for (unsigned ms = 0; write->done == 0 && ms < 20000; ms += STEP_MS) {
+        pass_ms(STEP_MS);
+    }
+    assert_int_equal(write->done, 1);
+    return write->err;
+}
+
+static void write_numbers(uint64_t from, uint64_t to) {
+    for (uint64_t number = from; number < to; number++) {
+        struct write write;
+        write_begin(on_node(leader_of(RECORDS)), RECORDS, &write, number, 400);
+        assert_int_equal(outcome_of(&write), ESK_OK);
+    }
+}
+
+static void expect_everywhere(uint64_t from, uint64_t to) {
+    pass_ms(1500);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        expect_numbers(on_node(node), RECORDS, from, to);
+    }
+}

@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "partition/shard/replicas_fixture.inc"
+
+static void all_replicas_get_a_record_and_then_rest(void **state) {
+    (void)state;
+    write_numbers(0, 30);
+    expect_everywhere(0, 30);
+    pass_ms(3000);
+    net.letters = 0;
+    pass_ms(10000);
+    assert_int_equal(net.letters, 0);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        assert_false(on_node(node)->shard->replicas.timer_runs);
+        assert_int_equal(records_at(node)->replica->backlog.count, 0);
+    }
+}
+
+static void a_dead_leader_is_replaced_without_a_wait(void **state) {
+    (void)state;
+    write_numbers(0, 5);
+    set_dead(1, true);
+    pass_ms(0);
+    assert_int_equal(leader_of(RECORDS), 2);
+    write_numbers(5, 10);
+    set_dead(1, false);
+    expect_everywhere(0, 10);
+    assert_int_equal(esk_partition_leader(records_at(1)), 2);
+    assert_int_equal(net.pieces, 0);
+}
+
+static void a_start_applies_nothing_that_is_not_committed(void **state) {
+    (void)state;
+    struct write write;
+    write_numbers(0, 5);
+    net.is_mute[1] = true;
+    write_begin(on_node(1), RECORDS, &write, 999, 10);
+    pass_ms(0);
+    set_dead(1, true);
+    crash(1);
+    assert_int_equal(write.err, ESK_ERR_OUTCOME_UNKNOWN);
+    expect_numbers(on_node(1), RECORDS, 0, 5);
+    pass_ms(500);
+    write_numbers(5, 8);
+    net.is_mute[1] = false;
+    set_dead(1, false);
+    expect_everywhere(0, 8);
+    crash(1);
+    expect_everywhere(0, 8);
+}
+
+static void without_a_majority_writes_end_and_reads_go_on(void **state) {
+    (void)state;
+    struct write sent, waiting, later;
+    write_numbers(0, 3);
+    write_begin(on_node(1), RECORDS, &sent, 3, 10);
+    set_dead(2, true);
+    set_dead(3, true);
+    write_begin(on_node(1), RECORDS, &waiting, 998, 10);
+    pass_ms(2200);
+    write_begin(on_node(1), RECORDS, &later, 999, 10);
+    pass_ms(0);
+    assert_int_equal(sent.err, ESK_ERR_OUTCOME_UNKNOWN);
+    assert_int_equal(waiting.err, ESK_ERR_NO_QUORUM);
+    assert_int_equal(later.err, ESK_ERR_NO_QUORUM);
+    assert_int_equal(esk_partition_leader(records_at(1)), 1);
+    expect_numbers(on_node(1), RECORDS, 0, 3);
+    set_dead(2, false);
+    pass_ms(1000);
+    write_numbers(4, 6);
+    set_dead(3, false);
+    expect_everywhere(0, 6);
+}
+
+static void a_hand_over_leaves_no_outcome_unknown(void **state) {
+    (void)state;
+    struct write before, after;
+    write_begin(on_node(1), RECORDS, &before, 0, 10);
+    assert_true(esk_partition_transfer(records_at(1), 3));
+    write_begin(on_node(1), RECORDS, &after, 999, 10);
+    assert_int_equal(outcome_of(&before), ESK_OK);
+    assert_int_equal(outcome_of(&after), ESK_ERR_NOT_LEADER);
+    assert_int_equal(leader_of(RECORDS), 3);
+    expect_everywhere(0, 1);
+}
+
+static void a_hand_over_that_fails_takes_the_submits_after_all(void **state) {
+    (void)state;
+    struct write write;
+    net.is_mute[1] = true;
+    assert_true(esk_partition_transfer(records_at(1), 3));
+    write_begin(on_node(1), RECORDS, &write, 0, 10);
+    pass_ms(2200);
+    net.is_mute[1] = false;
+    assert_int_equal(outcome_of(&write), ESK_OK);
+}
+
+static void a_shard_that_leaves_leads_nothing(void **state) {
+    (void)state;
+    esk_shard_hand_over(on_node(1)->shard, on_started, on_node(1));
+    pass_ms(100);
+    assert_int_equal(on_node(1)->started, 2);
+    for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
+        assert_in_range(leader_of(i), 2, 3);
+    }
+}
+
+/* Of a record that has to lie at this offset. */
+static bool is_duplicate(uint32_t node, int64_t sequence, uint64_t offset) {
+    static struct produce produce;
+    begin(on_node(node), RECORDS, &produce, 7, &sequence, 1);
+    pass_ms(0);
+    assert_int_equal(produce.done, 1);
+    assert_int_equal(produce.err, ESK_OK);
+    assert_int_equal(produce.verdict, ESK_SEQUENCE_FITS);
+    assert_int_equal(offset_of(&produce, 0), offset);
+    return produce.items[0].duplicate;
+}
+
+static void lead_at(uint32_t node) {
+    pass_ms(1500);
+    assert_true(esk_partition_transfer(records_at(leader_of(RECORDS)), node));
+    pass_ms(0);
+    assert_int_equal(leader_of(RECORDS), node);
+}
+
+static void a_sequence_that_was_cut_is_new_again(void **state) {
+    (void)state;
+    static struct produce cut;
+    assert_false(is_duplicate(1, 0, 0));
+    begin(on_node(1), RECORDS, &cut, 7, &(int64_t){1}, 1);
+    set_dead(1, true);
+    pass_ms(100);
+    write_numbers(1, 2);
+    set_dead(1, false);
+    lead_at(1);
+    assert_int_equal(cut.err, ESK_ERR_OUTCOME_UNKNOWN);
+    assert_true(is_duplicate(1, 0, 0));
+    assert_false(is_duplicate(1, 1, 2));
+}
+
+static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
+    confirmation->done = NULL;
+    assert_int_equal(confirmation->err, err);
+}
+
+static void a_deposed_leader_confirms_no_read(void **state) {
+    (void)state;
+    struct esk_confirmation read = {.done = confirmed};
+    esk_partition_confirm(records_at(1), &read);
+    pass_ms(0);
+    assert_null(read.done);
+    assert_int_equal(read.err, ESK_OK);
+    set_dead(1, true);
+    read.done = confirmed;
+    esk_partition_confirm(records_at(1), &read);
+    pass_ms(2200);
+    assert_null(read.done);
+    assert_int_equal(read.err, ESK_ERR_NO_QUORUM);
+}
+
+static void a_replica_that_lost_its_disk_is_given_up(void **state) {
+    (void)state;
+    write_numbers(0, 3);
+    world_destroy(on_node(3));
+    start_node(3, all_nodes());
+    tell_health();
+    pass_ms(1000);
+    assert_int_equal(net.lost, 1);
+    write_numbers(3, 4);
+}
+
+static void a_survivor_goes_on_alone_with_all_that_it_stored(void **state) {
+    (void)state;
+    write_numbers(0, 3);
+    set_dead(1, true);
+    set_dead(2, true);
+    on_node(3)->membership.survives_alone = true;
+    crash(3);
+    on_node(3)->membership.survives_alone = false;
+    write_numbers(3, 5);
+    crash(3);
+    expect_numbers(on_node(3), RECORDS, 0, 5);
+}
+
+/* --- installs --- */
+
+static void a_follower_far_behind_gets_only_later_batches(void **state) {
+    (void)state;
+    write_numbers(0, 100);
+    pass_ms(500);
+    uint64_t bytes = records_at(1)->bytes_in;
+    set_dead(3, true);
+    write_numbers(100, 200);
+    set_dead(3, false);
+    expect_everywhere(0, 200);
+    assert_in_range(net.piece_bytes, bytes, bytes + 1000);
+    write_numbers(200, 220);
+    crash(3);
+    expect_everywhere(0, 220);
+}
+
+static void an_install_brings_the_windows_of_producers(void **state) {
+    (void)state;
+    set_dead(3, true);
+    assert_false(is_duplicate(1, 0, 0));
+    write_numbers(1, 100);
+    set_dead(3, false);
+    lead_at(3);
+    assert_true(net.pieces > 0);
+    assert_true(is_duplicate(3, 0, 0));
+    assert_false(is_duplicate(3, 1, 100));
+}
+
+static void trim_to(uint64_t offset) {
+    struct write trim = {.submit.done = write_done};
+    esk_partition_trim(records_at(leader_of(RECORDS)), offset, &trim.submit);
+    assert_int_equal(outcome_of(&trim), ESK_OK);
+}
+
+/* Returns whether the install was still going on. */
+static bool crash_within_install(uint64_t log_start, unsigned events) {
+    start_nodes(true);
+    write_numbers(0, 12);
+    set_dead(3, true);
+    write_numbers(12, 50);
+    trim_to(log_start);
+    set_dead(3, false);
+    while (net.pieces == 0 || events-- > 0) {
+        if (!happen()) {
+            step_clocks();
+        }
+    }
+    bool was_within = records_at(3)->replica->install != NULL;
+    crash(3);
+    write_numbers(50, 60);
+    expect_everywhere(log_start, 60);
+    assert_null(fake_find(&on_node(3)->storage.disk, "/data/groups/0000000000000065.incoming"));
+    stop_nodes(NULL);
+    return was_within;
+}
+
+static void an_install_bears_a_crash_at_each_step(void **state) {
+    (void)state;
+    for (uint64_t log_start = 0; log_start <= 40; log_start += 40) { /* it continues, it replaces */
+        unsigned events = 0;
+        while (crash_within_install(log_start, events)) {
+            events++;
+        }
+        assert_true(events > 10);
+    }
+}
+
+static void followers_drop_segments_behind_the_log_start(void **state) {
+    (void)state;
+    write_numbers(0, 40);
+    pass_ms(3000);
+    trim_to(33);
+    pass_ms(500);
+    assert_int_equal(records_at(3)->segment_count, 1);
+    crash(3);
+    expect_everywhere(33, 40);
+}
+
+static void a_group_grows_from_one_voter_and_shrinks_to_another(void **state) {
+    struct write write;
+    start_nodes(false);
+    write_numbers(0, 30);
+    write_entry(on_node(1), &write, 42);
+    const struct esk_configuration all = all_nodes();
+    for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
+        esk_partition_place(on_node(1)->partitions[i], &all);
+    }
+    write_numbers(30, 40);
+    expect_everywhere(0, 40);
+    assert_int_equal(net.placed, PARTITIONS_MAX);
+    assert_int_equal(on_node(3)->numbers.count, 1);
+    assert_int_equal(on_node(3)->numbers.items[0], 42);
+
+    const struct esk_configuration last = esk_configuration_of_one(3);
+    esk_partition_place(records_at(1), &last);
+    esk_partition_place(records_at(3), &last);
+    pass_ms(1000);
+    assert_true(esk_partition_is_placed(records_at(3)));
+    set_dead(1, true);
+    set_dead(2, true);
+    write_numbers(40, 45);
+    crash(3);
+    write_numbers(45, 50);
+    expect_numbers(on_node(3), RECORDS, 0, 50);
+    assert_int_equal(on_node(3)->numbers.count, 1);
+    stop_nodes(state);
+}
+
+static void a_machine_that_others_act_on_never_goes_back(void **state) {
+    (void)state;
+    struct write write;
+    write_entry(on_node(1), &write, 42);
+    while (on_node(2)->numbers.count == 0) {
+        assert_true(happen());
+    }
+    set_dead(2, true);
+    crash(2);
+    assert_int_equal(on_node(2)->numbers.count, 1);
+    assert_int_equal(outcome_of(&write), ESK_OK);
+}
+
+#define ON_THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop_nodes)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        ON_THREE(all_replicas_get_a_record_and_then_rest),
+        ON_THREE(a_dead_leader_is_replaced_without_a_wait),
+        ON_THREE(a_start_applies_nothing_that_is_not_committed),
+        ON_THREE(without_a_majority_writes_end_and_reads_go_on),
+        ON_THREE(a_hand_over_leaves_no_outcome_unknown),
+        ON_THREE(a_hand_over_that_fails_takes_the_submits_after_all),
+        ON_THREE(a_shard_that_leaves_leads_nothing),
+        ON_THREE(a_sequence_that_was_cut_is_new_again),
+        ON_THREE(a_deposed_leader_confirms_no_read),
+        ON_THREE(a_replica_that_lost_its_disk_is_given_up),
+        ON_THREE(a_survivor_goes_on_alone_with_all_that_it_stored),
+        ON_THREE(a_follower_far_behind_gets_only_later_batches),
+        ON_THREE(an_install_brings_the_windows_of_producers),
+        cmocka_unit_test(an_install_bears_a_crash_at_each_step),
+        ON_THREE(followers_drop_segments_behind_the_log_start),
+        cmocka_unit_test(a_group_grows_from_one_voter_and_shrinks_to_another),
+        ON_THREE(a_machine_that_others_act_on_never_goes_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
