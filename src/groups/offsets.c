@@ -276,8 +276,14 @@ static void machine_snapshot(struct esk_machine *machine,
     free(groups);
 }
 
-static const struct esk_machine_ops machine_ops = {.apply = machine_apply,
-                                                   .snapshot = machine_snapshot};
+static void machine_clear(struct esk_machine *machine) {
+    struct esk_offsets *offsets = ESK_CONTAINER(machine, struct esk_offsets, machine);
+    esk_offsets_fini(offsets);
+    esk_offsets_init(offsets);
+}
+
+static const struct esk_machine_ops machine_ops = {
+    .apply = machine_apply, .snapshot = machine_snapshot, .clear = machine_clear};
 
 void esk_offsets_init(struct esk_offsets *offsets) {
     *offsets =

@@ -209,7 +209,7 @@ static void query_topic(struct bc_client *client, struct bm_topic *topic) {
             (int64_t)sim_below(random, topic->logs[query->partition].answered_end + 2) - 1;
         topic->retains = false;
     }
-    action->queries = (struct esk_offset_queries){query, 1, queried};
+    action->queries = (struct esk_offset_queries){.items = query, .count = 1, .done = queried};
     sim_trace(&client->bs->run->world, "query", topic->name, query->kind, (uint64_t)query->value);
     esk_broker_query_offsets(client->shard, &action->queries);
 }

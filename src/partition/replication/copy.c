@@ -6,6 +6,7 @@
 
 #include "base/mutation.h"
 #include "storage/incoming.h"
+#include "storage/pool.h"
 
 #include <stdlib.h>
 
@@ -115,6 +116,23 @@ static enum esk_err write_piece(struct eski_log_copy *copy, struct esk_error *er
     return err;
 }
 
+/* A copy that can't fit would spend the ballast, which is for committed entries. */
+static enum esk_err prepare_disk(const struct eski_log_copy *copy, struct esk_error *error) {
+    const struct esk_storage *storage = copy->storage;
+    uint64_t bytes = eski_image_batch_bytes(&copy->image);
+    uint64_t free_bytes = 0;
+    uint64_t total_bytes;
+    enum esk_err err = esk_incoming_discard(storage, copy->group_id, error);
+    if (err == ESK_OK) {
+        err = esk_path_space(storage->platform, storage->folder, &free_bytes, &total_bytes, error);
+    }
+    if (err == ESK_OK && free_bytes < bytes && free_bytes + esk_pool_empty(storage->pool) < bytes) {
+        err = esk_fail(error, ESK_ERR_NO_SPACE, "%s has no room for %llu bytes", storage->folder,
+                       (unsigned long long)bytes);
+    }
+    return err;
+}
+
 /* By it a start knows which install an incoming folder is of. */
 static bool has_snapshot_file(const struct eski_log_image *image) {
     return image->replaces || image->state.size > 0;
@@ -122,8 +140,7 @@ static bool has_snapshot_file(const struct eski_log_image *image) {
 
 enum esk_err eski_copy_write(struct eski_log_copy *copy, struct esk_error *error) {
     const struct eski_log_image *image = &copy->image;
-    enum esk_err err = copy->has_begun ? write_piece(copy, error)
-                                       : esk_incoming_discard(copy->storage, copy->group_id, error);
+    enum esk_err err = copy->has_begun ? write_piece(copy, error) : prepare_disk(copy, error);
     copy->has_begun = true;
     esk_block_release(copy->piece);
     copy->piece = NULL;

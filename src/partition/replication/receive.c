@@ -38,15 +38,11 @@ static enum esk_err admit_entries(struct esk_partition *partition, struct esk_me
     return ESK_OK;
 }
 
-/* The entries that would make room may lie behind those that find none. */
-static void refuse_append(struct esk_partition *partition, const struct eski_letter *letter,
-                          enum esk_err why) {
-    ESK_REACHED(FOLLOWER_FULL);
-    eski_letter_send(partition, letter->message.from,
-                     &(struct eski_letter){.kind = ESKI_LETTER_FULL}, NULL);
-    if (why == ESK_ERR_NO_SPACE && !ESK_MUTATED(FULL_FOLLOWER_KEEPS_ALL)) {
-        eski_mover_raise_log_start(partition, letter->log_start);
-    }
+/* Then the entries that would make room lie behind those that find none. */
+static bool is_short_of_disk(const struct esk_partition *partition) {
+    return (esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
+            eski_now_ns(partition) < partition->replica->install_after_ns) &&
+           !ESK_MUTATED(FULL_FOLLOWER_KEEPS_ALL);
 }
 
 static void hear_consensus(struct esk_partition *partition, struct eski_letter *letter,
@@ -60,14 +56,19 @@ static void hear_consensus(struct esk_partition *partition, struct eski_letter *
     }
     enum esk_err err = admit_entries(partition, message, entries, &arrived);
     if (err != ESK_OK && message->count == 0) {
-        refuse_append(partition, letter, err);
+        ESK_REACHED(FOLLOWER_FULL);
+        eski_letter_send(partition, message->from, &(struct eski_letter){.kind = ESKI_LETTER_FULL},
+                         NULL);
         return;
     }
     esk_group_receive(partition->group, message, entries);
+    eski_partition_advance(partition, &arrived);
     if (message->from == esk_group_leader_replica(partition->group)) {
         partition->replica->shared_index = letter->shared_index;
+        if (is_short_of_disk(partition)) {
+            eski_mover_raise_log_start(partition, letter->log_start);
+        }
     }
-    eski_partition_advance(partition, &arrived);
     while ((link = esk_list_first(&arrived)) != NULL) {
         esk_list_remove(link);
         eski_pending_destroy(ESK_CONTAINER(link, struct eski_pending, link));

@@ -20,6 +20,7 @@ static struct {
     struct esk_link parcels;
     bool is_dead[NODES + 1]; /* to the others, and they to it */
     bool is_mute[NODES + 1]; /* its letters are lost, and nobody knows */
+    uint64_t mute_group;     /* likewise; 0: none */
     uint64_t starts[NODES + 1];
     unsigned letters, pieces, placed, lost;
     uint64_t piece_bytes;
@@ -77,7 +78,7 @@ static bool deliver_one(void) {
     }
     struct parcel *parcel = ESK_CONTAINER(link, struct parcel, link);
     esk_list_remove(link);
-    if (!net.is_mute[parcel->from]) {
+    if (!net.is_mute[parcel->from] && parcel->group_id != net.mute_group) {
         esk_shard_receive(on_node(parcel->to)->shard, parcel->from, parcel->group_id,
                           esk_buffer_slice(&parcel->bytes));
     }
@@ -225,4 +226,10 @@ static void expect_everywhere(uint64_t from, uint64_t to) {
     for (uint32_t node = 1; node <= NODES; node++) {
         expect_numbers(on_node(node), RECORDS, from, to);
     }
+}
+
+static void trim_to(uint64_t offset) {
+    struct write trim = {.submit.done = write_done};
+    esk_partition_trim(records_at(leader_of(RECORDS)), offset, &trim.submit);
+    assert_int_equal(outcome_of(&trim), ESK_OK);
 }

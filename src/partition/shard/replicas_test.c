@@ -211,12 +211,6 @@ static void an_install_brings_the_windows_of_producers(void **state) {
     assert_false(is_duplicate(3, 1, 100));
 }
 
-static void trim_to(uint64_t offset) {
-    struct write trim = {.submit.done = write_done};
-    esk_partition_trim(records_at(leader_of(RECORDS)), offset, &trim.submit);
-    assert_int_equal(outcome_of(&trim), ESK_OK);
-}
-
 /* Returns whether the install was still going on. */
 static bool crash_within_install(uint64_t log_start, unsigned events) {
     start_nodes(true);

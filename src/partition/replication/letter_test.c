@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The bytes of letters. The golden file has one of each kind, behind a byte of its size. */
+#include "partition/replication/letter.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX];
+
+static struct esk_slice read_golden(unsigned kind, struct eski_letter *letter) {
+    static uint8_t bytes[1024];
+    FILE *file = fopen("tests/golden/letters-v1.bin", "rb");
+    assert_non_null(file);
+    struct esk_reader reader = esk_reader(esk_slice(bytes, fread(bytes, 1, sizeof(bytes), file)));
+    struct esk_slice found = {0};
+    fclose(file);
+    for (unsigned i = 0; i < kind; i++) {
+        found = esk_read_bytes(&reader, esk_read_u8(&reader));
+    }
+    assert_true(eski_letter_read(found, letter, entries));
+    assert_int_equal(letter->kind, kind);
+    return found;
+}
+
+static void each_kind_has_its_golden_bytes_and_no_shorter_form(void **state) {
+    (void)state;
+    for (unsigned kind = ESKI_LETTER_CONSENSUS; kind <= ESKI_LETTER_GONE; kind++) {
+        struct eski_letter letter;
+        struct esk_buffer written = {0};
+        struct esk_slice golden = read_golden(kind, &letter);
+        size_t needed = golden.size - letter.bytes.size;
+        assert_int_equal(letter.message.to, esk_replica_id(2, 1));
+        assert_int_equal(letter.message.term, 7);
+        eski_letter_write(&written, &letter, entries);
+        esk_buffer_append_text(&written, kind == ESKI_LETTER_CONSENSUS ? "entry" : "");
+        assert_int_equal(written.size, needed);
+        assert_memory_equal(written.data, golden.data, needed);
+        esk_buffer_fini(&written);
+        for (size_t size = 0; size < needed; size++) {
+            assert_false(eski_letter_read(esk_slice(golden.data, size), &letter, entries));
+        }
+    }
+}
+
+static void an_image_continues_where_the_pull_says(void **state) {
+    (void)state;
+    struct eski_letter pull, piece;
+    struct eski_log_image image;
+    struct esk_buffer written = {0};
+    read_golden(ESKI_LETTER_PULL, &pull);
+    read_golden(ESKI_LETTER_PIECE, &piece);
+    assert_int_equal(piece.size, piece.bytes.size);
+    assert_true(eski_description_read(piece.bytes, &image));
+    assert_int_equal(image.segments[0].base_offset, pull.segment_offset);
+    assert_int_equal(image.held_bytes, pull.segment_bytes);
+    assert_int_equal(eski_image_batch_bytes(&image), 4400);
+    assert_true(esk_slice_equal(image.state, esk_slice_text("state")));
+    eski_description_write(&written, &image);
+    assert_true(esk_slice_equal(esk_buffer_slice(&written), piece.bytes));
+    esk_buffer_fini(&written);
+    free(image.segments);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_kind_has_its_golden_bytes_and_no_shorter_form),
+        cmocka_unit_test(an_image_continues_where_the_pull_says),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

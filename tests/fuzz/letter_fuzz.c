@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What replicas send each other, and the description of an image in a piece. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "partition/replication/letter.h"
+
+#include <stdlib.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX];
+    struct eski_letter letter;
+    struct eski_log_image image;
+    if (!eski_letter_read(esk_slice(data, size), &letter, entries)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < letter.message.count; i++) {
+        ESK_ASSERT(entries[i].payload.size <= size);
+        ESK_ASSERT(entries[i].term <= letter.message.term);
+    }
+    if (eski_description_read(letter.bytes, &image)) {
+        ESK_ASSERT(eski_image_batch_bytes(&image) <= image.segment_count * UINT32_MAX);
+    }
+    free(image.segments);
+    return 0;
+}
