@@ -23,6 +23,8 @@
     X(LAYOUT_DROPS_OPEN_ENTRIES, "a change of layout drops what is not known as committed")        \
     X(ACTS_BEFORE_COMMIT_STORED, "files go behind an entry that a start would not apply")          \
     X(CHECKPOINT_WITHOUT_COMMIT, "a checkpoint's windows are ahead of the stored commit index")    \
+    X(CHECKPOINT_REPLACES_STATE, "a checkpoint stores an older state of consensus again")          \
+    X(APPLYING_JUDGES, "a follower refuses a sequence that does not continue its window")          \
     X(REPLICA_COUNTS_UNDURABLE, "relaxed flushing holds for a group of several replicas")          \
     X(OPEN_ENTRIES_UNBOUNDED, "a group may have any amount of entries that are not committed")     \
     X(OPEN_ENTRIES_HOLD_JOURNAL, "entries that wait for a majority keep their journal files")      \

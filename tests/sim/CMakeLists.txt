@@ -57,6 +57,18 @@ foreach(test image_test world_test)
         ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
 endforeach()
 
+add_executable(sim_replica_rules replica_rules.c mutation.c)
+foreach(test replicas replicas_disk)
+    set(source ${CMAKE_SOURCE_DIR}/src/partition/shard/${test}_test.c)
+    set_source_files_properties(${source} PROPERTIES
+        COMPILE_DEFINITIONS main=${test}_main COMPILE_OPTIONS -Wno-missing-prototypes)
+    target_sources(sim_replica_rules PRIVATE ${source})
+endforeach()
+target_compile_definitions(sim_replica_rules PRIVATE ESK_MUTATIONS=1)
+target_link_libraries(sim_replica_rules PRIVATE sim_partition cmocka)
+add_test(NAME sim.replica_rules COMMAND sim_replica_rules)
+set_tests_properties(sim.replica_rules PROPERTIES TIMEOUT 600 LABELS "sim;further")
+
 add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
 add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)
 add_test(NAME sim.seeds COMMAND esk_sim --scenario broker --seeds 2000)

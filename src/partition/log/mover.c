@@ -85,6 +85,11 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.group_id = partition->group_id;
     checkpoint->append.state = &checkpoint->state;
     checkpoint->append.part = ESK_STATE_CHECKPOINT;
+    if (ESK_MUTATED(CHECKPOINT_REPLACES_STATE)) {
+        checkpoint->state = *esk_journal_state(partition->shard->journal, partition->group_id);
+        checkpoint->state.checkpoint = state->checkpoint;
+        checkpoint->append.part = ESK_STATE_WHOLE;
+    }
     checkpoint->append.strict = true;
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;

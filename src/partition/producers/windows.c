@@ -222,6 +222,7 @@ enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_s
     }
     if (producer->applied && producer->applied_next != trailer.first &&
         !ESK_MUTATED(RETRY_WRITTEN_TWICE)) {
+        ESK_ASSERT(!ESK_MUTATED(APPLYING_JUDGES));
         producer->known = false; /* the leader had forgotten it, and this replica not yet */
         producer->head = producer->count = 0;
     }

@@ -138,6 +138,38 @@ static void a_sequence_that_was_cut_is_new_again(void **state) {
     assert_false(is_duplicate(1, 1, 2));
 }
 
+static void a_follower_obeys_a_window_that_begins_anew(void **state) {
+    (void)state;
+    assert_false(is_duplicate(1, 0, 0));
+    assert_true(esk_shard_forget_producer(on_node(1)->shard, 7, &(size_t){1}));
+    assert_false(is_duplicate(1, 50, 1));
+    lead_at(2);
+    assert_true(is_duplicate(2, 50, 1));
+}
+
+static void a_start_applies_as_far_as_the_windows_of_its_checkpoint(void **state) {
+    (void)state;
+    assert_false(is_duplicate(1, 0, 0));
+    struct eski_move *move = eski_move_create(records_at(1), 1u << 20, true);
+    assert_false(is_duplicate(1, 1, 1));
+    assert_true(eski_move_encode(move, SIZE_MAX));
+    assert_int_equal(eski_move_execute(move), ESK_OK);
+    assert_int_equal(eski_mover_conclude(move), ESK_OK);
+    eski_partition_release(records_at(1));
+    pass_ms(0);
+    crash(1);
+    assert_int_equal(records_at(1)->checkpoint.next_offset, 1);
+    assert_int_equal(records_at(1)->next_offset, 2);
+}
+
+static void a_follower_flushes_whatever_its_option_says(void **state) {
+    (void)state;
+    on_node(2)->options.journal.flush_every_records = 0;
+    crash(2);
+    write_numbers(0, 1);
+    assert_int_equal(records_at(2)->durable_index, records_at(1)->applied_index);
+}
+
 static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
     confirmation->done = NULL;
     assert_int_equal(confirmation->err, err);
@@ -194,9 +226,28 @@ static void a_follower_far_behind_gets_only_later_batches(void **state) {
     set_dead(3, false);
     expect_everywhere(0, 200);
     assert_in_range(net.piece_bytes, bytes, bytes + 1000);
+    assert_false(fake_disk_dirty(&on_node(3)->storage.disk, "/data/groups/0000000000000065"));
     write_numbers(200, 220);
     crash(3);
     expect_everywhere(0, 220);
+}
+
+static void what_is_written_during_an_install_follows_as_entries(void **state) {
+    (void)state;
+    set_dead(3, true);
+    write_numbers(0, 100);
+    uint64_t bytes = records_at(1)->bytes_in;
+    set_dead(3, false);
+    while (net.pieces == 0) {
+        if (!happen()) {
+            step_clocks();
+        }
+    }
+    net.is_mute[3] = true;
+    write_numbers(100, 110);
+    net.is_mute[3] = false;
+    expect_everywhere(0, 110);
+    assert_in_range(net.piece_bytes, bytes, bytes + 1000);
 }
 
 static void an_install_brings_the_windows_of_producers(void **state) {
@@ -310,6 +361,10 @@ int main(void) {
         ON_THREE(a_hand_over_that_fails_takes_the_submits_after_all),
         ON_THREE(a_shard_that_leaves_leads_nothing),
         ON_THREE(a_sequence_that_was_cut_is_new_again),
+        ON_THREE(a_follower_obeys_a_window_that_begins_anew),
+        ON_THREE(a_start_applies_as_far_as_the_windows_of_its_checkpoint),
+        ON_THREE(a_follower_flushes_whatever_its_option_says),
+        ON_THREE(what_is_written_during_an_install_follows_as_entries),
         ON_THREE(a_deposed_leader_confirms_no_read),
         ON_THREE(a_replica_that_lost_its_disk_is_given_up),
         ON_THREE(a_survivor_goes_on_alone_with_all_that_it_stored),

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The tests of src/partition/shard/replicas*_test.c stage the order of events that each rule of
+ * replication is there for. They must pass as they are, and fail with any of these rules broken. */
+#include "base/mutation.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int replicas_main(void);
+int replicas_disk_main(void);
+
+#define TEXT_OF(name, text) #name,
+static const char *const names[] = {"NONE", ESK_ALL_MUTATIONS(TEXT_OF)};
+
+static const enum esk_mutation rules[] = {
+    ESK_MUTATION_REPLAY_APPLIES_ALL,        ESK_MUTATION_LAYOUT_DROPS_OPEN_ENTRIES,
+    ESK_MUTATION_ACTS_BEFORE_COMMIT_STORED, ESK_MUTATION_CHECKPOINT_WITHOUT_COMMIT,
+    ESK_MUTATION_CHECKPOINT_REPLACES_STATE, ESK_MUTATION_APPLYING_JUDGES,
+    ESK_MUTATION_REPLICA_COUNTS_UNDURABLE,  ESK_MUTATION_OPEN_ENTRIES_UNBOUNDED,
+    ESK_MUTATION_OPEN_ENTRIES_HOLD_JOURNAL, ESK_MUTATION_WAITS_FOR_QUORUM,
+    ESK_MUTATION_INSTALL_UNSYNCED,          ESK_MUTATION_INSTALL_NOT_FINISHED,
+    ESK_MUTATION_INSTALL_WITHOUT_WINDOWS,   ESK_MUTATION_INSTALL_OUTRUN,
+    ESK_MUTATION_LEADS_BEFORE_APPLIED,      ESK_MUTATION_IN_FLIGHT_KEPT,
+    ESK_MUTATION_DEAD_LEADER_TRUSTED,       ESK_MUTATION_RESTS_TOO_EARLY,
+    ESK_MUTATION_FULL_FOLLOWER_KEEPS_ALL,   ESK_MUTATION_FULL_LEADER_STAYS,
+};
+
+static bool tests_pass_with(enum esk_mutation mutation) {
+    int status = 0;
+    pid_t child = fork();
+    if (child == 0) {
+        esk_mutation_active = mutation;
+        setenv("CMOCKA_TEST_ABORT", "1", 1);
+        setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        _exit(replicas_disk_main() != 0 || replicas_main() != 0);
+    }
+    if (child < 0 || waitpid(child, &status, 0) != child) {
+        perror("run the tests");
+        exit(2);
+    }
+    return status == 0;
+}
+
+int main(void) {
+    bool is_sound = tests_pass_with(ESK_MUTATION_NONE);
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (tests_pass_with(rules[i])) {
+            fprintf(stderr, "%s SURVIVES\n", names[rules[i]]);
+            is_sound = false;
+        }
+    }
+    return is_sound ? 0 : 1;
+}
