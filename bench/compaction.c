@@ -184,7 +184,7 @@ static void compact(struct log *log, uint64_t bytes) {
     esk_compaction_filter_init(&filter);
     filter.map = &map;
     filter.now_ms = 1700000000000;
-    check(esk_compaction_map(&log->storage, GROUP, log->inputs, log->count, 0, &pace, &map,
+    check(esk_compaction_map(&log->storage, GROUP, log->inputs, log->count, 0, NULL, &pace, &map,
                              &filter.map_end, &error),
           &error);
     double mapped = seconds(CLOCK_MONOTONIC);

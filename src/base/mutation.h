@@ -36,6 +36,16 @@
     X(NUMBERED_NOT_IN_SNAPSHOT, "a snapshot leaves the windows of Kafka's producers out")          \
     X(REPEAT_WRITTEN_TWICE, "a Kafka producer's batch is judged by what is applied alone")         \
     X(REPEAT_BEFORE_DURABLE, "a repeated batch is answered before its original is durable")        \
+    X(STABLE_IS_END, "readers see the records of open transactions")                               \
+    X(BATCH_BEHIND_MARKER, "a partition takes a batch of a transaction that has ended")            \
+    X(OPEN_NOT_IN_SNAPSHOT, "a snapshot leaves open transactions out")                             \
+    X(ABORTED_NOT_IN_SNAPSHOT, "a snapshot leaves aborted ranges out")                             \
+    X(ABORTED_COUNTS_AS_NEWEST, "compaction lets an aborted record replace an older one")          \
+    X(ABORT_MARKER_GOES, "compaction removes the marker of an aborted range")                      \
+    X(COMPACTION_BEYOND_STABLE, "compaction goes into open transactions")                          \
+    X(MARKERS_NOT_RESUMED, "a start takes a decided transaction for marked")                       \
+    X(STAGED_NOT_IN_SNAPSHOT, "a snapshot leaves the offsets of open transactions out")            \
+    X(ABORT_KEEPS_EPOCH, "a time-out does not fence the producer")                                 \
     X(LAST_BATCH_GOES, "compaction leaves no batch that reaches the log's end")                    \
     X(TRIM_BEFORE_DURABLE, "a trim is answered before it is durable")                              \
     X(RETENTION_BY_WALL_CLOCK, "the age of segments follows the machine's clock wherever it goes") \

@@ -10,7 +10,9 @@
 
 #include "base/list.h"
 #include "consensus/consensus.h"
+#include "model/aborted.h"
 #include "model/topic_config.h"
+#include "model/transaction.h"
 #include "platform/executor.h"
 
 struct esk_partition;
@@ -75,8 +77,9 @@ struct esk_submit {
      * of the submits; the block has ESK_SEQUENCE_TRAILER_BYTES to spare. A repeat gets its
      * original's offset once that is durable. ESK_ERR_SEQUENCE_GAP, ESK_ERR_PRODUCER_EPOCH. */
     bool is_idempotent;
-    uint64_t owner;          /* of the key that sent it, for the list of producers; 0: none */
-    bool keeps_empty_values; /* its writer means only null as a tombstone */
+    struct esk_ticket ticket; /* of such a batch in a transaction: ESK_ERR_TRANSACTION_STATE */
+    uint64_t owner;           /* of the key that sent it, for the list of producers; 0: none */
+    bool keeps_empty_values;  /* its writer means only null as a tombstone */
     /* In the loop, once, never inside the submit call. ESK_ERR_UNAVAILABLE, ESK_ERR_NO_SPACE,
      * ESK_ERR_NOT_FOUND (deleted meanwhile). ESK_ERR_AGAIN: the disk became full within the write;
      * it may be written once there is room. */
@@ -127,6 +130,7 @@ struct esk_read {
     uint64_t bytes_max;   /* of keys and values: stops behind the batch that surely reaches it */
     uint32_t records_max; /* likewise */
     bool as_stored;       /* bytes_max is of whole batches instead */
+    bool committed_only;  /* the log ends at its stable offset, and has no aborted batches */
     uint32_t wait_ms;     /* at the end of the log: done when there is a record, or then */
     /* Whose loop copies what it can from the page cache, when it is much, so that it is in the
      * cache of the processor that sends it; NULL: the partition's. */
@@ -152,6 +156,9 @@ struct esk_read {
     uint64_t records;
     uint64_t content;
     bool waiting;
+    bool sifts;                 /* it is committed_only, and the partition has seen transactions */
+    uint64_t patience_ns;       /* when its waiting ends */
+    struct esk_aborted aborted; /* a share, as old as high_watermark */
 };
 
 void esk_partition_read(struct esk_partition *partition, struct esk_read *read);
@@ -164,6 +171,7 @@ void esk_read_release(struct esk_read *read); /* its parts and their array; any 
 struct esk_partition_figures {
     uint64_t start_offset;
     uint64_t high_watermark;
+    uint64_t stable_offset;
     uint64_t size_bytes;
     uint32_t segments;
     uint64_t records_in, bytes_in, records_out, bytes_out; /* since the start */

@@ -17,7 +17,7 @@
 
 /* What a sequenced entry has behind its batch at most, see docs/format-journal.md: the batch's
  * block needs this much more capacity than its size. */
-#define ESK_SEQUENCE_TRAILER_BYTES 25
+#define ESK_SEQUENCE_TRAILER_BYTES 26
 
 /* One record of a produce. */
 struct esk_sequence {
@@ -100,8 +100,9 @@ struct esk_numbered_view {
     uint64_t producer_id;
     uint64_t group_id;
     uint64_t owner;
-    int64_t used_ms;      /* by the partition's clock */
-    int64_t timestamp_ms; /* the largest of its last batch */
+    int64_t used_ms;            /* by the partition's clock */
+    int64_t timestamp_ms;       /* the largest of its last batch */
+    int64_t transaction_offset; /* where its open one begins; -1: none */
     int32_t last_sequence;
     int16_t epoch;
 };

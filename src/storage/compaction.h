@@ -13,12 +13,15 @@
  *  - A file is written under a name of its own, synced, its name synced; then its index, which
  *    names it, replaces the old one in one rename. Whatever no index names is removed at the next
  *    start. One index may stand for several old ones behind it: what it covers, counts.
+ *  - Nothing at or above the stable offset is touched. Aborted records never count as newest, and
+ *    go. Markers go too, but for those that end an aborted range: Kafka's consumers need these, and
+ *    nothing else reads a marker in a segment.
  *
  * All calls block and are for one worker. */
 #ifndef ESK_STORAGE_COMPACTION_H
 #define ESK_STORAGE_COMPACTION_H
 
-#include "model/record_batch.h"
+#include "model/aborted.h"
 #include "storage/key_map.h"
 #include "storage/segment.h"
 
@@ -33,6 +36,7 @@ struct esk_compaction_filter {
     /* A batch that ends here stays, if need be without records: Kafka's consumers move on only by
      * batches, and wait for the log's end. */
     uint64_t log_end;
+    struct esk_aborted aborted; /* borrowed */
     int64_t written_ms; /* the newest record of the segments; 0: as the records that stay say */
     struct esk_buffer inflated; /* scratch, as the rest */
     struct esk_buffer kept;
@@ -77,12 +81,12 @@ struct esk_compaction_input {
 
 /* Notes the keys from offset `from` on. *map_end is behind the last record that was noted (or has
  * no key): that of the last input, or less when the map is full. ESK_ERR_CORRUPT names the segment.
- */
+ * aborted may be NULL. */
 enum esk_err esk_compaction_map(const struct esk_storage *storage, uint64_t group_id,
                                 const struct esk_compaction_input *inputs, size_t count,
-                                uint64_t from, struct esk_compaction_pace *pace,
-                                struct esk_key_map *map, uint64_t *map_end,
-                                struct esk_error *error);
+                                uint64_t from, const struct esk_aborted *aborted,
+                                struct esk_compaction_pace *pace, struct esk_key_map *map,
+                                uint64_t *map_end, struct esk_error *error);
 
 /* What one rewriting gives. */
 struct esk_compaction_result {

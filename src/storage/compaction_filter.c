@@ -79,6 +79,7 @@ static enum esk_err judge(struct esk_compaction_filter *filter, struct esk_slice
     struct esk_record record;
     struct eski_ahead ahead = eski_ahead(filter->map, records, header->record_count);
     int64_t last_delta = -1;
+    bool is_aborted = esk_aborted_has_batch(&filter->aborted, header);
     verdict->horizon_ms = horizon_of(filter, header, &verdict->stamp);
     verdict->timestamp_ms = -1;
     filter->kept.size = 0;
@@ -88,7 +89,7 @@ static enum esk_err judge(struct esk_compaction_filter *filter, struct esk_slice
         }
         last_delta = record.offset_delta;
         uint64_t offset = (uint64_t)header->base_offset + (uint64_t)record.offset_delta;
-        bool kept = stays(filter, verdict, &record, eski_ahead_next(&ahead), offset);
+        bool kept = !is_aborted && stays(filter, verdict, &record, eski_ahead_next(&ahead), offset);
         esk_buffer_u8(&filter->kept, kept);
         if (!kept) {
             continue;
@@ -198,7 +199,15 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         .timestamp_ms = header->max_timestamp_ms,
         .horizon_ms = ESK_HORIZON_NONE,
     };
+    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
     if ((header->attributes & ESK_BATCH_CONTROL) != 0) {
+        bool ends_range =
+            esk_aborted_has_batch(&filter->aborted, header) && !ESK_MUTATED(ABORT_MARKER_GOES);
+        if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !ends_range &&
+            end != filter->log_end) {
+            outcome->changed = true;
+            outcome->batch = esk_slice(NULL, 0);
+        }
         return ESK_OK;
     }
     enum esk_err err =
@@ -214,7 +223,6 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         ((header->attributes & ESK_BATCH_DELETE_HORIZON) != 0 || verdict.stamp)) {
         outcome->horizon_ms = verdict.horizon_ms < 0 ? 0 : verdict.horizon_ms;
     }
-    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
     bool goes = verdict.count == 0 && (end != filter->log_end || ESK_MUTATED(LAST_BATCH_GOES));
     if (outcome->removed == 0 && !verdict.stamp && !goes) {
         return ESK_OK;

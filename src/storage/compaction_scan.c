@@ -3,6 +3,7 @@
  * a new checksum: the scan ends there, and the segment stays as it is. */
 #include "storage/compaction_private.h"
 
+#include "base/mutation.h"
 #include "storage/segment_private.h"
 
 #include <stdlib.h>
@@ -208,7 +209,8 @@ static enum esk_err map_batch(struct esk_key_map *map, struct esk_slice batch,
                : ESK_OK;
 }
 
-static enum esk_err map_segment(struct eski_scan *scan, uint64_t from, struct esk_buffer *scratch,
+static enum esk_err map_segment(struct eski_scan *scan, uint64_t from,
+                                const struct esk_aborted *aborted, struct esk_buffer *scratch,
                                 struct esk_key_map *map, bool *full, uint64_t *map_end,
                                 struct esk_error *error) {
     enum esk_err err = ESK_OK;
@@ -220,7 +222,9 @@ static enum esk_err map_segment(struct eski_scan *scan, uint64_t from, struct es
             break;
         }
         bool control = (header.attributes & ESK_BATCH_CONTROL) != 0;
-        if (!control && scan->next_offset > from) {
+        bool is_aborted = aborted != NULL && esk_aborted_has_batch(aborted, &header) &&
+                          !ESK_MUTATED(ABORTED_COUNTS_AS_NEWEST);
+        if (!control && !is_aborted && scan->next_offset > from) {
             err = map_batch(map, batch, &header, from, scratch, full, map_end, error);
         }
     }
@@ -229,9 +233,9 @@ static enum esk_err map_segment(struct eski_scan *scan, uint64_t from, struct es
 
 enum esk_err esk_compaction_map(const struct esk_storage *storage, uint64_t group_id,
                                 const struct esk_compaction_input *inputs, size_t count,
-                                uint64_t from, struct esk_compaction_pace *pace,
-                                struct esk_key_map *map, uint64_t *map_end,
-                                struct esk_error *error) {
+                                uint64_t from, const struct esk_aborted *aborted,
+                                struct esk_compaction_pace *pace, struct esk_key_map *map,
+                                uint64_t *map_end, struct esk_error *error) {
     struct eski_scan scan = {0};
     struct esk_buffer scratch;
     bool full = false;
@@ -244,7 +248,7 @@ enum esk_err esk_compaction_map(const struct esk_storage *storage, uint64_t grou
         }
         err = eski_scan_begin(&scan, storage, group_id, &inputs[i], pace, error);
         if (err == ESK_OK) {
-            err = map_segment(&scan, from, &scratch, map, &full, map_end, error);
+            err = map_segment(&scan, from, aborted, &scratch, map, &full, map_end, error);
         }
         eski_scan_end(&scan);
         if (err == ESK_OK && !full) {

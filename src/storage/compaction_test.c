@@ -311,7 +311,7 @@ static void compact_round(struct log *log, uint64_t map_bytes) {
     uint64_t map_end;
     esk_key_map_init(&map, map_bytes, UINT64_MAX, log->random);
     esk_compaction_filter_init(&filter);
-    assert_int_equal(esk_compaction_map(storage, GROUP, log->inputs, log->count, log->cleaned,
+    assert_int_equal(esk_compaction_map(storage, GROUP, log->inputs, log->count, log->cleaned, NULL,
                                         &pace, &map, &map_end, NULL),
                      ESK_OK);
     assert_true(map_end > log->cleaned || log->cleaned == log->end);
@@ -460,7 +460,7 @@ static void whatever_call_fails_either_the_old_or_the_new_segments_count(void **
             esk_key_map_init(&map, 1u << 20, UINT64_MAX, 1);
             esk_compaction_filter_init(&filter);
             assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, count,
-                                                0, &pace, &map, &map_end, NULL),
+                                                0, NULL, &pace, &map, &map_end, NULL),
                              ESK_OK);
             filter.map = &map;
             filter.map_end = map_end;
@@ -506,8 +506,8 @@ static void a_damaged_batch_is_not_copied(void **state) {
         &log->fixture->disk, "/data/groups/0000000000000005/00000000000000000000.segment");
     node->bytes[ESK_SEGMENT_HEADER_BYTES + ESK_BATCH_HEADER_BYTES + 3] ^= 1;
     esk_key_map_init(&map, 1u << 20, UINT64_MAX, 1);
-    assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, 1, 0, &pace,
-                                        &map, &map_end, &error),
+    assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, 1, 0, NULL,
+                                        &pace, &map, &map_end, &error),
                      ESK_ERR_CORRUPT);
     assert_non_null(strstr(error.text, "00000000000000000000.segment"));
     esk_key_map_fini(&map);
@@ -536,7 +536,7 @@ static void it_stops_when_it_is_told(void **state) {
         bytes += log->inputs[i].bytes;
     }
     assert_int_equal(esk_compaction_map(&log->fixture->storage, GROUP, log->inputs, log->count, 0,
-                                        &pace, &map, &map_end, NULL),
+                                        NULL, &pace, &map, &map_end, NULL),
                      ESK_OK);
     uint64_t slices = bytes / ESK_SEGMENT_WRITE_BYTES;
     assert_true(log->fixture->disk.pauses - pauses <= slices);

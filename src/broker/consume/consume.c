@@ -39,7 +39,7 @@ static void job_back(struct esk_mail *mail) {
     enum esk_err err = job->err;
     consume->parts = NULL;
     consume->part_count = 0;
-    /* A log that an older release compacted may end in a gap: the reader is behind it now. */
+    /* A log may end in a gap, a marker or aborted records: the reader is behind it now. */
     bool is_past_gap = read->part_count == 0 && read->next_offset > read->offset;
     consume->offset = is_past_gap ? read->next_offset : read->offset;
     consume->start_offset = read->start_offset;
@@ -149,6 +149,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     job->read.bytes_max = consume->bytes_max;
     job->read.records_max = consume->records_max;
     job->read.wait_ms = consume->wait_ms;
+    job->read.committed_only = !consume->shows_uncommitted;
     job->read.reader = shard->log;
     if (shard->courier != NULL) {
         job->owner = NULL;

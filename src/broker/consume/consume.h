@@ -19,6 +19,8 @@ struct esk_consume {
     uint32_t records_max; /* clamped to the broker's limits by the caller */
     uint64_t bytes_max;
     uint32_t wait_ms; /* long poll: answer when there is a record, or then */
+    /* Records of open and aborted transactions too. Else high_watermark is the stable offset. */
+    bool shows_uncommitted;
     /* Whose quota is looked at; NULL: nobody's. The door charges what it hands out: quotas.h. */
     const struct esk_caller *caller;
     void (*done)(struct esk_consume *consume, enum esk_err err);

@@ -23,6 +23,7 @@ void esk_gather_item_release(struct esk_gather_item *item) {
         }
     }
     esk_buffer_fini(&item->parts);
+    esk_buffer_fini(&item->aborted);
     item->bytes = 0;
 }
 

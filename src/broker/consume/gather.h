@@ -25,6 +25,9 @@ struct esk_gather_item {
     /* out; zero at first, as the rest */
     uint64_t start_offset;
     uint64_t high_watermark;
+    uint64_t stable_offset;
+    struct esk_buffer
+        aborted; /* with ends_at_stable: a struct esk_aborted_range for each in parts */
     uint32_t bytes;
     struct esk_buffer parts; /* of struct esk_gather_part */
     /* internal */
@@ -40,6 +43,7 @@ struct esk_gather {
     uint32_t bytes_max; /* only the very first batch may go beyond it, or beyond its item's */
     uint32_t wait_ms;   /* for bytes_min; an error in any item ends the wait too */
     bool takes_spans;
+    bool ends_at_stable;
     void (*done)(struct esk_gather *gather);
     /* internal */
     struct esk_broker_shard *home;

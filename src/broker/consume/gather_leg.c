@@ -5,6 +5,8 @@
 #include "broker/consume/gather_private.h"
 
 #include "model/record_batch.h"
+#include "partition/transactions.h"
+#include "storage/loan.h"
 
 #define ITEMS_PER_TURN 512
 #define UNFIT_BYTES_MAX (16u << 20) /* then a leg reads no more */
@@ -34,6 +36,19 @@ static uint32_t room_of(const struct esk_gather_item *item) {
     return own < shared ? own : shared;
 }
 
+static uint64_t end_of(const struct esk_gather_item *item) {
+    return item->leg->gather->ends_at_stable ? item->stable_offset : item->high_watermark;
+}
+
+/* For the batches that the item got from this offset on; is_first: it had none before. */
+static void note_aborted(struct esk_gather_item *item, const struct esk_partition *partition,
+                         uint64_t from, bool is_first) {
+    if (item->leg->gather->ends_at_stable && item->err == ESK_OK && item->offset > from) {
+        esk_aborted_collect(esk_partition_aborted(partition), from, item->offset, is_first,
+                            &item->aborted);
+    }
+}
+
 static void count_bytes(struct esk_gather_item *item, uint32_t bytes) {
     item->bytes += bytes;
     item->leg->bytes += bytes;
@@ -52,6 +67,7 @@ static bool take_batches(struct esk_gather_item *item, const struct esk_read_par
     while (taken.memory.size < part->size &&
            esk_batch_frame(bytes + taken.memory.size, part->size - taken.memory.size, &header) ==
                NULL &&
+           (uint64_t)header.base_offset < end_of(item) &&
            (header.size_bytes <= room_of(item) || item->leg->bytes == 0)) {
         taken.memory.size += header.size_bytes;
         count_bytes(item, header.size_bytes);
@@ -71,7 +87,7 @@ static bool take_batches(struct esk_gather_item *item, const struct esk_read_par
 /* With less room left than a partition with a backlog may take, the next partition would most
  * likely be read for nothing. */
 static void close_if_nearly_full(struct eski_gather_leg *leg, const struct esk_gather_item *item) {
-    if (item->offset < item->high_watermark && leg->bytes > leg->bytes_max / 2 &&
+    if (item->offset < end_of(item) && leg->bytes > leg->bytes_max / 2 &&
         (uint64_t)leg->bytes + item->bytes_max > leg->bytes_max) {
         leg->bytes_max = leg->bytes;
     }
@@ -82,7 +98,7 @@ static void watch_or_end(struct esk_gather_item *item, struct esk_partition *par
     close_if_nearly_full(item->leg, item);
     item->watch.changed = on_changed;
     item->leg->may_wait = item->leg->may_wait && item->err == ESK_OK &&
-                          item->offset >= item->high_watermark &&
+                          item->offset >= end_of(item) &&
                           esk_partition_watch(partition, &item->watch);
 }
 
@@ -104,6 +120,7 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     struct esk_partition *partition = esk_shard_find(leg->owner->log, item->group_id);
     item->start_offset = read->start_offset;
     item->high_watermark = read->high_watermark;
+    item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
     /* A read passes over what retention took meanwhile; this client is to hear of it. */
     item->err = partition == NULL                   ? eski_missing_partition(leg->owner)
                 : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
@@ -114,12 +131,14 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     }
     uint32_t bytes_before = leg->bytes;
     uint32_t taken = 0;
+    bool is_first = item->bytes == 0;
     while (taken < read->part_count && take_batches(item, &read->parts[taken])) {
         taken++;
     }
     if (read->part_count == 0 && item->err == ESK_OK && read->next_offset > item->offset) {
         bridge_gap(item, read->next_offset);
     }
+    note_aborted(item, partition, read->offset, is_first);
     leg->unfit_bytes += leg->bytes == bytes_before ? read->bytes : 0;
     if (leg->unfit_bytes > UNFIT_BYTES_MAX) {
         leg->bytes_max = leg->bytes;
@@ -168,12 +187,31 @@ static enum esk_err check_place(struct esk_gather_item *item,
     }
     item->start_offset = esk_partition_start_offset(partition);
     item->high_watermark = esk_partition_end_offset(partition);
+    item->stable_offset = esk_partition_stable_offset(partition);
     enum esk_err err = eski_check_leader(item->leg->owner, partition, item->leader_epoch);
     if (err == ESK_OK &&
         (item->offset < item->start_offset || item->offset > item->high_watermark)) {
         return ESK_ERR_OUT_OF_RANGE;
     }
     return err;
+}
+
+static bool take_span(struct esk_gather_item *item, struct esk_partition *partition) {
+    struct esk_gather_part part = {0};
+    uint64_t from = item->offset;
+    if (!item->leg->gather->takes_spans ||
+        !esk_partition_span(partition, from, room_of(item), &part.span)) {
+        return false;
+    }
+    if (part.span.next_offset > end_of(item)) {
+        esk_segment_return(part.span.segment);
+        return false;
+    }
+    item->offset = part.span.next_offset;
+    note_aborted(item, partition, from, item->bytes == 0);
+    count_bytes(item, part.span.size);
+    add_part(item, &part);
+    return true;
 }
 
 static void look_at(struct esk_gather_item *item) {
@@ -184,17 +222,11 @@ static void look_at(struct esk_gather_item *item) {
         confirm_end(item, partition);
         return;
     }
-    if (item->err == ESK_OK && item->offset < item->high_watermark &&
-        (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0)) {
-        struct esk_gather_part part = {0};
-        if (!leg->gather->takes_spans ||
-            !esk_partition_span(partition, item->offset, room_of(item), &part.span)) {
-            start_read(item, partition);
-            return;
-        }
-        item->offset = part.span.next_offset;
-        count_bytes(item, part.span.size);
-        add_part(item, &part);
+    if (item->err == ESK_OK && item->offset < end_of(item) &&
+        (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0) &&
+        !take_span(item, partition)) {
+        start_read(item, partition);
+        return;
     }
     watch_or_end(item, partition);
 }

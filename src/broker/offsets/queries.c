@@ -106,6 +106,7 @@ static void note_bounds(struct esk_offset_query *query, const struct esk_partiti
     esk_partition_figures(partition, &figures);
     query->start_offset = figures.start_offset;
     query->high_watermark = figures.high_watermark;
+    query->stable_offset = figures.stable_offset;
     query->is_found = true;
     query->offset = query->kind == ESK_OFFSET_START ? figures.start_offset : figures.high_watermark;
     query->leader_epoch = esk_partition_leader_epoch(partition);

@@ -14,8 +14,9 @@ struct esk_broker_shard;
 
 struct esk_append {
     uint64_t group_id;
-    struct esk_block *batch; /* checked; taken. One with a producer id is judged by its sequence */
-    uint64_t owner;          /* of the caller's key */
+    struct esk_block *batch;  /* checked; taken. One with a producer id is judged by its sequence */
+    uint64_t owner;           /* of the caller's key */
+    struct esk_ticket ticket; /* of a batch in a transaction */
     void (*done)(struct esk_append *append, enum esk_err err); /* errors as of a submit */
     uint64_t base_offset;                                      /* out */
     uint64_t start_offset;                                     /* out: of the log */

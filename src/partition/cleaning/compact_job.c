@@ -44,22 +44,24 @@ static enum esk_err make_map(struct eski_compaction *compaction) {
     compaction->filter.now_ms = compaction->now_ms;
     compaction->filter.tombstone_retention_ms = compaction->tombstone_retention_ms;
     compaction->filter.empty_stays_from = compaction->empty_stays_from;
+    compaction->filter.aborted = compaction->aborted;
     compaction->filter.log_end = compaction->log_end;
     if (compaction->from ==
         last->end_offset) { /* all is compacted: only tombstones, or small files */
         compaction->map_end = compaction->from;
         return ESK_OK;
     }
-    return esk_compaction_map(compaction->pass.shard->options.storage,
-                              compaction->partition->group_id, compaction->inputs,
-                              compaction->input_count, compaction->from, &compaction->pace,
-                              &compaction->map, &compaction->map_end, &compaction->error);
+    return esk_compaction_map(
+        compaction->pass.shard->options.storage, compaction->partition->group_id,
+        compaction->inputs, compaction->input_count, compaction->from, &compaction->aborted,
+        &compaction->pace, &compaction->map, &compaction->map_end, &compaction->error);
 }
 
 static enum esk_err finish_compaction(struct eski_compaction *compaction) {
     if (compaction->mapped) {
         esk_key_map_fini(&compaction->map);
         esk_compaction_filter_fini(&compaction->filter);
+        esk_aborted_fini(&compaction->aborted);
         compaction->mapped = false;
     }
     return compaction->store_cleaned

@@ -38,6 +38,7 @@ struct eski_compaction {
     int64_t now_ms;
     int64_t tombstone_retention_ms;
     uint64_t empty_stays_from, log_end; /* for the filter */
+    struct esk_aborted aborted;         /* a share, from the plan to the round's last job */
     int64_t written_ms;                 /* the newest record of what is rewritten */
     bool complete;                      /* all up to map_end were written */
     bool again;                         /* retention dropped what was read */

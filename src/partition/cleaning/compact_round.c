@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/transactions.h"
 
 #include <stdlib.h>
 
@@ -70,13 +71,16 @@ static size_t group_size(const struct eski_compaction *compaction, size_t at) {
 static void take_inputs(struct eski_compaction *compaction, int64_t now_ms) {
     const struct esk_partition *partition = compaction->partition;
     size_t settled = eski_settled_segments(partition);
+    uint64_t stable_offset =
+        ESK_MUTATED(COMPACTION_BEYOND_STABLE) ? UINT64_MAX : esk_partition_stable_offset(partition);
     int64_t lag_ms = partition->settings.min_compaction_lag_ms;
     compaction->inputs =
         esk_realloc(compaction->inputs, (settled + 1) * sizeof(*compaction->inputs));
     compaction->input_count = 0;
     for (size_t i = 0; i < settled; i++) {
         const struct eski_segment *segment = partition->segments[i];
-        if (lag_ms > 0 && now_ms - segment->timestamp_ms < lag_ms) {
+        if (segment->end_offset > stable_offset ||
+            (lag_ms > 0 && now_ms - segment->timestamp_ms < lag_ms)) {
             break;
         }
         if (segment->end_offset > partition->log_start) {
@@ -155,6 +159,10 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     compaction->tombstone_retention_ms = compaction->partition->settings.tombstone_retention_ms;
     compaction->empty_stays_from = compaction->partition->producers.empty_stays_from;
     compaction->log_end = compaction->partition->checkpoint.next_offset; /* later may get lost */
+    if (esk_partition_stable_offset(compaction->partition) < compaction->log_end) {
+        compaction->log_end = esk_partition_stable_offset(compaction->partition);
+    }
+    compaction->aborted = esk_aborted_share(esk_partition_aborted(compaction->partition), 0);
     compaction->at = 0;
     compaction->group_count = 0;
     compaction->map_bytes_max = shard->options.key_map_bytes;
@@ -192,7 +200,8 @@ static void mark_group(struct eski_compaction *compaction, size_t first, bool co
 /* The next inputs that may change. */
 static void next_group(struct eski_compaction *compaction) {
     size_t first;
-    bool mapped = compaction->map.count > 0;
+    bool mapped = compaction->map.count > 0 ||
+                  (compaction->aborted.count > 0 && compaction->from < compaction->map_end);
     for (; compaction->at < compaction->input_count; compaction->at += compaction->group_count) {
         if (compaction->inputs[compaction->at].base_offset >= compaction->map_end) {
             break;

@@ -60,6 +60,12 @@ void eski_fetch_destroy(struct eski_fetch *fetch);
 
 void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t position, uint64_t size,
                    uint64_t records, uint64_t content, uint64_t next_offset);
+/* Where the log ends for this read now; in the partition's loop, as the next. */
+uint64_t eski_read_end(const struct esk_read *read);
+/* Before batches are added: notes the log's start and end, and what is aborted. */
+void eski_read_look(struct esk_read *read);
+/* Whether it has all that it wants, or may have. */
+bool eski_read_is_through(const struct esk_read *read);
 bool eski_read_satisfied(const struct esk_read *read);
 void eski_read_finish(struct esk_read *read, enum esk_err err);
 /* Up to how many bytes the loop may have copied in this turn; more for one that has begun. */

@@ -3,6 +3,7 @@
 #include "partition/log/agreement.h"
 
 #include "base/assert.h"
+#include "partition/transactions.h"
 #include "storage/reserve.h"
 
 #include <stdlib.h>
@@ -333,6 +334,7 @@ void esk_partition_figures(const struct esk_partition *partition,
     *figures = (struct esk_partition_figures){
         .start_offset = partition->log_start,
         .high_watermark = partition->next_offset,
+        .stable_offset = esk_partition_stable_offset(partition),
         .segments = (uint32_t)partition->segment_count,
         .records_in = partition->records_in,
         .bytes_in = partition->bytes_in,

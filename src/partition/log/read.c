@@ -13,7 +13,7 @@
 static void read_tail(struct esk_read *read) {
     const struct esk_tail *tail = &read->partition->tail;
     for (size_t i = esk_tail_find(tail, read->next_offset);
-         i < tail->count && !eski_read_satisfied(read); i++) {
+         i < tail->count && !eski_read_is_through(read); i++) {
         const struct esk_tail_batch *batch = esk_tail_at(tail, i);
         uint64_t size = batch->block->size;
         uint64_t records = batch->end_offset - read->next_offset;
@@ -44,8 +44,7 @@ static void wait_for_records(struct esk_read *read) {
     read->waiting = true;
     esk_list_append(&partition->reads, &read->link);
     read->timer.run = wait_over;
-    esk_timer_start(loop, &read->timer,
-                    esk_loop_now_ns(loop) + (uint64_t)read->wait_ms * UINT64_C(1000000));
+    esk_timer_start(loop, &read->timer, read->patience_ns);
 }
 
 /* One step. True: there is another one to do now. */
@@ -58,10 +57,11 @@ static bool step(struct esk_read *read) {
     if (read->next_offset < partition->log_start) {
         read->next_offset = partition->log_start;
     }
-    if (read->next_offset >= partition->next_offset) {
-        read->next_offset = partition->next_offset;
+    eski_read_look(read);
+    if (read->next_offset >= read->high_watermark) {
+        read->next_offset = read->high_watermark;
         if (read->part_count == 0 && read->wait_ms > 0 && !partition->shard->no_waits) {
-            read->offset = partition->next_offset; /* what comes now is wanted */
+            read->offset = read->high_watermark; /* what comes now is wanted */
             wait_for_records(read);
         } else {
             eski_read_finish(read, ESK_OK);
@@ -71,6 +71,9 @@ static bool step(struct esk_read *read) {
     const struct esk_tail *tail = &partition->tail;
     if (tail->count > 0 && read->next_offset >= esk_tail_at(tail, 0)->base_offset) {
         read_tail(read);
+        if (read->part_count == 0) {
+            return true; /* nothing of it is to be shown */
+        }
         eski_read_finish(read, ESK_OK);
         return false;
     }
@@ -119,6 +122,9 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
     read->records = read->content = 0;
     read->waiting = read->away = false;
     read->fetch = NULL;
+    read->aborted = (struct esk_aborted){0};
+    read->patience_ns =
+        esk_loop_now_ns(partition->shard->loop) + (uint64_t)read->wait_ms * UINT64_C(1000000);
     read->next_offset = read->offset;
     esk_list_init(&read->link);
     eski_partition_retain(partition);
@@ -154,7 +160,7 @@ void eski_reads_wake(struct esk_partition *partition) {
     while (link != &partition->reads) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         link = link->next;
-        if (read->next_offset < partition->next_offset) {
+        if (read->next_offset < eski_read_end(read)) {
             stop_waiting(read);
             read_on(read);
         }

@@ -173,6 +173,7 @@ static bool copied(struct esk_read *read, struct eski_fetch *fetch) {
         fetch->records = read->records;
         fetch->to = read->bytes;
         fetch->mail.run = away_done;
+        esk_aborted_fini(&read->aborted);
         read->done(read, ESK_OK); /* it is gone */
     } else {
         fetch->mail.run = away_back;
@@ -193,7 +194,7 @@ bool eski_read_copy(struct esk_read *read) {
         }
         shard->reads.bytes += fetch->to - fetch->from;
         give(fetch);
-        if (!eski_fetch_pass(fetch) || eski_read_satisfied(read)) {
+        if (!eski_fetch_pass(fetch) || eski_read_is_through(read)) {
             return copied(read, fetch);
         }
         /* It tells the size of a batch whose beginning it saw. */
@@ -210,8 +211,6 @@ static void copy_away(struct esk_mail *mail) {
 
 static void send_away(struct esk_read *read) {
     struct esk_partition *partition = read->partition;
-    read->start_offset = partition->log_start;
-    read->high_watermark = partition->next_offset;
     read->away = true;
     partition->shard->reads.away++;
     read->fetch->mail.run = copy_away;

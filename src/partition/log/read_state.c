@@ -2,6 +2,8 @@
 /* What every source of a read does with it: add parts, leave it to a later turn, end it. */
 #include "partition/log/fetch_private.h"
 
+#include "partition/transactions.h"
+
 #include <stdlib.h>
 
 #define BYTES_PER_TURN (1u << 20) /* and bytes, of all reads: 0.2 ms of copying */
@@ -16,6 +18,24 @@ void esk_read_release(struct esk_read *read) {
     read->part_count = read->part_capacity = 0;
 }
 
+/* Who asks for an offset between the stable one and the end is not sent back. */
+uint64_t eski_read_end(const struct esk_read *read) {
+    uint64_t end = read->partition->next_offset;
+    uint64_t stable = read->committed_only ? esk_partition_stable_offset(read->partition) : end;
+    return read->offset > stable && read->offset <= end ? read->offset : stable;
+}
+
+void eski_read_look(struct esk_read *read) {
+    read->start_offset = read->partition->log_start;
+    read->high_watermark = eski_read_end(read);
+    read->sifts = read->committed_only && read->partition->producers.transactions.index > 0;
+    if (read->sifts) {
+        esk_aborted_fini(&read->aborted);
+        read->aborted =
+            esk_aborted_share(esk_partition_aborted(read->partition), read->next_offset);
+    }
+}
+
 static void tell_reader(struct esk_mail *mail) {
     struct esk_read *read = ESK_CONTAINER(mail, struct esk_read, mail);
     read->done(read, read->result);
@@ -27,7 +47,8 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
         err = ESK_OK; /* what lies before the trouble is good; the next read meets it first */
     }
     read->start_offset = partition->log_start;
-    read->high_watermark = partition->next_offset;
+    read->high_watermark = eski_read_end(read);
+    esk_aborted_fini(&read->aborted);
     partition->records_out += read->records;
     partition->bytes_out += read->bytes;
     if (read->reader == NULL || read->reader == partition->shard) {
@@ -40,8 +61,8 @@ void eski_read_finish(struct esk_read *read, enum esk_err err) {
     eski_partition_release(partition);
 }
 
-void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t position, uint64_t size,
-                   uint64_t records, uint64_t content, uint64_t next_offset) {
+static void add_part(struct esk_read *read, struct esk_block *block, uint64_t position,
+                     uint64_t size, uint64_t records, uint64_t content, uint64_t next_offset) {
     ESK_ASSERT(position + size <= UINT32_MAX);
     if (read->part_count == read->part_capacity) {
         read->part_capacity = read->part_capacity == 0 ? 4 : 2 * read->part_capacity;
@@ -57,10 +78,69 @@ void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t posi
     read->next_offset = next_offset;
 }
 
+/* Batches that are shown, and follow each other in a block. */
+struct stretch {
+    uint64_t position, size, records, content;
+};
+
+static void add_stretch(struct esk_read *read, struct esk_block *block,
+                        const struct stretch *shown) {
+    if (shown->size > 0) {
+        add_part(read, block, shown->position, shown->size, shown->records, shown->content,
+                 read->next_offset);
+    }
+}
+
+/* Batch by batch, up to the stable offset. Markers are given only behind records, so that a read
+ * which has none goes on or waits. What is left out behind records counts towards bytes_max, since
+ * their blocks keep it in memory. */
+static void add_committed(struct esk_read *read, struct esk_block *block, uint64_t position,
+                          uint64_t end) {
+    struct stretch shown = {.position = position};
+    struct esk_batch_header batch;
+    for (; position < end && read->part_count < ESK_READ_PARTS_MAX; position += batch.size_bytes) {
+        ESK_ASSERT(esk_batch_frame(block->data + position, end - position, &batch) == NULL);
+        uint64_t base = (uint64_t)batch.base_offset;
+        if (base >= read->high_watermark) {
+            read->next_offset = read->high_watermark;
+            break;
+        }
+        bool is_marker = (batch.attributes & ESK_BATCH_CONTROL) != 0;
+        uint64_t count = is_marker ? 0 : (uint64_t)batch.record_count;
+        uint64_t before = read->next_offset > base ? read->next_offset - base : 0;
+        uint64_t wanted = count > before ? count - before : 0;
+        read->next_offset = base + (uint64_t)batch.last_offset_delta + 1;
+        if (is_marker ? read->part_count == 0 && shown.size == 0
+                      : esk_aborted_has_batch(&read->aborted, &batch)) {
+            add_stretch(read, block, &shown);
+            shown = (struct stretch){.position = position + batch.size_bytes};
+            read->content += read->part_count > 0 ? batch.size_bytes : 0;
+        } else {
+            shown.size += batch.size_bytes;
+            shown.records += wanted;
+            shown.content += eski_read_content(batch.size_bytes, count, wanted);
+        }
+    }
+    add_stretch(read, block, &shown);
+}
+
+void eski_read_add(struct esk_read *read, struct esk_block *block, uint64_t position, uint64_t size,
+                   uint64_t records, uint64_t content, uint64_t next_offset) {
+    if (read->sifts) {
+        add_committed(read, block, position, position + size);
+    } else {
+        add_part(read, block, position, size, records, content, next_offset);
+    }
+}
+
 bool eski_read_satisfied(const struct esk_read *read) {
     return read->part_count == ESK_READ_PARTS_MAX ||
            (read->part_count > 0 &&
             (read->content >= read->bytes_max || read->records >= read->records_max));
+}
+
+bool eski_read_is_through(const struct esk_read *read) {
+    return eski_read_satisfied(read) || read->next_offset >= read->high_watermark;
 }
 
 /* What a read brought is encoded and sent before the next one drives it out of the processor's

@@ -99,12 +99,15 @@ static bool admit_numbered(struct esk_submit *submit, size_t *trailer_bytes) {
     }
     submit->base_offset = partition->submit_offset;
     enum eski_batch_verdict verdict =
-        eski_numbered_submit(&partition->producers, &header, &submit->base_offset);
+        eski_numbered_admit(&partition->producers, &header, submit->ticket, &submit->base_offset);
     if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
         const struct eski_numbered_trailer trailer = {
             .begins_anew = verdict == ESKI_BATCH_BEGINS_ANEW,
             .used_ms = esk_partition_time_ms(partition),
             .owner = submit->owner,
+            .serial = submit->ticket.serial,
+            .commits = (header.attributes & ESK_BATCH_CONTROL) &&
+                       esk_marker_batch_commits(esk_slice(block->data, block->size)),
         };
         *trailer_bytes = eski_numbered_trailer_write(block, &trailer);
         return true;
@@ -115,8 +118,7 @@ static bool admit_numbered(struct esk_submit *submit, size_t *trailer_bytes) {
         submit->block = NULL;
         eski_await_original(submit);
     } else {
-        eski_submit_fail(submit, verdict == ESKI_BATCH_OLD_EPOCH ? ESK_ERR_PRODUCER_EPOCH
-                                                                 : ESK_ERR_SEQUENCE_GAP);
+        eski_submit_fail(submit, eski_batch_verdict_err(verdict));
     }
     return false;
 }

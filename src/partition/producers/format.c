@@ -6,6 +6,7 @@
 #include "base/assert.h"
 
 #define TRAILER_BYTES 17 /* of version 1 */
+#define LONG_TRAILER_BYTES 25
 #define WINDOW_KIND 1
 #define EMPTY_STAYS_KIND 3
 #define EMPTY_STAYS_BYTES 10 /* kind, version, offset */
@@ -27,7 +28,7 @@ size_t eski_trailer_write(struct esk_block *block, const struct eski_trailer *tr
     if (low) {
         esk_store_u64(at + TRAILER_BYTES, trailer->low);
     }
-    return low ? ESK_SEQUENCE_TRAILER_BYTES : TRAILER_BYTES;
+    return low ? LONG_TRAILER_BYTES : TRAILER_BYTES;
 }
 
 enum esk_err eski_trailer_read(struct esk_slice payload, size_t batch_bytes, uint32_t record_count,
@@ -37,8 +38,8 @@ enum esk_err eski_trailer_read(struct esk_slice payload, size_t batch_bytes, uin
     }
     const uint8_t *at = payload.data + batch_bytes;
     uint8_t version = at[0];
-    bool whole = payload.size - batch_bytes ==
-                 (version == 1 ? TRAILER_BYTES : (size_t)ESK_SEQUENCE_TRAILER_BYTES);
+    bool whole =
+        payload.size - batch_bytes == (version == 1 ? TRAILER_BYTES : (size_t)LONG_TRAILER_BYTES);
     if (version != 1 && version != 2) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "a sequenced entry has version %u; this program knows versions 1 and 2",
@@ -90,6 +91,7 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
 void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buffer) {
     producers->cursor = producers->list.next;
     producers->numbered_cursor = producers->numbered.next;
+    eski_transactions_encode(&producers->transactions, buffer);
     if (producers->empty_stays_from != UINT64_MAX) {
         esk_buffer_u32(buffer, EMPTY_STAYS_BYTES);
         esk_buffer_u8(buffer, EMPTY_STAYS_KIND);
@@ -171,6 +173,13 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
     bool is_first_version = bytes.size >= 2 && bytes.data[1] == 1;
     if (is_first_version && bytes.data[0] == ESKI_NUMBERED_KIND) {
         return eski_numbered_decode(producers, bytes, error);
+    }
+    if (is_first_version && bytes.data[0] == ESKI_TRANSACTIONS_KIND) {
+        enum esk_err err = eski_transactions_decode(&producers->transactions, bytes, error);
+        if (producers->transactions.index > producers->applied_index) {
+            producers->applied_index = producers->transactions.index;
+        }
+        return err;
     }
     if (!is_first_version || bytes.data[0] != EMPTY_STAYS_KIND) {
         return window_decode(producers, bytes, error);

@@ -184,8 +184,55 @@ enum eski_batch_verdict eski_numbered_submit(struct eski_producers *producers,
     return verdict;
 }
 
+/* A producer without a window may begin at any sequence, unless we know better. */
+static bool skips_first_batch(const struct eski_producers *producers,
+                              const struct esk_batch_header *header, struct esk_ticket ticket) {
+    uint64_t id = (uint64_t)header->producer_id;
+    return ticket.has_own_epoch && header->base_sequence != 0 &&
+           esk_u64_map_get(&producers->numbered_by_id, id) == NULL &&
+           esk_participants_find_open(&producers->transactions.participants, id) == NULL;
+}
+
+enum eski_batch_verdict eski_numbered_admit(struct eski_producers *producers,
+                                            const struct esk_batch_header *header,
+                                            struct esk_ticket ticket, uint64_t *base_offset) {
+    uint64_t id = (uint64_t)header->producer_id;
+    ESK_ASSERT((ticket.serial > 0) == ((header->attributes & ESK_BATCH_TRANSACTIONAL) != 0));
+    if (header->attributes & ESK_BATCH_CONTROL) {
+        return eski_transactions_close(&producers->transactions, id, ticket.serial)
+                   ? ESKI_BATCH_CONTINUES
+                   : ESKI_BATCH_MARKED_ALREADY;
+    }
+    if (eski_transactions_check(&producers->transactions, id, ticket.serial) != ESK_OK) {
+        return ESKI_BATCH_OUTSIDE_TRANSACTION;
+    }
+    return skips_first_batch(producers, header, ticket)
+               ? ESKI_BATCH_OUT_OF_ORDER
+               : eski_numbered_submit(producers, header, base_offset);
+}
+
+enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict) {
+    switch (verdict) {
+    case ESKI_BATCH_OLD_EPOCH:
+        return ESK_ERR_PRODUCER_EPOCH;
+    case ESKI_BATCH_OUTSIDE_TRANSACTION:
+        return ESK_ERR_TRANSACTION_STATE;
+    case ESKI_BATCH_MARKED_ALREADY:
+        return ESK_OK;
+    default:
+        return ESK_ERR_SEQUENCE_GAP;
+    }
+}
+
 void eski_numbered_apply(struct eski_producers *producers, const struct esk_batch_header *header,
                          const struct eski_numbered_trailer *trailer, uint64_t index) {
+    if (trailer->serial > 0) {
+        eski_transactions_apply(&producers->transactions, header, trailer, index);
+        eski_producers_note_change(producers, index);
+    }
+    if (header->attributes & ESK_BATCH_CONTROL) {
+        return; /* a marker has no sequence */
+    }
     struct eski_numbered *window = eski_numbered_use(producers, (uint64_t)header->producer_id);
     if (index <= window->index) {
         return; /* the snapshot was a little later than its checkpoint */
@@ -235,12 +282,15 @@ void eski_numbered_end(struct eski_producers *producers, uint64_t idle_index) {
 }
 
 void eski_numbered_view(const struct eski_numbered *window, struct esk_buffer *views) {
+    const struct esk_participant *open =
+        esk_participants_find_open(&window->producers->transactions.participants, window->id);
     const struct esk_numbered_view view = {
         .producer_id = window->id,
         .group_id = window->producers->group_id,
         .owner = window->owner,
         .used_ms = window->used_ms,
         .timestamp_ms = window->timestamp_ms,
+        .transaction_offset = open != NULL ? (int64_t)open->first_offset : -1,
         .last_sequence = window->applied.batches[0].last_sequence,
         .epoch = window->applied.epoch,
     };

@@ -45,6 +45,8 @@ struct eski_numbered_trailer {
     bool begins_anew;
     int64_t used_ms;
     uint64_t owner;
+    uint64_t serial; /* of its transaction; 0: none */
+    bool commits;    /* of a marker */
 };
 
 /* --- numbered.c --- */
@@ -55,12 +57,20 @@ enum eski_batch_verdict {
     ESKI_BATCH_REPEATS,
     ESKI_BATCH_OUT_OF_ORDER,
     ESKI_BATCH_OLD_EPOCH,
+    ESKI_BATCH_OUTSIDE_TRANSACTION,
+    ESKI_BATCH_MARKED_ALREADY,
 };
 /* Judges a batch that would lie at *base_offset. One that continues or begins is in flight from
  * here on; of a repeat *base_offset becomes the original's. */
 enum eski_batch_verdict eski_numbered_submit(struct eski_producers *producers,
                                              const struct esk_batch_header *header,
                                              uint64_t *base_offset);
+/* The same, of any batch with a producer: one of a transaction, or a marker, has a ticket. */
+enum eski_batch_verdict eski_numbered_admit(struct eski_producers *producers,
+                                            const struct esk_batch_header *header,
+                                            struct esk_ticket ticket, uint64_t *base_offset);
+/* What a batch that is neither written nor a repeat is answered. */
+enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict);
 void eski_numbered_apply(struct eski_producers *producers, const struct esk_batch_header *header,
                          const struct eski_numbered_trailer *trailer, uint64_t index);
 

@@ -8,20 +8,28 @@
 
 #define VERSION 1
 #define TRAILER_BYTES 18
+#define TRANSACTION_VERSION 2 /* of a trailer: it has a serial too */
+#define TRANSACTION_TRAILER_BYTES 26
 #define WINDOW_HEAD_BYTES 57
 #define BATCH_BYTES 16
 
-_Static_assert(TRAILER_BYTES <= ESK_SEQUENCE_TRAILER_BYTES, "submitters leave room for it");
+_Static_assert(TRANSACTION_TRAILER_BYTES <= ESK_SEQUENCE_TRAILER_BYTES,
+               "submitters leave room for it");
 
 size_t eski_numbered_trailer_write(struct esk_block *block,
                                    const struct eski_numbered_trailer *trailer) {
-    ESK_ASSERT(block->capacity - block->size >= TRAILER_BYTES);
+    size_t size = trailer->serial > 0 ? TRANSACTION_TRAILER_BYTES : TRAILER_BYTES;
+    ESK_ASSERT(block->capacity - block->size >= size);
     uint8_t *at = block->data + block->size;
     at[0] = VERSION;
-    at[1] = trailer->begins_anew;
+    at[1] = trailer->begins_anew || trailer->commits;
     esk_store_u64(at + 2, (uint64_t)trailer->used_ms);
     esk_store_u64(at + 10, trailer->owner);
-    return TRAILER_BYTES;
+    if (trailer->serial > 0) {
+        at[0] = TRANSACTION_VERSION;
+        esk_store_u64(at + TRAILER_BYTES, trailer->serial);
+    }
+    return size;
 }
 
 enum esk_err eski_numbered_entry_read(struct esk_slice payload, size_t batch_bytes,
@@ -34,16 +42,21 @@ enum esk_err eski_numbered_entry_read(struct esk_slice payload, size_t batch_byt
     }
     const uint8_t *at = payload.data + batch_bytes;
     size_t size = payload.size - batch_bytes;
-    if (size > 0 && at[0] != VERSION) {
+    bool has_serial = size > 0 && at[0] == TRANSACTION_VERSION;
+    bool is_marker = has_serial && (header->attributes & ESK_BATCH_CONTROL);
+    if (size > 0 && at[0] != VERSION && !has_serial) {
         return esk_fail(error, ESK_ERR_VERSION,
-                        "a numbered entry has version %u; this program knows version 1", at[0]);
+                        "a numbered entry has version %u; this program knows versions 1 and 2",
+                        at[0]);
     }
-    if (size != TRAILER_BYTES || at[1] > 1 || header->producer_id < 0 ||
-        header->base_sequence < 0) {
+    if (size != (has_serial ? TRANSACTION_TRAILER_BYTES : TRAILER_BYTES) || at[1] > 1 ||
+        header->producer_id < 0 || (header->base_sequence < 0 && !is_marker)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a numbered entry is malformed");
     }
     *trailer = (struct eski_numbered_trailer){
-        .begins_anew = at[1] == 1,
+        .begins_anew = !is_marker && at[1] == 1,
+        .commits = is_marker && at[1] == 1,
+        .serial = has_serial ? esk_load_u64(at + TRAILER_BYTES) : 0,
         .used_ms = (int64_t)esk_load_u64(at + 2),
         .owner = esk_load_u64(at + 10),
     };
@@ -63,8 +76,8 @@ static void encode_window(struct esk_buffer *buffer, const struct eski_numbered 
     esk_buffer_u64(buffer, window->owner);
     esk_buffer_u64(buffer, (uint64_t)window->used_ms);
     esk_buffer_u64(buffer, (uint64_t)window->timestamp_ms);
-    esk_buffer_u64(buffer, UINT64_MAX); /* no open transaction, */
-    esk_buffer_u32(buffer, UINT32_MAX); /* nor a coordinator */
+    esk_buffer_u64(buffer, UINT64_MAX); /* two reserved fields */
+    esk_buffer_u32(buffer, UINT32_MAX);
     esk_buffer_u16(buffer, (uint16_t)last->epoch);
     esk_buffer_u8(buffer, last->count);
     for (uint8_t i = 0; i < last->count; i++) {
@@ -122,7 +135,7 @@ enum esk_err eski_numbered_decode(struct eski_producers *producers, struct esk_s
     }
     if (transaction_offset != UINT64_MAX || coordinator_epoch != UINT32_MAX) {
         return esk_fail(error, ESK_ERR_VERSION,
-                        "producer %llu uses transactions, which this program does not know",
+                        "the window of producer %llu has fields that this program does not know",
                         (unsigned long long)window->id);
     }
     window->submitted = window->applied;

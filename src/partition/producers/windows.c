@@ -39,6 +39,7 @@ void eski_producers_init(struct eski_producers *producers, struct eski_producer_
     esk_list_init(&producers->list);
     esk_u64_map_init(&producers->numbered_by_id);
     esk_list_init(&producers->numbered);
+    eski_transactions_init(&producers->transactions);
     producers->empty_stays_from = UINT64_MAX;
 }
 
@@ -110,6 +111,7 @@ void eski_producers_fini(struct eski_producers *producers) {
     eski_producers_reap(producers, SIZE_MAX);
     esk_u64_map_fini(&producers->by_id);
     esk_u64_map_fini(&producers->numbered_by_id);
+    eski_transactions_fini(&producers->transactions);
 }
 
 void eski_producer_release(struct eski_producer *producer) {

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "observe/metrics.h"
+#include "partition/producers/transactions.h"
 #include "partition/sequences.h"
 
 /* All windows of a shard, by producer. */
@@ -28,6 +29,7 @@ struct eski_producers {
     struct esk_u64_map numbered_by_id;
     struct esk_link numbered; /* the longest unused first */
     struct esk_link *numbered_cursor;
+    struct eski_transactions transactions;
     /* From this offset on writers that know null have written; UINT64_MAX: none has. */
     uint64_t empty_stays_from;
     struct esk_link *cursor; /* of the snapshot that is being encoded; NULL: none */

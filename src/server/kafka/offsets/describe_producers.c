@@ -22,7 +22,7 @@ static partition_answer take_producers(struct esk_kafka_call *call,
             .last_sequence = views[i].last_sequence,
             .last_timestamp = views[i].timestamp_ms,
             .coordinator_epoch = -1,
-            .current_txn_start_offset = -1,
+            .current_txn_start_offset = views[i].transaction_offset,
         };
     }
     esk_buffer_fini(&result->producers);

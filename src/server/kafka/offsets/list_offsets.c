@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ListOffsets. Without transactions the last stable offset is the end, under either isolation
- * level. */
+/* ListOffsets. Under read_committed the log ends at its stable offset. */
 #include "server/kafka/offsets/asking_private.h"
 
 typedef struct esk_kafka_list_offsets_response_list_offsets_topic_response topic_answer;
@@ -23,6 +22,7 @@ static const struct special_time {
 };
 #define SPECIAL_TIMES ((int64_t)(sizeof(special_times) / sizeof(special_times[0])))
 #define EPOCHS_SINCE_VERSION 4
+#define READ_COMMITTED 1
 
 static const struct special_time *special_time_of(int64_t timestamp) {
     return timestamp < 0 && timestamp >= -SPECIAL_TIMES ? &special_times[-timestamp - 1] : NULL;
@@ -73,12 +73,22 @@ static partition_answer listed_offset(struct esk_kafka_call *call, const asked_p
     if (result->err != ESK_OK || (special != NULL && special->is_remote)) {
         return answer;
     }
+    const struct esk_kafka_list_offsets_request *request = call->request;
+    bool is_unstable =
+        request->isolation_level == READ_COMMITTED && result->offset >= result->stable_offset;
+    if (is_unstable &&
+        (result->kind == ESK_OFFSET_TIME || result->kind == ESK_OFFSET_LARGEST_TIME)) {
+        return answer;
+    }
     if (call->version == 0) {
         list_old_style(call, asked, result, &answer);
     } else if (result->is_found) {
         answer.timestamp = result->timestamp_ms;
         answer.offset =
             (int64_t)(result->kind == ESK_OFFSET_EPOCH_END ? result->start_offset : result->offset);
+        if (is_unstable && result->kind == ESK_OFFSET_END) {
+            answer.offset = (int64_t)result->stable_offset;
+        }
         answer.leader_epoch = call->version >= EPOCHS_SINCE_VERSION ? result->leader_epoch : -1;
     }
     return answer;

@@ -12,6 +12,8 @@
 #include "storage/loan.h"
 #include "wire/kafka/message_set.h"
 
+#include <stdlib.h>
+
 #define TIMESTAMP_VERSION 2 /* messages of magic 1 */
 #define BATCH_VERSION 4
 #define ZSTD_VERSION 10
@@ -77,6 +79,26 @@ static uint64_t bytes_in_memory(const struct esk_gather_item *item) {
     return bytes;
 }
 
+static int compare_first_offsets(const void *a, const void *b) {
+    const struct esk_kafka_fetch_response_aborted_transaction *left = a;
+    const struct esk_kafka_fetch_response_aborted_transaction *right = b;
+    return left->first_offset < right->first_offset ? -1 : left->first_offset > right->first_offset;
+}
+
+static void list_aborted(struct esk_kafka_call *call, const struct esk_gather_item *item,
+                         struct esk_kafka_fetch_response_partition_data *data) {
+    const struct esk_aborted_range *ranges = (const void *)item->aborted.data;
+    size_t count = item->aborted.size / sizeof(*ranges);
+    struct esk_kafka_fetch_response_aborted_transaction *listed;
+    data->aborted_transactions.items = ESK_KAFKA_NEW(call, listed, count);
+    data->aborted_transactions.count = (int32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        listed[i].producer_id = (int64_t)ranges[i].producer_id;
+        listed[i].first_offset = (int64_t)ranges[i].first_offset;
+    }
+    qsort(listed, count, sizeof(*listed), compare_first_offsets);
+}
+
 static struct esk_kafka_fetch_response_partition_data describe_item(const struct fetch *fetch,
                                                                     size_t index) {
     const struct esk_kafka_fetch_request *request = fetch->call->request;
@@ -87,7 +109,7 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
         .partition_index = row->entry->partition,
         .error_code = row->code,
         .high_watermark = is_read ? (int64_t)item->high_watermark : -1,
-        .last_stable_offset = is_read ? (int64_t)item->high_watermark : -1,
+        .last_stable_offset = is_read ? (int64_t)item->stable_offset : -1,
         .log_start_offset = is_read ? (int64_t)item->start_offset : -1,
         .diverging_epoch = {-1, -1, NULL},
         .current_leader = {-1, -1, NULL},
@@ -97,6 +119,9 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
         .preferred_read_replica = -1,
         .records = esk_slice(item, item->bytes),
     };
+    if (item->aborted.size > 0) {
+        list_aborted(fetch->call, item, &data);
+    }
     if (!is_read && row->code == ESK_KAFKA_ERR_NONE) {
         data.error_code = eski_kafka_partition_code(fetch->call, item->err);
         if (fetch->call->version >= LEADER_VERSION) {
@@ -272,6 +297,7 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
     gather->wait_ms = not_negative(request->max_wait_ms);
     gather->takes_spans =
         call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection);
+    gather->ends_at_stable = request->isolation_level == READ_COMMITTED;
     gather->done = on_gathered;
     ESK_KAFKA_NEW(call, gather->items, gather->count);
     ESK_KAFKA_NEW(call, fetch->rows, gather->count);

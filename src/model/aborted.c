@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A store is only ever written behind what its shares see; when it is full, the list moves on to a
+ * new one. */
+#include "model/aborted.h"
+
+#include "base/assert.h"
+
+#include <stdlib.h>
+
+struct eski_aborted_store {
+    atomic_uint references;
+    size_t used, capacity;
+    struct esk_aborted_range ranges[];
+};
+
+void esk_aborted_fini(struct esk_aborted *aborted) {
+    if (aborted->store != NULL && atomic_fetch_sub(&aborted->store->references, 1) == 1) {
+        free(aborted->store);
+    }
+    *aborted = (struct esk_aborted){0};
+}
+
+static void move_to_new_store(struct esk_aborted *aborted) {
+    size_t count = aborted->count;
+    size_t capacity = count + count / 2 + 4;
+    struct eski_aborted_store *store =
+        esk_alloc(sizeof(*store) + capacity * sizeof(store->ranges[0]));
+    atomic_init(&store->references, 1);
+    store->used = count;
+    store->capacity = capacity;
+    if (count > 0) {
+        memcpy(store->ranges, aborted->ranges, count * sizeof(store->ranges[0]));
+    }
+    esk_aborted_fini(aborted);
+    *aborted = (struct esk_aborted){store, store->ranges, count};
+}
+
+void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
+    if (aborted->store == NULL || aborted->store->used == aborted->store->capacity) {
+        move_to_new_store(aborted);
+    }
+    struct eski_aborted_store *store = aborted->store;
+    ESK_ASSERT(aborted->ranges + aborted->count == store->ranges + store->used);
+    store->ranges[store->used++] = *range;
+    aborted->count++;
+}
+
+static size_t count_ended_before(const struct esk_aborted *aborted, uint64_t offset) {
+    size_t low = 0;
+    for (size_t high = aborted->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (aborted->ranges[middle].marker_offset < offset) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+struct esk_aborted esk_aborted_share(const struct esk_aborted *aborted, uint64_t from_offset) {
+    size_t passed = count_ended_before(aborted, from_offset);
+    if (passed == aborted->count) {
+        return (struct esk_aborted){0};
+    }
+    atomic_fetch_add(&aborted->store->references, 1);
+    return (struct esk_aborted){aborted->store, aborted->ranges + passed, aborted->count - passed};
+}
+
+void esk_aborted_trim(struct esk_aborted *aborted, uint64_t start_offset) {
+    size_t passed = count_ended_before(aborted, start_offset);
+    if (passed == aborted->count) {
+        esk_aborted_fini(aborted);
+    } else {
+        aborted->ranges += passed;
+        aborted->count -= passed;
+    }
+}
+
+bool esk_aborted_has_batch(const struct esk_aborted *aborted,
+                           const struct esk_batch_header *batch) {
+    uint64_t offset = (uint64_t)batch->base_offset;
+    if (!(batch->attributes & ESK_BATCH_TRANSACTIONAL)) {
+        return false;
+    }
+    for (size_t i = count_ended_before(aborted, offset); i < aborted->count; i++) {
+        const struct esk_aborted_range *range = &aborted->ranges[i];
+        if (range->producer_id == (uint64_t)batch->producer_id) {
+            return range->first_offset <= offset;
+        }
+        if (range->stable_offset > offset) {
+            break;
+        }
+    }
+    return false;
+}
+
+void esk_aborted_collect(const struct esk_aborted *aborted, uint64_t from, uint64_t to,
+                         bool takes_earlier, struct esk_buffer *ranges) {
+    for (size_t i = count_ended_before(aborted, from); i < aborted->count; i++) {
+        const struct esk_aborted_range *range = &aborted->ranges[i];
+        if (range->first_offset < to && (takes_earlier || range->first_offset >= from)) {
+            esk_buffer_append(ranges, range, sizeof(*range));
+        }
+        if (range->stable_offset >= to) {
+            break;
+        }
+    }
+}

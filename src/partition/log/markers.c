@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A marker takes the way of a Kafka producer's batch, so both are judged in one order. */
+#include "partition/log/log.h"
+#include "partition/transactions.h"
+
+void esk_partition_mark(struct esk_partition *partition, const struct esk_marker *marker,
+                        struct esk_submit *submit) {
+    ESK_ASSERT(partition->machine == NULL);
+    ESK_ASSERT(marker->serial > 0);
+    struct esk_block *batch = esk_marker_batch(marker, esk_wall_ms(partition->shard->platform));
+    *submit = (struct esk_submit){
+        .kind = ESK_ENTRY_BATCH,
+        .block = esk_block_grow(batch, batch->capacity + ESK_SEQUENCE_TRAILER_BYTES),
+        .record_count = 1,
+        .is_idempotent = true,
+        .ticket.serial = marker->serial,
+        .done = submit->done,
+    };
+    esk_partition_submit(partition, submit);
+}

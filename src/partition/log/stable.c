@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What readers ask of a partition's transactions. */
+#include "base/mutation.h"
+#include "partition/log/log.h"
+#include "partition/transactions.h"
+
+uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
+    uint64_t stable = ESK_MUTATED(STABLE_IS_END)
+                          ? partition->next_offset
+                          : eski_transactions_stable_offset(&partition->producers.transactions,
+                                                            partition->next_offset);
+    return stable > partition->log_start ? stable : partition->log_start;
+}
+
+const struct esk_aborted *esk_partition_aborted(const struct esk_partition *partition) {
+    return &partition->producers.transactions.aborted;
+}
+
+const struct esk_participants *esk_partition_participants(const struct esk_partition *partition) {
+    return &partition->producers.transactions.participants;
+}
