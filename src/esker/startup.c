@@ -172,6 +172,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.retention_interval_ms = number(startup, ESK_OPTION_RETENTION_INTERVAL);
     options.compaction_interval_ms = number(startup, ESK_OPTION_COMPACTION_INTERVAL);
     options.member_timeout_ms = number(startup, ESK_OPTION_COORD_MEMBER_TIMEOUT);
+    options.transaction_timeout_ms_max = number(startup, ESK_OPTION_MAX_TRANSACTION_TIMEOUT);
     options.group_initial_delay_ms = number(startup, ESK_OPTION_GROUP_INITIAL_DELAY);
     options.session_timeout_ms_min = number(startup, ESK_OPTION_GROUP_MIN_SESSION_TIMEOUT);
     options.session_timeout_ms_max = number(startup, ESK_OPTION_GROUP_MAX_SESSION_TIMEOUT);

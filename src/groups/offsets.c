@@ -98,6 +98,12 @@ static enum esk_err apply_commits(struct esk_offsets *offsets,
     return err;
 }
 
+static void commit_stage(struct esk_staged *staged, const struct esk_stage *stage) {
+    (void)change_commits(ESK_CONTAINER(staged, struct esk_offsets, staged),
+                         esk_slice(stage->group, stage->group_size), stage->commits.items,
+                         stage->commits.count, NULL);
+}
+
 /* Groups that are left with nothing go. */
 static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
     struct esk_consumer_group **empty = NULL;
@@ -203,7 +209,18 @@ static enum esk_err machine_apply(struct esk_machine *machine, const struct esk_
         return apply_commits(offsets, &change.offsets_committed, error);
     case ESK_OFFSETS_CLASSIC_STORED:
         return apply_roster(offsets, &change.classic_stored, error);
+    case ESK_OFFSETS_TRANSACTION_CHANGED:
+        return esk_register_apply(&offsets->transactions, &change.transaction_changed, error);
+    case ESK_OFFSETS_TRANSACTION_FORGOTTEN:
+        esk_register_forget(&offsets->transactions, change.transaction_forgotten.transactional_id);
+        return ESK_OK;
+    case ESK_OFFSETS_OFFSETS_STAGED:
+        return esk_staged_add(&offsets->staged, &change.offsets_staged, error);
+    case ESK_OFFSETS_OFFSETS_MARKED:
+        esk_staged_end(&offsets->staged, &change.offsets_marked, commit_stage);
+        return ESK_OK;
     case ESK_OFFSETS_TOPIC_DROPPED:
+        esk_staged_drop_topic(&offsets->staged, change.topic_dropped.topic);
         apply_drop(offsets, change.topic_dropped.topic);
         return ESK_OK;
     case ESK_OFFSETS_GROUP_ASSIGNED:
@@ -274,6 +291,8 @@ static void machine_snapshot(struct esk_machine *machine,
         emit_group(groups[i], emit, context);
     }
     free(groups);
+    esk_register_snapshot(&offsets->transactions, emit, context);
+    esk_staged_snapshot(&offsets->staged, emit, context);
 }
 
 static void machine_clear(struct esk_machine *machine) {
@@ -289,6 +308,7 @@ void esk_offsets_init(struct esk_offsets *offsets) {
     *offsets =
         (struct esk_offsets){.machine = {.ops = &machine_ops, .entry_kind = ESK_ENTRY_OFFSETS}};
     esk_map_init(&offsets->groups);
+    esk_staged_init(&offsets->staged);
 }
 
 void esk_offsets_fini(struct esk_offsets *offsets) {
@@ -298,6 +318,8 @@ void esk_offsets_fini(struct esk_offsets *offsets) {
         group_destroy(group);
     }
     esk_map_fini(&offsets->groups);
+    esk_register_fini(&offsets->transactions);
+    esk_staged_fini(&offsets->staged);
 }
 
 const struct esk_consumer_group *esk_offsets_group(const struct esk_offsets *offsets,

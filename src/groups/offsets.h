@@ -9,8 +9,10 @@
 #include "base/map.h"
 #include "groups/commits.h"
 #include "groups/membership.h"
+#include "groups/staged.h"
 #include "model/entries.h"
 #include "partition/partition.h"
+#include "transactions/register.h"
 
 /* Changed by entries only. It exists while it has commits, or once it had members, until it is
  * deleted. */
@@ -27,6 +29,8 @@ struct esk_consumer_group {
 struct esk_offsets {
     struct esk_machine machine;
     struct esk_map groups;
+    struct esk_register transactions;
+    struct esk_staged staged;
     size_t bytes; /* of the groups and their commits, without members */
 };
 

@@ -37,7 +37,8 @@ sim_library(sim_schema "wire/json;schema" "sim_base;simdjson")
 set(partition producers log cleaning search recovery replication shard)
 list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;${partition}" sim_journal)
-sim_library(sim_broker "cluster;security;catalogue;groups;broker" "sim_partition;sim_schema;gnutls")
+sim_library(sim_broker "cluster;security;catalogue;transactions;groups;broker"
+    "sim_partition;sim_schema;gnutls")
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
     group_replica.c group_scenario.c
     broker_classic.c

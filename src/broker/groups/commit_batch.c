@@ -61,7 +61,10 @@ static enum esk_err check_rule(const struct plan *plan) {
     enum esk_commit_rule rule = plan->batch->rule;
     bool has_classic = eski_has_classic_members(plan->group);
     if (rule == ESK_COMMIT_FENCED) {
-        return check_member(plan);
+        const struct esk_member_identity *member = &plan->batch->member;
+        bool is_nameless =
+            member->generation < 0 && member->id.size == 0 && member->instance_id.data == NULL;
+        return plan->batch->serial > 0 && is_nameless ? ESK_OK : check_member(plan);
     }
     if (rule == ESK_COMMIT_PLAIN) {
         return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;
@@ -114,7 +117,8 @@ static enum esk_err plan_item(struct plan *plan, const struct esk_commit_item *i
                         item->partition);
     }
     size_t bytes = sizeof(*old) + item->metadata.size;
-    size_t old_bytes = old == NULL ? 0 : sizeof(*old) + old->metadata.size;
+    size_t old_bytes =
+        old == NULL || plan->batch->serial > 0 ? 0 : sizeof(*old) + old->metadata.size;
     plan->bytes += bytes;
     plan->added_bytes += bytes > old_bytes && item->offset != ESK_NO_COMMIT ? bytes - old_bytes : 0;
     esk_buffer_append(&plan->changes, &(struct change){topic->first_group, item},
@@ -182,8 +186,11 @@ static struct esk_block *make_payload(struct plan *plan, int64_t time_ms) {
         kept -= kept > 0 && esk_committed_compare(&commits[kept - 1], &commit) == 0;
         commits[kept++] = commit;
     }
+    const struct esk_commit_batch *batch = plan->batch;
     struct esk_block *payload =
-        esk_offsets_commit_payload(plan->batch->request.group, commits, kept);
+        batch->serial > 0 ? esk_staged_payload(batch->producer_id, batch->serial,
+                                               batch->request.group, commits, kept)
+                          : esk_offsets_commit_payload(batch->request.group, commits, kept);
     free(commits);
     return payload;
 }

@@ -44,6 +44,9 @@ struct esk_commit_batch {
     bool is_dry_run;                   /* checks only */
     struct esk_commit_item *items;     /* of a partition that is named twice the last counts */
     size_t count;
+    /* Serial above 0: the commits wait for the end of that transaction, which has enlisted the
+     * group's offset partition; who names no member is not fenced. */
+    uint64_t producer_id, serial;
 };
 
 /* Durable when done. ESK_ERR_TOO_LARGE: more than an entry holds, or for commits that expire, more

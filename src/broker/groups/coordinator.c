@@ -59,7 +59,9 @@ static size_t memory_part(const struct esk_broker *broker) {
 
 bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes) {
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        bytes += shard->offsets[i] == NULL ? 0 : shard->offsets[i]->bytes;
+        bytes += shard->offsets[i] == NULL
+                     ? 0
+                     : shard->offsets[i]->bytes + shard->offsets[i]->staged.bytes;
     }
     return bytes <= memory_part(shard->broker);
 }

@@ -202,6 +202,15 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
     }
 }
 
+/* NULL: the group has nothing staged, or that is not asked for. */
+static const struct esk_staged *staged_in_scope(const struct viewing *viewing,
+                                                struct esk_slice name) {
+    uint32_t partition =
+        esk_offsets_partition(name, viewing->shard->broker->options.offset_partitions);
+    const struct esk_staged *staged = &viewing->shard->offsets[partition]->staged;
+    return viewing->scope->marks_unstable && esk_staged_has_group(staged, name) ? staged : NULL;
+}
+
 /* viewing->state is set. */
 static void view_group(struct viewing *viewing, struct esk_slice name) {
     static const struct esk_commits none;
@@ -213,12 +222,18 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
     } else if (viewing->state != NULL) {
         view_stored(viewing);
     }
+    struct esk_commits overlay = {0};
+    if (staged_in_scope(viewing, name) != NULL) {
+        overlay = esk_staged_overlay(staged_in_scope(viewing, name), name, commits);
+        commits = &overlay;
+    }
     if (viewing->scope->topics || viewing->scope->offsets) {
         view_topics(viewing, commits);
     }
     if (viewing->scope->offsets) {
         view_offsets(viewing, commits);
     }
+    esk_commits_fini(&overlay);
 }
 
 /* --- one group --- */
@@ -235,7 +250,8 @@ static void run_description(struct eski_errand *errand) {
         .view = &description->view,
     };
     const struct eski_group *group = eski_coordinated_group(errand->coordinator, request->group);
-    if (viewing.state == NULL && (group == NULL || group->classic == NULL)) {
+    if (viewing.state == NULL && (group == NULL || group->classic == NULL) &&
+        staged_in_scope(&viewing, request->group) == NULL) {
         eski_errand_return(errand, eski_unknown_group(request->group, &request->error));
         return;
     }

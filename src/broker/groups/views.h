@@ -5,6 +5,7 @@
 
 #include "broker/groups/request.h"
 #include "groups/classic.h"
+#include "groups/staged.h"
 
 struct esk_caller;
 
@@ -56,7 +57,8 @@ const struct esk_offset_view *esk_group_view_offset(const struct esk_group_view 
 
 struct esk_view_scope {
     bool members, topics, offsets;
-    struct esk_slice topic;          /* the only one of topics and offsets; size 0: all */
+    bool marks_unstable;    /* offsets that a transaction has staged are ESK_UNSTABLE_COMMIT */
+    struct esk_slice topic; /* the only one of topics and offsets; size 0: all */
     const struct esk_caller *caller; /* who may read them; NULL: anybody */
 };
 

@@ -41,6 +41,7 @@ struct esk_broker_options {
     uint64_t member_timeout_ms;    /* of a consumer group's member without a heartbeat */
     bool auth_required;            /* every request needs a key; else nobody is asked for one */
 
+    uint64_t transaction_timeout_ms_max;
     uint64_t group_initial_delay_ms; /* an empty classic group waits so long for more members */
     uint64_t session_timeout_ms_min; /* of a classic member */
     uint64_t session_timeout_ms_max;

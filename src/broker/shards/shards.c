@@ -22,6 +22,7 @@ void esk_broker_options_init(struct esk_broker_options *options) {
         .producer_interval_ms = 600000,
         .producer_idle_ms = 7 * 86400000u,
         .member_timeout_ms = ESK_DEFAULT_COORD_MEMBER_TIMEOUT,
+        .transaction_timeout_ms_max = ESK_DEFAULT_MAX_TRANSACTION_TIMEOUT,
         .group_initial_delay_ms = ESK_DEFAULT_GROUP_INITIAL_DELAY,
         .session_timeout_ms_min = ESK_DEFAULT_GROUP_MIN_SESSION_TIMEOUT,
         .session_timeout_ms_max = ESK_DEFAULT_GROUP_MAX_SESSION_TIMEOUT,

@@ -7,7 +7,7 @@
 #include "model/aborted.h"
 #include "model/participants.h"
 
-#define ESKI_TRANSACTIONS_KIND 20 /* in snapshots */
+#define ESKI_TRANSACTIONS_KIND 4 /* in snapshots */
 
 struct eski_numbered_trailer;
 

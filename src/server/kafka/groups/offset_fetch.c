@@ -36,7 +36,9 @@ static found_partition show_offset(struct fetch_call *own, int32_t partition,
         .metadata = esk_slice_text(""),
     };
     own->bytes += sizeof(found);
-    if (offset != NULL) {
+    if (offset != NULL && offset->offset == ESK_UNSTABLE_COMMIT) {
+        found.error_code = ESK_KAFKA_ERR_UNSTABLE_OFFSET_COMMIT;
+    } else if (offset != NULL) {
         found.committed_offset = (int64_t)offset->offset;
         found.committed_leader_epoch = offset->leader_epoch;
         found.metadata = esk_arena_copy(&own->call->arena, offset->metadata);
@@ -69,7 +71,9 @@ static void show_asked(struct fetch_call *own, const asked_group *asked, found_g
                             code != 0 ? NULL
                                       : esk_group_view_offset(&own->description.view,
                                                               topics[t].name, (uint32_t)index));
-            partitions[p].error_code = code;
+            if (code != 0) {
+                partitions[p].error_code = code;
+            }
         }
     }
 }
@@ -194,7 +198,8 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
     own->call = call;
     own->asked = is_one ? ask_one(call) : request->groups.items;
     own->count = is_one ? 1 : request->groups.count;
-    own->description.scope = (struct esk_view_scope){.offsets = true, .caller = call->caller};
+    own->description.scope = (struct esk_view_scope){
+        .offsets = true, .marks_unstable = request->require_stable, .caller = call->caller};
     ESK_KAFKA_NEW(call, own->found, own->count);
     fetch_next(own);
 }

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "transactions/register.h"
+
+#include "model/names.h"
+
+#include <stdlib.h>
+
+#define ID_BYTES 768 /* beside its text, which is there three times */
+
+size_t esk_transaction_position(const struct esk_transaction *transaction, uint64_t group_id) {
+    size_t low = 0;
+    for (size_t high = transaction->group_count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (transaction->groups[middle] < group_id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+bool esk_transaction_has_group(const struct esk_transaction *transaction, uint64_t group_id) {
+    size_t at = esk_transaction_position(transaction, group_id);
+    return at < transaction->group_count && transaction->groups[at] == group_id;
+}
+
+enum esk_err esk_transactional_id_check(struct esk_slice id, struct esk_error *error) {
+    if (id.size == 0 || id.size > ESK_TRANSACTIONAL_ID_BYTES_MAX || !esk_utf8_valid(id)) {
+        return esk_fail(error, ESK_ERR_INVALID, "a transactional id is 1 to %d bytes of UTF-8",
+                        ESK_TRANSACTIONAL_ID_BYTES_MAX);
+    }
+    return ESK_OK;
+}
+
+static size_t bytes_of_id(struct esk_slice id, const struct esk_transaction *transaction) {
+    return ID_BYTES + 3 * id.size + transaction->group_count * sizeof(uint64_t);
+}
+
+static void destroy_transaction(struct esk_transaction *transaction) {
+    free(transaction->groups);
+    free(transaction);
+}
+
+void esk_register_fini(struct esk_register *ids) {
+    size_t position = 0;
+    void *transaction;
+    while (esk_map_next(&ids->by_id, &position, NULL, &transaction)) {
+        destroy_transaction(transaction);
+    }
+    esk_map_fini(&ids->by_id);
+    *ids = (struct esk_register){0};
+}
+
+/* --- entries --- */
+
+static void drop_state(struct esk_register *ids, struct esk_slice id, struct esk_transaction *old) {
+    if (old != NULL) {
+        ids->bytes -= bytes_of_id(id, old);
+        destroy_transaction(old);
+    }
+}
+
+void esk_register_forget(struct esk_register *ids, struct esk_slice id) {
+    drop_state(ids, id, esk_map_remove(&ids->by_id, id));
+}
+
+static bool is_sound_change(const struct esk_offsets_transaction_changed *change) {
+    struct esk_slice added = change->added;
+    for (size_t at = 8; at + 8 <= added.size; at += 8) {
+        if (esk_load_u64(added.data + at - 8) >= esk_load_u64(added.data + at)) {
+            return false;
+        }
+    }
+    return added.size % 8 == 0 && change->phase < ESK_TRANSACTION_PHASES &&
+           change->producer_id >= 0 && change->epoch < INT16_MAX &&
+           (change->serial > 0 || change->phase == ESK_TRANSACTION_EMPTY) &&
+           esk_transactional_id_check(change->transactional_id, NULL) == ESK_OK;
+}
+
+static void merge_groups(struct esk_transaction *next, const struct esk_transaction *old,
+                         struct esk_slice added) {
+    size_t old_count = old != NULL && old->serial == next->serial ? old->group_count : 0;
+    next->groups = esk_alloc(old_count * sizeof(uint64_t) + added.size);
+    for (size_t i = 0, at = 0; i < old_count || at < added.size;) {
+        uint64_t kept = i < old_count ? old->groups[i] : UINT64_MAX;
+        uint64_t fresh = at < added.size ? esk_load_u64(added.data + at) : UINT64_MAX;
+        next->groups[next->group_count++] = kept < fresh ? kept : fresh;
+        i += kept <= fresh;
+        at += fresh <= kept ? 8 : 0;
+    }
+}
+
+enum esk_err esk_register_apply(struct esk_register *ids,
+                                const struct esk_offsets_transaction_changed *change,
+                                struct esk_error *error) {
+    struct esk_slice id = change->transactional_id;
+    if (!is_sound_change(change)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "the state of a transactional id is malformed");
+    }
+    struct esk_transaction *next = esk_alloc(sizeof(*next));
+    *next = (struct esk_transaction){
+        .owner = change->owner,
+        .serial = change->serial,
+        .phase = change->phase,
+        .producer = {change->producer_id, (int16_t)change->epoch},
+        .previous = {change->previous_id, (int16_t)change->previous_epoch},
+        .marked = {change->marker_id, (int16_t)change->marker_epoch},
+        .timeout_ms = change->timeout_ms,
+        .started_ms = change->started_ms,
+        .changed_ms = change->changed_ms,
+    };
+    struct esk_transaction *old = esk_map_put(&ids->by_id, id, next);
+    if (esk_transaction_is_open(next->phase)) {
+        merge_groups(next, old, change->added);
+    }
+    ids->bytes += bytes_of_id(id, next);
+    drop_state(ids, id, old);
+    return ESK_OK;
+}
+
+struct esk_block *esk_register_payload(struct esk_slice id, const struct esk_transaction *next) {
+    struct esk_offsets_change change = {.kind = ESK_OFFSETS_TRANSACTION_FORGOTTEN,
+                                        .transaction_forgotten = {id}};
+    struct esk_buffer added = {0};
+    struct esk_buffer payload = {0};
+    if (next != NULL) {
+        for (size_t i = 0; i < next->group_count; i++) {
+            esk_buffer_u64(&added, next->groups[i]);
+        }
+        change.kind = ESK_OFFSETS_TRANSACTION_CHANGED;
+        change.transaction_changed = (struct esk_offsets_transaction_changed){
+            .owner = next->owner,
+            .serial = next->serial,
+            .phase = (uint8_t)next->phase,
+            .producer_id = next->producer.id,
+            .epoch = (uint32_t)next->producer.epoch,
+            .previous_id = next->previous.id,
+            .previous_epoch = (uint32_t)next->previous.epoch,
+            .marker_id = next->marked.id,
+            .marker_epoch = (uint32_t)next->marked.epoch,
+            .timeout_ms = next->timeout_ms,
+            .started_ms = next->started_ms,
+            .changed_ms = next->changed_ms,
+            .transactional_id = id,
+            .added = esk_buffer_slice(&added),
+        };
+    }
+    esk_offsets_encode(&payload, &change);
+    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
+    esk_buffer_fini(&added);
+    esk_buffer_fini(&payload);
+    return block;
+}
+
+static int compare_ids(const void *a, const void *b) {
+    return esk_slice_compare(*(const struct esk_slice *)a, *(const struct esk_slice *)b);
+}
+
+/* By id, so that equal states give equal bytes. */
+void esk_register_snapshot(const struct esk_register *ids,
+                           void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_slice *names = esk_alloc((ids->by_id.count + 1) * sizeof(*names));
+    size_t count = 0;
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&ids->by_id, &position, &names[count], &value)) {
+        count++;
+    }
+    qsort(names, count, sizeof(*names), compare_ids);
+    for (size_t i = 0; i < count; i++) {
+        struct esk_block *payload =
+            esk_register_payload(names[i], esk_map_get(&ids->by_id, names[i]));
+        emit(context, esk_slice(payload->data, payload->size));
+        esk_block_release(payload);
+    }
+    free(names);
+}

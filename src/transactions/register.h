@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The transactional ids of one offset partition: replicated state, changed by entries only. An id
+ * lives in the partition that it hashes to, as a group does. Owned by one loop. */
+#ifndef ESK_TRANSACTIONS_REGISTER_H
+#define ESK_TRANSACTIONS_REGISTER_H
+
+#include "base/map.h"
+#include "model/entries.h"
+
+#define ESK_TRANSACTIONAL_ID_BYTES_MAX 1024
+
+/* Stored. */
+enum esk_transaction_phase {
+    ESK_TRANSACTION_EMPTY, /* the producer has begun none yet */
+    ESK_TRANSACTION_ONGOING,
+    ESK_TRANSACTION_COMMITTING, /* decided for good; markers may be missing */
+    ESK_TRANSACTION_ABORTING,
+    ESK_TRANSACTION_COMMITTED,
+    ESK_TRANSACTION_ABORTED,
+    ESK_TRANSACTION_PHASES,
+};
+
+static inline bool esk_transaction_is_ending(enum esk_transaction_phase phase) {
+    return phase == ESK_TRANSACTION_COMMITTING || phase == ESK_TRANSACTION_ABORTING;
+}
+/* Whether readers may be waiting for it. */
+static inline bool esk_transaction_is_open(enum esk_transaction_phase phase) {
+    return phase == ESK_TRANSACTION_ONGOING || esk_transaction_is_ending(phase);
+}
+
+struct esk_incarnation {
+    int64_t id; /* the producer's; -1: nobody */
+    int16_t epoch;
+};
+
+/* An id with its last transaction. Times are by the offset partition's clock. */
+struct esk_transaction {
+    uint64_t owner;
+    uint64_t serial; /* see model/transaction.h */
+    enum esk_transaction_phase phase;
+    struct esk_incarnation producer;
+    struct esk_incarnation previous; /* may not have heard that it is `producer` now */
+    struct esk_incarnation marked;   /* in the markers */
+    uint32_t timeout_ms;
+    int64_t started_ms; /* -1: none has */
+    int64_t changed_ms;
+    uint64_t *groups; /* of its partitions, ascending; only while it is open */
+    size_t group_count;
+};
+/* How many of its groups are below this one. */
+size_t esk_transaction_position(const struct esk_transaction *transaction, uint64_t group_id);
+bool esk_transaction_has_group(const struct esk_transaction *transaction, uint64_t group_id);
+
+/* All zero: empty. */
+struct esk_register {
+    struct esk_map by_id; /* of struct esk_transaction */
+    size_t bytes;         /* with what a coordinator keeps for each */
+};
+void esk_register_fini(struct esk_register *ids);
+
+/* ESK_ERR_INVALID, with a text for the client. error may be NULL. */
+enum esk_err esk_transactional_id_check(struct esk_slice id, struct esk_error *error);
+
+enum esk_err esk_register_apply(struct esk_register *ids,
+                                const struct esk_offsets_transaction_changed *change,
+                                struct esk_error *error);
+void esk_register_forget(struct esk_register *ids, struct esk_slice id);
+/* As a machine's snapshot. */
+void esk_register_snapshot(const struct esk_register *ids,
+                           void (*emit)(void *context, struct esk_slice payload), void *context);
+/* The entry that gives the id this state, whose groups are added to those that it has; NULL: that
+ * forgets it. Returns owned. */
+struct esk_block *esk_register_payload(struct esk_slice id, const struct esk_transaction *next);
+
+#endif

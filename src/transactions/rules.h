@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a request does to a transactional id: a pure function, for both of Kafka's protocols.
+ *
+ * An end that the producer did not ask for raises its epoch, so it cannot go on and commit the rest
+ * as a transaction. Under KIP-890 every end does. */
+#ifndef ESK_TRANSACTIONS_RULES_H
+#define ESK_TRANSACTIONS_RULES_H
+
+#include "transactions/register.h"
+
+/* Sent between nodes. Those of a producer may end in ESK_ERR_PRODUCER_UNKNOWN,
+ * ESK_ERR_PRODUCER_EPOCH and ESK_ERR_TRANSACTION_BUSY; all in ESK_ERR_FORBIDDEN: the id belongs to
+ * another key. */
+enum esk_transaction_act {
+    /* A new epoch; what is open is aborted. Only for `producer`, unless that is nobody. */
+    ESK_TRANSACTION_INIT,
+    ESK_TRANSACTION_ENLIST, /* the groups; begins a transaction if none is open */
+    ESK_TRANSACTION_VERIFY, /* ESK_ERR_TRANSACTION_STATE: not all groups are enlisted */
+    ESK_TRANSACTION_COMMIT, /* ESK_ERR_TRANSACTION_STATE, as the next */
+    ESK_TRANSACTION_ABORT,
+    /* By an operator or the time-out. ESK_ERR_NOT_FOUND, ESK_ERR_TRANSACTION_STATE. */
+    ESK_TRANSACTION_CANCEL,
+    ESK_TRANSACTION_ACTS,
+};
+
+struct esk_transaction_wish {
+    enum esk_transaction_act act;
+    uint64_t owner; /* of the caller's key */
+    bool admin;
+    struct esk_incarnation producer;
+    bool raises_epoch;   /* commit, abort: KIP-890 */
+    uint32_t timeout_ms; /* init */
+    uint64_t *groups;    /* in any order */
+    size_t group_count;
+};
+
+enum esk_ruling_step {
+    ESK_RULING_ANSWER,      /* with err; nothing changes */
+    ESK_RULING_STORE,       /* `next`; then it is granted */
+    ESK_RULING_STORE_FIRST, /* `next`; then it is judged again */
+    ESK_RULING_NEEDS_ID,    /* it is judged again with a fresh one */
+};
+
+struct esk_ruling {
+    enum esk_ruling_step step;
+    enum esk_err err;
+    struct esk_transaction next; /* its groups are those to be added; owned, free() */
+};
+
+/* state NULL: an unknown id. fresh_id: a producer id that nobody has, or -1. */
+struct esk_ruling esk_transaction_judge(const struct esk_transaction *state,
+                                        const struct esk_transaction_wish *wish, int64_t fresh_id,
+                                        int64_t now_ms);
+
+#endif
