@@ -18,11 +18,12 @@
 char *eski_consume_path(const struct eski_consuming *consuming, const struct eski_reading *reading,
                         uint32_t wait_ms) {
     uint64_t most = consuming->left < ANSWER_RECORDS_MAX ? consuming->left : ANSWER_RECORDS_MAX;
-    char query[160];
+    char query[192];
     snprintf(query, sizeof(query),
              "/consume?partition=%" PRIu32 "&offset=%" PRIu64 "&max_records=%" PRIu64
-             "&encoding=%s&wait_ms=%" PRIu32,
-             reading->partition, reading->offset, most, consuming->printer.encoding, wait_ms);
+             "&encoding=%s&wait_ms=%" PRIu32 "%s",
+             reading->partition, reading->offset, most, consuming->printer.encoding, wait_ms,
+             esk_isolation_query(consuming->session));
     return esk_path("/topics/", consuming->topic, query);
 }
 
@@ -202,6 +203,10 @@ int esk_consume(struct esk_session *session) {
     int code = esk_binary_check(arguments);
     if (code != ESK_EXIT_DONE) {
         return code;
+    }
+    if (esk_arguments_number(arguments, "binary") && *esk_isolation_query(session) != '\0') {
+        return esk_complain(ESK_EXIT_USAGE,
+                            "--isolation read_uncommitted does not go with --binary");
     }
     code = eski_consume_init(&consuming, session, esk_arguments_text(arguments, "group"));
     consuming.shows_progress = session->shows_progress && fstat(STDOUT_FILENO, &out) == 0 &&

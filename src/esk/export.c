@@ -52,7 +52,10 @@ static bool take_ranges(struct exporting *exporting, const struct esk_json_value
            esk_json_next_element(&each, &partition)) {
         struct range *range = &exporting->ranges[exporting->range_count++];
         uint64_t start = esk_json_field_number(&partition, "start_offset");
-        uint64_t end = esk_json_field_number(&partition, "high_watermark");
+        struct esk_json_value stable;
+        uint64_t end = esk_json_field_number(
+            &partition, esk_json_find(&partition, "stable_offset", &stable) ? "stable_offset"
+                                                                            : "high_watermark");
         is_within = is_within && end <= range->end;
         *range = (struct range){.start = start, .next = start, .end = end};
     }

@@ -202,3 +202,9 @@ const char *esk_separator(const struct esk_arguments *arguments) {
     const char *text = esk_arguments_text(arguments, "key-separator");
     return text && strcmp(text, "\\t") == 0 ? "\t" : text;
 }
+
+const char *esk_isolation_query(const struct esk_session *session) {
+    bool is_default =
+        strcmp(esk_arguments_text(session->arguments, "isolation"), "read_committed") == 0;
+    return is_default ? "" : "&isolation=read_uncommitted";
+}

@@ -84,6 +84,9 @@ struct esk_slice esk_json_field_text(const struct esk_json_value *object, const 
 struct esk_json_iterator esk_json_field_elements(const struct esk_json_value *object,
                                                  const char *key);
 
+/* What --isolation adds to a query; of a command that has the option. */
+const char *esk_isolation_query(const struct esk_session *session);
+
 /* "/topics/NAME" and more; owned, free(). */
 char *esk_path(const char *before, const char *name, const char *after);
 

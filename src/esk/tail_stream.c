@@ -134,9 +134,10 @@ static int take_lines(struct eski_tailing *tailing, struct eski_tail_stream *str
 }
 
 bool eski_tail_open(struct eski_tailing *tailing, struct eski_tail_stream *stream) {
-    char query[128];
-    snprintf(query, sizeof(query), "/tail?partition=%" PRIu64 "&encoding=%s&offset=%s",
-             stream->partition, tailing->printer->encoding, stream->from);
+    char query[160];
+    snprintf(query, sizeof(query), "/tail?partition=%" PRIu64 "&encoding=%s&offset=%s%s",
+             stream->partition, tailing->printer->encoding, stream->from,
+             esk_isolation_query(tailing->session));
     char *path = esk_path("/topics/", tailing->topic, query);
     const struct esk_session *session = tailing->session;
     esk_http_client_fini(&stream->client);

@@ -202,13 +202,14 @@ static enum esk_err make_lanes(struct job *job, const struct esk_census_topic *t
     job->lanes = esk_alloc(job->lane_count * sizeof *job->lanes);
     for (uint32_t i = 0; i < job->lane_count; i++) {
         const struct esk_partition_figures *figures = &topic->partitions[first + i].figures;
-        job->lanes[i] = (struct eski_lane){.partition = first + i,
-                                           .is_backward = browse->newest_first,
-                                           .is_preferred = (int32_t)(first + i) == preferred,
-                                           .low = figures->start_offset,
-                                           .high = figures->high_watermark,
-                                           .span = first_span(job, figures),
-                                           .reached_ms = ESKI_TIME_UNKNOWN};
+        job->lanes[i] = (struct eski_lane){
+            .partition = first + i,
+            .is_backward = browse->newest_first,
+            .is_preferred = (int32_t)(first + i) == preferred,
+            .low = figures->start_offset,
+            .high = browse->shows_uncommitted ? figures->high_watermark : figures->stable_offset,
+            .span = first_span(job, figures),
+            .reached_ms = ESKI_TIME_UNKNOWN};
         esk_list_init(&job->lanes[i].matches);
     }
     uint64_t place = topic->id * (ESK_TOPIC_PARTITIONS_MAX + 1) + (uint64_t)browse->partition + 1;
@@ -289,7 +290,8 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
     job->browse = browse;
     job->census =
         (struct esk_census){.topic = browse->topic, .spans_cluster = true, .done = counted};
-    job->consume = (struct esk_consume){.topic = browse->topic, .done = consumed};
+    job->consume = (struct esk_consume){
+        .topic = browse->topic, .shows_uncommitted = browse->shows_uncommitted, .done = consumed};
     job->size_at_first = browse->records.size;
     browse->record_count = 0;
     browse->retry_after_s = 0;

@@ -21,6 +21,7 @@ struct esk_browse {
     const struct esk_caller *caller; /* whose quota pays for what is given */
     int32_t partition;               /* -1: all */
     bool newest_first;
+    bool shows_uncommitted; /* as of a consume */
     /* Where to begin, that one included; -1: not given. Records on the other side of the time are
      * left out. An offset beyond a partition's end is its end. */
     int64_t offset;

@@ -188,8 +188,11 @@ enum esk_err eski_lane_sift(struct eski_lane *lane, const struct esk_browse *bro
                             const struct esk_consume *consume, uint32_t wanted,
                             uint64_t *work_bytes, struct esk_error *error) {
     ESK_ASSERT(wanted > 0);
-    struct sieve sieve = {.browse = browse, .wanted = wanted, .from = consume->offset};
     uint64_t span = least(lane->span, eski_lane_unread(lane));
+    /* Not the consume's offset: where it found nothing, that has moved on. */
+    struct sieve sieve = {.browse = browse,
+                          .wanted = wanted,
+                          .from = lane->is_backward ? lane->high - span : lane->low};
     esk_consume_walk_begin(&sieve.walk, consume);
     enum esk_err err = walk_through(lane, &sieve, error);
     *work_bytes += sieve.work_bytes + sieve.walk.inflated.size;

@@ -45,6 +45,7 @@ static void carry_read(struct esk_parcel *parcel, struct esk_ask *ask) {
     ESK_CARRY(parcel, passed->read.bytes_max);
     ESK_CARRY(parcel, passed->read.records_max);
     ESK_CARRY(parcel, passed->read.wait_ms);
+    ESK_CARRY(parcel, passed->read.committed_only);
 }
 
 static void carry_batches(struct esk_parcel *parcel, struct esk_ask *ask) {

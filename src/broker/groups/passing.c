@@ -41,6 +41,8 @@ static void carry_commits(struct esk_parcel *parcel, struct esk_ask *ask) {
     esk_carry_bytes(parcel, &batch->member.instance_id);
     ESK_CARRY(parcel, batch->member.generation);
     ESK_CARRY(parcel, batch->retention_ms);
+    ESK_CARRY(parcel, batch->producer_id);
+    ESK_CARRY(parcel, batch->serial);
     ESK_CARRY(parcel, batch->is_dry_run);
     ESK_CARRY_ARRAY(parcel, batch->items, batch->count);
     for (size_t i = 0; i < batch->count; i++) {

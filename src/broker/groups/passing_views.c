@@ -10,6 +10,7 @@ static void carry_scope(struct esk_parcel *parcel, struct esk_view_scope *scope)
     ESK_CARRY(parcel, scope->members);
     ESK_CARRY(parcel, scope->topics);
     ESK_CARRY(parcel, scope->offsets);
+    ESK_CARRY(parcel, scope->marks_unstable);
     esk_carry_bytes(parcel, &scope->topic);
 }
 

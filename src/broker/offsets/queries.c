@@ -186,6 +186,7 @@ static void carry_finding(struct esk_parcel *parcel, struct esk_ask *ask) {
     ESK_CARRY(parcel, query->leader_epoch);
     ESK_CARRY(parcel, query->start_offset);
     ESK_CARRY(parcel, query->high_watermark);
+    ESK_CARRY(parcel, query->stable_offset);
 }
 
 static void serve_query(struct esk_ask *ask, struct esk_partition *partition) {

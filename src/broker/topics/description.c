@@ -79,6 +79,7 @@ static void end_description(struct esk_survey *survey) {
             .partition = i,
             .start_offset = figures->start_offset,
             .high_watermark = figures->high_watermark,
+            .unstable_count = figures->high_watermark - figures->stable_offset,
             .size_bytes = figures->size_bytes,
             .segments = figures->segments,
         };

@@ -72,6 +72,7 @@ static void carry_figures(struct esk_parcel *parcel, struct esk_ask *ask) {
     struct esk_partition_figures *figures = figures_of(ask);
     ESK_CARRY(parcel, figures->start_offset);
     ESK_CARRY(parcel, figures->high_watermark);
+    ESK_CARRY(parcel, figures->stable_offset);
     ESK_CARRY(parcel, figures->size_bytes);
     ESK_CARRY(parcel, figures->segments);
     ESK_CARRY(parcel, figures->records_in);

@@ -60,7 +60,8 @@ struct esk_partition_view {
     uint32_t partition;
     uint64_t start_offset;
     uint64_t high_watermark;
-    uint64_t size_bytes; /* logical, see product docs */
+    uint64_t unstable_count; /* offsets from the oldest open transaction on */
+    uint64_t size_bytes;     /* logical, see product docs */
     uint32_t segments;
 };
 struct esk_topic_description {

@@ -68,6 +68,7 @@ static void wait_for_records(struct eski_es01_request *request) {
     }
     struct eski_es01_wait *wait = eski_es01_wait_create(request, 1);
     eski_es01_wait_place(wait, 0, consume->topic, consume->partition, consume->offset);
+    wait->places[0].read.shows_uncommitted = consume->shows_uncommitted;
     eski_es01_wait_start(wait, wait_ms, waited);
 }
 
@@ -164,6 +165,8 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t 
     enum esk_err err = opcode == ESK_ES01_FETCH
                            ? esk_es01_fetch_parse(payload, &asked, &wait_ms, &error)
                            : esk_es01_consume_parse(payload, &asked, &error);
+    bool shows_uncommitted = (wait_ms & ESK_ES01_UNCOMMITTED) != 0;
+    wait_ms &= ~ESK_ES01_UNCOMMITTED;
     client->is_ending |= err != ESK_OK; /* a length lied */
     if (err == ESK_OK) {
         err = check(&asked, wait_ms, &error);
@@ -180,6 +183,7 @@ static void begin_consume(struct eski_es01_client *client, uint32_t id, uint8_t 
         .topic = eski_es01_topic(request),
         .partition = asked.partition,
         .offset = asked.offset,
+        .shows_uncommitted = shows_uncommitted,
         .records_max = asked.max_records < limits->fetch_records_max ? asked.max_records
                                                                      : limits->fetch_records_max,
         .bytes_max =

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each partition is asked twice. A read from beyond its end tells the high watermark without
  * touching a file; only where that is the known one does a second read wait there, so all that it
- * can come to hold is a batch that has just been written. */
+ * can come to hold is a batch that has just been written. A known offset beyond the answer may lie
+ * in an open transaction, which one more read tells. */
 #include "server/es01/wait_private.h"
 
 #include "base/assert.h"
@@ -34,6 +35,11 @@ static void on_read(struct esk_consume *read, enum esk_err err) {
     if (err != ESK_OK) {
         wait->err = err;
         wait->request->error = read->error;
+    } else if (read->offset == INT64_MAX && read->high_watermark < place->offset &&
+               place->offset < INT64_MAX) {
+        read->offset = place->offset;
+        esk_broker_consume(wait->request->shard->broker, read);
+        return;
     } else if (was_first && !wait->is_over && read->high_watermark == place->offset) {
         read->offset = place->offset;
         read->wait_ms = wait->wait_ms;

@@ -25,6 +25,7 @@ uint8_t *esk_es01_consume_write(uint8_t *at, const struct esk_es01_consume *cons
 
 /* A fetch is a consume and then wait_ms. */
 #define ESK_ES01_WAIT_BYTES 4
+#define ESK_ES01_UNCOMMITTED 0x80000000u /* added to it: open and aborted transactions too */
 enum esk_err esk_es01_fetch_parse(struct esk_slice payload, struct esk_es01_consume *consume,
                                   uint32_t *wait_ms, struct esk_error *error);
 

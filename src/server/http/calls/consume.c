@@ -24,7 +24,18 @@ static struct esk_request *request_of(struct esk_consume *consume) {
 
 /* --- parameters --- */
 
-enum { PARTITION, OFFSET, TIME, TOPIC, MAX_RECORDS, MAX_BYTES, WAIT_MS, ENCODING, PARAMETER_COUNT };
+enum {
+    PARTITION,
+    OFFSET,
+    TIME,
+    TOPIC,
+    MAX_RECORDS,
+    MAX_BYTES,
+    WAIT_MS,
+    ENCODING,
+    ISOLATION,
+    PARAMETER_COUNT
+};
 
 static uint64_t clamp(int64_t value, uint64_t most) {
     return (uint64_t)value < most ? (uint64_t)value : most;
@@ -48,6 +59,7 @@ static enum esk_err read_parameters(struct esk_request *request,
                        .high = INT64_MAX,
                        .number = ESK_FETCH_BYTES_DEFAULT},
         [WAIT_MS] = {.name = "wait_ms", .high = ESK_FETCH_WAIT_MS_MAX},
+        [ISOLATION] = {.name = "isolation", .is_text = true},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     memcpy(given, parameters, sizeof parameters);
@@ -69,7 +81,7 @@ static enum esk_err read_parameters(struct esk_request *request,
     consume->records_max = (uint32_t)clamp(given[MAX_RECORDS].number, limits->fetch_records_max);
     consume->bytes_max = clamp(given[MAX_BYTES].number, limits->fetch_bytes_max);
     consume->wait_ms = (uint32_t)given[WAIT_MS].number;
-    return ESK_OK;
+    return esk_isolation_read(&given[ISOLATION], &consume->shows_uncommitted, error);
 }
 
 /* --- the read and its answer --- */

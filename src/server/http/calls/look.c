@@ -22,6 +22,7 @@ enum {
     PREVIEW,
     DECODE,
     ENCODING,
+    ISOLATION,
     NEXT,
     COUNT
 };
@@ -58,6 +59,7 @@ enum esk_err eski_look_read(struct esk_request *request, struct eski_look *look,
                      .number = (int64_t)look->preview_bytes},
         [DECODE] = {.name = "decode", .is_text = true},
         [ENCODING] = {.name = "encoding", .is_text = true}, /* consume's word for it */
+        [ISOLATION] = {.name = "isolation", .is_text = true},
         [NEXT] = {.name = "next", .is_text = true},
     };
     enum esk_err err = esk_request_topic(request, error);
@@ -72,6 +74,9 @@ enum esk_err eski_look_read(struct esk_request *request, struct eski_look *look,
     }
     if (err == ESK_OK) {
         err = read_choice(&given[DECODE], "auto", "base64", &look->is_base64, error);
+    }
+    if (err == ESK_OK) {
+        err = esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
     }
     if (err == ESK_OK && given[OFFSET].is_given && given[TIMESTAMP].is_given) {
         err = esk_fail(error, ESK_ERR_INVALID, "give offset or timestamp_ms, not both");

@@ -49,7 +49,7 @@ static struct esk_loop *loop_of(const struct esk_request *request) {
 
 /* --- parameters --- */
 
-enum { PARTITION, OFFSET, TIME, ENCODING, PARAMETER_COUNT };
+enum { PARTITION, OFFSET, TIME, ENCODING, ISOLATION, PARAMETER_COUNT };
 
 /* The header that a browser sends when it comes back: the `id` of the last event that it got. */
 static enum esk_err read_last_event(struct esk_request *request, struct esk_error *error) {
@@ -79,11 +79,15 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
         [PARTITION] = {.name = "partition", .high = INT32_MAX},
         [OFFSET] = {.name = "offset", .high = INT64_MAX},
         [TIME] = {.name = "timestamp_ms", .high = INT64_MAX},
+        [ISOLATION] = {.name = "isolation", .is_text = true},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     enum esk_err err = esk_request_topic(request, error);
     if (err == ESK_OK) {
         err = esk_query_read(request, given, PARAMETER_COUNT, error);
+    }
+    if (err == ESK_OK) {
+        err = esk_isolation_read(&given[ISOLATION], &call->consume.shows_uncommitted, error);
     }
     if (err == ESK_OK) {
         err = eski_from_time_read(&given[OFFSET], &given[TIME], &call->timestamp_ms, error);
@@ -341,6 +345,12 @@ static void found(struct esk_consume *consume, enum esk_err err) {
     esk_consume_fini(consume);
     if (err) {
         fail(request, err, consume);
+        return;
+    }
+    if (!call->is_at_end && call->offset > end && consume->offset == INT64_MAX &&
+        call->offset < INT64_MAX) {
+        consume->offset = call->offset; /* it may lie behind an open transaction's beginning */
+        esk_broker_consume(request->broker, consume);
         return;
     }
     bool is_within = !call->is_at_end && call->offset < end;

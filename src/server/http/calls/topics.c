@@ -224,6 +224,9 @@ static void write_partition(struct esk_json_writer *writer, const struct esk_par
     esk_json_write_uint64(writer, view->start_offset);
     esk_json_write_key(writer, "high_watermark");
     esk_json_write_uint64(writer, view->high_watermark);
+    if (view->unstable_count > 0) {
+        eski_write_number(writer, "stable_offset", view->high_watermark - view->unstable_count);
+    }
     esk_json_write_key(writer, "size_bytes");
     esk_json_write_uint64(writer, view->size_bytes);
     esk_json_write_key(writer, "segments");

@@ -191,3 +191,14 @@ enum esk_err esk_request_keep(struct esk_request *request, struct esk_slice *tex
     *text = esk_slice(copy, text->size);
     return ESK_OK;
 }
+
+enum esk_err esk_isolation_read(const struct esk_query_parameter *given, bool *shows_uncommitted,
+                                struct esk_error *error) {
+    *shows_uncommitted =
+        given->is_given && !esk_slice_equal(given->text, esk_slice_text("read_committed"));
+    if (*shows_uncommitted && !esk_slice_equal(given->text, esk_slice_text("read_uncommitted"))) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "isolation must be read_committed or read_uncommitted");
+    }
+    return ESK_OK;
+}

@@ -28,6 +28,9 @@ struct esk_query_parameter {
 };
 enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parameter *parameters,
                             size_t count, struct esk_error *error);
+/* The parameter `isolation`. */
+enum esk_err esk_isolation_read(const struct esk_query_parameter *given, bool *shows_uncommitted,
+                                struct esk_error *error);
 /* One of them from its text, wherever that stood. */
 enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct esk_slice value,
                                 struct esk_error *error);
