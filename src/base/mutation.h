@@ -36,6 +36,8 @@
     X(NUMBERED_NOT_IN_SNAPSHOT, "a snapshot leaves the windows of Kafka's producers out")          \
     X(REPEAT_WRITTEN_TWICE, "a Kafka producer's batch is judged by what is applied alone")         \
     X(REPEAT_BEFORE_DURABLE, "a repeated batch is answered before its original is durable")        \
+    X(MARKER_TWICE, "a repeated marker ends the next transaction")                                 \
+    X(DECISION_NOT_DURABLE, "a coordinator acts on what is not durable yet")                       \
     X(STABLE_IS_END, "readers see the records of open transactions")                               \
     X(BATCH_BEHIND_MARKER, "a partition takes a batch of a transaction that has ended")            \
     X(OPEN_NOT_IN_SNAPSHOT, "a snapshot leaves open transactions out")                             \

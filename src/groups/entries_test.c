@@ -166,6 +166,10 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check("catalogue.producers_used");
     check("catalogue.producers_forgotten");
     check("offsets.offset_committed");
+    check("offsets.transaction_changed");
+    check("offsets.transaction_forgotten");
+    check("offsets.offsets_staged");
+    check("offsets.offsets_marked");
     check("offsets.topic_dropped");
     check("catalogue.group_owned");
     check("catalogue.group_released");

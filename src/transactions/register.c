@@ -7,7 +7,7 @@
 
 #define ID_BYTES 768 /* beside its text, which is there three times */
 
-size_t esk_transaction_position(const struct esk_transaction *transaction, uint64_t group_id) {
+static size_t count_groups_below(const struct esk_transaction *transaction, uint64_t group_id) {
     size_t low = 0;
     for (size_t high = transaction->group_count; low < high;) {
         size_t middle = low + (high - low) / 2;
@@ -21,7 +21,7 @@ size_t esk_transaction_position(const struct esk_transaction *transaction, uint6
 }
 
 bool esk_transaction_has_group(const struct esk_transaction *transaction, uint64_t group_id) {
-    size_t at = esk_transaction_position(transaction, group_id);
+    size_t at = count_groups_below(transaction, group_id);
     return at < transaction->group_count && transaction->groups[at] == group_id;
 }
 

@@ -47,8 +47,6 @@ struct esk_transaction {
     uint64_t *groups; /* of its partitions, ascending; only while it is open */
     size_t group_count;
 };
-/* How many of its groups are below this one. */
-size_t esk_transaction_position(const struct esk_transaction *transaction, uint64_t group_id);
 bool esk_transaction_has_group(const struct esk_transaction *transaction, uint64_t group_id);
 
 /* All zero: empty. */

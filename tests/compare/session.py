@@ -18,7 +18,7 @@ NAMES = ("Name", "Topic", "TopicName", "ResourceName", "GroupId", "MemberId", "K
 # Of these it only counts whether they have a value.
 VARYING = {"ClusterId", "Port", "LogDir", "TotalBytes", "UsableBytes", "Documentation", "SessionId",
            "ProducerId", "ProducerIdStart", "LogAppendTimeMs", "LastFetchTimestamp",
-           "LastCaughtUpTimestamp"}
+           "LastCaughtUpTimestamp", "TransactionStartTimeMs"}
 WORDS = {"ErrorMessage", "BatchIndexErrorMessage"}
 
 

@@ -58,6 +58,9 @@ def properties(folder, door, controller):
         "log.initial.task.delay.ms": 3600000,  # retention would drop records of a fixed date
         "log.cleaner.dedupe.buffer.size": 4 << 20,
         "offsets.topic.replication.factor": 1,
+        "transaction.state.log.replication.factor": 1,
+        "transaction.state.log.min.isr": 1,
+        "transaction.state.log.num.partitions": 1,
         "offsets.topic.num.partitions": 1,
         "group.initial.rebalance.delay.ms": 0,
     }

@@ -37,9 +37,9 @@ def test_no_id_is_given_twice(broker, client):
     assert len(set(ids)) == len(ids)
 
 
-def test_transactional_ids_and_half_an_identity_are_refused(broker):
+def test_no_time_out_an_empty_id_and_half_an_identity_are_refused(broker):
     kafka = broker.kafka()
-    for fields, code in (({"TransactionalId": "x"}, 53), ({"TransactionalId": ""}, 42),
+    for fields, code in (({"TransactionalId": "x"}, 50), ({"TransactionalId": ""}, 42),
                          ({"ProducerId": 5}, 42)):
         answer = init(kafka, **fields)
         assert (answer["ErrorCode"], answer["ProducerId"]) == (code, -1)

@@ -42,6 +42,7 @@ sim_library(sim_broker "cluster;security;catalogue;transactions;groups;broker"
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
     group_replica.c group_scenario.c
     broker_classic.c
+    transactions_producer.c transactions_reader.c transactions_scenario.c
     broker_clients.c broker_members.c broker_model.c broker_scan.c broker_scenario.c
     broker_numbered.c broker_writers.c)
 target_link_libraries(esk_sim PRIVATE sim_platform sim_broker)
@@ -70,6 +71,8 @@ target_link_libraries(sim_replica_rules PRIVATE sim_partition cmocka)
 add_test(NAME sim.replica_rules COMMAND sim_replica_rules)
 set_tests_properties(sim.replica_rules PROPERTIES TIMEOUT 600 LABELS "sim;further")
 
+add_test(NAME sim.transactions COMMAND esk_sim --scenario transactions --seeds 300)
+set_tests_properties(sim.transactions PROPERTIES TIMEOUT 1800 LABELS sim)
 add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
 add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)
 add_test(NAME sim.seeds COMMAND esk_sim --scenario broker --seeds 2000)

@@ -49,6 +49,7 @@ void sim_run_plan_faults(struct sim_run *run, struct sim_world *world);
 struct esk_log sim_log_of(struct sim_world *world); /* into its trace */
 
 /* The scenarios. */
+void sim_transactions_scenario(struct sim_run *run);
 void sim_journal_scenario(struct sim_run *run);
 void sim_group_scenario(struct sim_run *run);
 void sim_broker_scenario(struct sim_run *run);

@@ -74,12 +74,34 @@ static const enum esk_mutation journal_notices[] = {
 static const enum esk_reached group_reaches[] = {ESK_REACHED_ENTRIES_REPLACED,
                                                  ESK_REACHED_GROUP_GETS_PEERS};
 static const enum esk_mutation group_notices[] = {ESK_GROUP_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_reached transactions_reaches[] = {
+    ESK_REACHED_COMPACTION,
+    ESK_REACHED_RETENTION,
+    ESK_REACHED_REPLAY_REFERENCE,
+    ESK_REACHED_PRODUCERS_SNAPSHOT_USED,
+};
+static const enum esk_mutation transactions_notices[] = {
+    ESK_MUTATION_STABLE_IS_END,
+    ESK_MUTATION_BATCH_BEHIND_MARKER,
+    ESK_MUTATION_OPEN_NOT_IN_SNAPSHOT,
+    ESK_MUTATION_ABORTED_NOT_IN_SNAPSHOT,
+    ESK_MUTATION_ABORTED_COUNTS_AS_NEWEST,
+    ESK_MUTATION_ABORT_MARKER_GOES,
+    ESK_MUTATION_COMPACTION_BEYOND_STABLE,
+    ESK_MUTATION_MARKERS_NOT_RESUMED,
+    ESK_MUTATION_STAGED_NOT_IN_SNAPSHOT,
+    ESK_MUTATION_ABORT_KEEPS_EPOCH,
+    ESK_MUTATION_MARKER_TWICE,
+    ESK_MUTATION_DECISION_NOT_DURABLE,
+};
 static const enum esk_reached broker_reaches[] = {ESK_REACHED_TABLE(ESK_REACHED_NAME)};
 static const enum esk_mutation broker_notices[] = {ESK_MUTATION_TABLE(ESK_MUTATION_NAME)};
 
 #define LIST(array) array, sizeof(array) / sizeof(*array)
 static const struct scenario scenarios[] = {
     {"journal", sim_journal_scenario, LIST(journal_reaches), LIST(journal_notices), true},
+    {"transactions", sim_transactions_scenario, LIST(transactions_reaches),
+     LIST(transactions_notices), false},
     {"group", sim_group_scenario, LIST(group_reaches), LIST(group_notices), false},
     {"broker", sim_broker_scenario, LIST(broker_reaches), LIST(broker_notices), true},
 };

@@ -7,6 +7,7 @@
 //	peerload kafka   -addr A -topic T -parts N -conns C -depth D -batch B -size S -secs N
 //	peerload fetch   -addr A -topic T -parts N -conns C -secs N
 //	peerload probe   -addr A,B,C -topic T -parts N   writes to all partitions until stdin ends
+//	peerload transactions -addr A -topic T -parts N -conns C -batch B -size S -secs N
 //	peerload nats    -addr A -topic T -conns C -size S -secs N
 //
 // kafka sends produce requests that are built once, over plain TCP with many in flight; nats publishes
@@ -31,7 +32,7 @@ func fail(err error) {
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|probe|nats [options]")
+		fmt.Fprintln(os.Stderr, "usage: peerload ready|create|kafka|fetch|transactions|probe|nats [options]")
 		os.Exit(2)
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -58,6 +59,8 @@ func main() {
 		tell(load.fetch())
 	case "probe":
 		tell(load.probe())
+	case "transactions":
+		tell(load.transactions())
 	case "nats":
 		tell(load.nats())
 	default:

@@ -56,15 +56,21 @@ static enum esk_err check_member(const struct plan *plan) {
                : ESK_ERR_UNKNOWN_MEMBER;
 }
 
+/* A producer does not hear of rebalances, and an old one names no member. */
+static enum esk_err check_staging_member(const struct plan *plan) {
+    const struct esk_member_identity *member = &plan->batch->member;
+    bool is_nameless =
+        member->generation < 0 && member->id.size == 0 && member->instance_id.data == NULL;
+    enum esk_err err = is_nameless ? ESK_OK : check_member(plan);
+    return err == ESK_ERR_REBALANCING ? ESK_OK : err;
+}
+
 static enum esk_err check_rule(const struct plan *plan) {
     struct esk_group_request *request = &plan->batch->request;
     enum esk_commit_rule rule = plan->batch->rule;
     bool has_classic = eski_has_classic_members(plan->group);
     if (rule == ESK_COMMIT_FENCED) {
-        const struct esk_member_identity *member = &plan->batch->member;
-        bool is_nameless =
-            member->generation < 0 && member->id.size == 0 && member->instance_id.data == NULL;
-        return plan->batch->serial > 0 && is_nameless ? ESK_OK : check_member(plan);
+        return plan->batch->serial > 0 ? check_staging_member(plan) : check_member(plan);
     }
     if (rule == ESK_COMMIT_PLAIN) {
         return has_classic ? eski_classic_conflict(&request->error) : ESK_OK;

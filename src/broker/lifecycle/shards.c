@@ -4,6 +4,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/shards/ask.h"
+#include "broker/transactions/clerk_private.h"
 
 #include "base/assert.h"
 #include "broker/shards/leaders_private.h"
@@ -27,6 +28,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         eski_memory_start(shard);
         esk_asks_init(shard);
         eski_membership_init(shard);
+        eski_clerks_init(shard);
         esk_catalogue_init(&shard->catalogue, ESK_FIRST_OFFSET_GROUP + options->offset_partitions);
         esk_keys_share(&shard->catalogue.keys, broker->usages);
     }
@@ -48,6 +50,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         }
         free(shard->offsets);
         eski_membership_fini(shard);
+        eski_clerks_fini(shard);
         esk_asks_fini(shard);
         free(shard->tenures);
         esk_metrics_destroy(shard->metrics);

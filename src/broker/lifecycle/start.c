@@ -14,6 +14,7 @@
 #include "broker/shards/ask.h"
 #include "broker/shards/broker_private.h"
 #include "broker/topics/topics_private.h"
+#include "broker/transactions/clerk_private.h"
 
 #include "base/assert.h"
 #include "platform/descriptors.h"
@@ -201,6 +202,7 @@ static void drain_run(struct esk_mail *mail) {
     eski_history_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_membership_stop(shard);
+    eski_clerks_stop(shard);
     esk_tenures_stop(shard);
     esk_asks_stop(shard);
     esk_shard_end_waits(shard->log);

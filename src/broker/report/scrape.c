@@ -6,6 +6,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/visits_private.h"
+#include "broker/transactions/clerk_private.h"
 
 #include "broker/access/refusals.h"
 #include "broker/report/census.h"
@@ -427,6 +428,7 @@ static enum eski_visited gather_groups(struct eski_visits *visits, struct esk_br
             esk_offsets_each(shard->offsets[i], add_group, job);
         }
     }
+    eski_clerks_refresh_metrics(shard);
     eski_membership_each(shard, add_rebalances, job);
     return ESKI_VISIT_DONE;
 }
@@ -490,6 +492,7 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
     static const char *const journal[] = {"journal"};
     static const char *const segments[] = {"segments"};
     shard->metrics = esk_metrics_create(shard->index);
+    eski_clerks_register_metrics(shard);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, NULL,
                     &metrics->received_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, NULL,

@@ -47,7 +47,8 @@ enum esk_err eski_transactions_check(const struct eski_transactions *transaction
  * begins when the first is applied, so behind both. */
 bool eski_transactions_close(struct eski_transactions *transactions, uint64_t producer_id,
                              uint64_t serial) {
-    if (esk_participants_have_ended(&transactions->participants, producer_id, serial)) {
+    if (esk_participants_have_ended(&transactions->participants, producer_id, serial) &&
+        !ESK_MUTATED(MARKER_TWICE)) {
         return false;
     }
     if (serial > closing_serial(transactions, producer_id)) {
@@ -169,7 +170,7 @@ enum esk_err eski_transactions_decode(struct eski_transactions *transactions,
                    range.stable_offset <= range.marker_offset + 1;
         esk_aborted_add(&transactions->aborted, &range);
     }
-    return is_sound && !reader.failed
+    return is_sound && transactions->index > 0 && !reader.failed
                ? ESK_OK
                : esk_fail(error, ESK_ERR_CORRUPT, "its transactions are malformed");
 }

@@ -6,6 +6,7 @@
 
 #include "broker/offsets/queries.h"
 #include "broker/produce/producers.h"
+#include "broker/transactions/transactions.h"
 #include "server/http/fake_broker_testing.h"
 
 static inline void producers_listed(void *context, enum esk_err err) {
@@ -28,6 +29,31 @@ void esk_broker_producer_remove(struct esk_broker_shard *shard,
     answer_later(shard, removal,
                  esk_fail(&removal->error, ESK_ERR_NOT_FOUND, "producer does not exist"),
                  producer_removed);
+}
+
+/* Nor any transactional ids. */
+static inline void transactions_listed(void *context, enum esk_err err) {
+    struct esk_transaction_listing *listing = context;
+    listing->done(listing, err);
+}
+void esk_broker_transaction_list(struct esk_broker_shard *shard,
+                                 struct esk_transaction_listing *listing) {
+    answer_later(shard, listing, ESK_OK, transactions_listed);
+}
+static inline void transacted(void *context, enum esk_err err) {
+    struct esk_ask *ask = context;
+    ask->done(ask, err);
+}
+void esk_broker_transact(struct esk_broker_shard *shard, struct esk_transaction_request *request) {
+    answer_later(shard, &request->ask, ESK_ERR_NOT_FOUND, transacted);
+}
+struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *shard,
+                                                            const struct esk_transaction *state,
+                                                            struct esk_arena *arena) {
+    (void)shard;
+    (void)state;
+    (void)arena;
+    return (struct esk_transaction_topics){0};
 }
 
 /* Offsets by time and trims have scenarios: here no partition is found. */

@@ -7,6 +7,7 @@
 #include "server/kafka/offsets/handlers.h"
 #include "server/kafka/records/handlers.h"
 #include "server/kafka/topics/handlers.h"
+#include "server/kafka/transactions/handlers.h"
 
 const struct esk_kafka_api esk_kafka_apis[] = {
     {"ApiVersions", 0, 5, ESK_KAFKA_ANYONE, esk_kafka_api_versions},
@@ -47,6 +48,15 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     /* records */
     {"Produce", 0, 13, ESK_KAFKA_KEY, esk_kafka_produce},
     {"Fetch", 0, 18, ESK_KAFKA_KEY, esk_kafka_fetch},
+
+    /* transactions */
+    {"AddPartitionsToTxn", 0, 3, ESK_KAFKA_KEY, esk_kafka_add_partitions_to_txn},
+    {"AddOffsetsToTxn", 0, 4, ESK_KAFKA_KEY, esk_kafka_add_offsets_to_txn},
+    {"TxnOffsetCommit", 0, 6, ESK_KAFKA_KEY, esk_kafka_txn_offset_commit},
+    {"EndTxn", 0, 5, ESK_KAFKA_KEY, esk_kafka_end_txn},
+    {"DescribeTransactions", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_transactions},
+    {"ListTransactions", 0, 1, ESK_KAFKA_KEY, esk_kafka_list_transactions},
+    {"WriteTxnMarkers", 0, 2, ESK_KAFKA_KEY, esk_kafka_write_txn_markers},
 
     /* topics */
     {"Metadata", 0, 13, ESK_KAFKA_KEY, esk_kafka_metadata},

@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* OffsetCommit and OffsetDelete: the response is laid out first, with the refusals that need no
- * coordinator; the other partitions become one batch, whose outcome fills their codes in. */
+/* OffsetCommit, TxnOffsetCommit and OffsetDelete: the response is laid out first, with the refusals
+ * that need no coordinator; the other partitions become one batch, whose outcome fills their codes
+ * in. */
 #include "broker/groups/commit_batch.h"
 #include "server/kafka/groups/terms_private.h"
+#include "server/kafka/transactions/asking.h"
 
 #define UNKNOWN_GROUP_VERSION 9 /* of OffsetCommit; before, that is a wrong generation */
+/* Of TxnOffsetCommit: */
+#define STAGED_ABORTABLE_VERSION 4
+#define STAGED_ENLISTING_VERSION 5 /* KIP-890: no AddOffsetsToTxn came before */
+#define STAGED_IDS_VERSION 6       /* topic ids, and the codes of served groups */
 
 struct commit_call {
     struct esk_kafka_call *call;
@@ -12,6 +18,7 @@ struct commit_call {
     int16_t **codes; /* by item: its place in the response */
     union {
         struct esk_kafka_offset_commit_response commit;
+        struct esk_kafka_txn_offset_commit_response staged;
         struct esk_kafka_offset_delete_response removal;
     } response;
 };
@@ -66,7 +73,9 @@ add_commits(struct commit_call *own,
     topic->topic_id = asked->topic_id;
     topic->partitions.count = asked->partitions.count;
     topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
-    int16_t code = eski_kafka_commit_topic(own->call, &asked->topic_id, &topic->name);
+    int16_t code = eski_kafka_commit_topic(
+        own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &asked->topic_id : NULL,
+        &topic->name);
     for (int32_t p = 0; p < asked->partitions.count; p++) {
         const struct esk_kafka_offset_commit_request_offset_commit_request_partition *commit =
             &asked->partitions.items[p];
@@ -104,6 +113,91 @@ void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     own->batch.retention_ms =
         request->retention_time_ms > 0 ? request->retention_time_ms : ESK_COMMIT_EXPIRES;
     esk_broker_commit_batch(call->broker, &own->batch);
+}
+
+/* --- TxnOffsetCommit --- */
+
+static void on_staged(struct esk_group_request *request, enum esk_err err) {
+    struct commit_call *own = ESK_CONTAINER(request, struct commit_call, batch.request);
+    int16_t code = eski_kafka_group_code(own->call, err, &request->error);
+    if (own->call->version < STAGED_IDS_VERSION &&
+        (code == ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND || code == ESK_KAFKA_ERR_STALE_MEMBER_EPOCH)) {
+        code = ESK_KAFKA_ERR_ILLEGAL_GENERATION;
+    }
+    fill_codes(own, code);
+    esk_kafka_answer(own->call, &own->response.staged);
+}
+
+static void on_staging_ticket(struct esk_kafka_call *call,
+                              const struct esk_transaction_request *result, int16_t code) {
+    struct commit_call *own = call->state;
+    if (code != ESK_KAFKA_ERR_NONE) {
+        fill_codes(own, esk_kafka_ticket_code(code, call->version >= STAGED_ABORTABLE_VERSION,
+                                              ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE));
+        esk_kafka_answer(call, &own->response.staged);
+        return;
+    }
+    own->batch.producer_id = (uint64_t)result->producer.id;
+    own->batch.serial = result->serial;
+    esk_broker_commit_batch(call->broker, &own->batch);
+}
+
+static void
+add_staged(struct commit_call *own,
+           const struct esk_kafka_txn_offset_commit_request_txn_offset_commit_request_topic *asked,
+           struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_topic *topic) {
+    struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_partition *partitions;
+    topic->name = asked->name;
+    topic->topic_id = asked->topic_id;
+    topic->partitions.count = asked->partitions.count;
+    topic->partitions.items = ESK_KAFKA_NEW(own->call, partitions, asked->partitions.count);
+    int16_t code = eski_kafka_commit_topic(
+        own->call, own->call->version >= STAGED_IDS_VERSION ? &asked->topic_id : NULL,
+        &topic->name);
+    for (int32_t p = 0; p < asked->partitions.count; p++) {
+        const struct esk_kafka_txn_offset_commit_request_txn_offset_commit_request_partition
+            *commit = &asked->partitions.items[p];
+        const struct esk_commit_item item = {
+            .topic = topic->name,
+            .partition = (uint32_t)commit->partition_index,
+            .leader_epoch = commit->committed_leader_epoch,
+            .offset =
+                commit->committed_offset < 0 ? ESK_NO_COMMIT : (uint64_t)commit->committed_offset,
+            .metadata = commit->committed_metadata,
+        };
+        partitions[p].partition_index = commit->partition_index;
+        partitions[p].error_code = code;
+        add_item(own, item, &partitions[p].error_code);
+    }
+}
+
+void esk_kafka_txn_offset_commit(struct esk_kafka_call *call) {
+    const struct esk_kafka_txn_offset_commit_request *request = call->request;
+    size_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        count += (size_t)request->topics.items[t].partitions.count;
+    }
+    struct commit_call *own = call->state = create(call, count);
+    struct esk_kafka_txn_offset_commit_response_txn_offset_commit_response_topic *topics;
+    own->response.staged.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
+    own->response.staged.topics.count = request->topics.count;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        add_staged(own, &request->topics.items[t], &topics[t]);
+    }
+    own->batch.request = eski_kafka_group_request(call, request->group_id, on_staged);
+    own->batch.rule = ESK_COMMIT_FENCED;
+    own->batch.member = (struct esk_member_identity){request->member_id, request->group_instance_id,
+                                                     request->generation_id_or_member_epoch};
+    own->batch.retention_ms = ESK_COMMIT_EXPIRES;
+    const struct esk_transaction_wish wish = {
+        .act = call->version >= STAGED_ENLISTING_VERSION ? ESK_TRANSACTION_ENLIST
+                                                         : ESK_TRANSACTION_VERIFY,
+        .producer = {request->producer_id, request->producer_epoch},
+        .groups = esk_kafka_alloc(call, 1, sizeof(uint64_t)),
+        .group_count = 1,
+    };
+    wish.groups[0] = esk_broker_coordinating_group(call->broker, request->group_id);
+    esk_kafka_transact(call, request->transactional_id, wish, on_staging_ticket);
 }
 
 /* --- OffsetDelete --- */

@@ -14,13 +14,10 @@ find(struct esk_kafka_call *call, int8_t type, struct esk_slice key) {
     const struct esk_kafka_node *node =
         esk_kafka_node(call->state, esk_broker_coordinator(call->broker, key));
     const struct esk_group_request request = eski_kafka_group_request(call, key, NULL);
-    if (type == KEY_TRANSACTION) {
-        found.error_code = ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        found.error_message = esk_slice_text("this broker has no transactions");
-    } else if (type != KEY_GROUP) {
+    if (type != KEY_GROUP && type != KEY_TRANSACTION) {
         found.error_code = esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
-        found.error_message = esk_slice_text("this broker coordinates consumer groups only");
-    } else if (esk_broker_group_is_foreign(call->broker, &request)) {
+        found.error_message = esk_slice_text("this broker coordinates groups and transactions");
+    } else if (type == KEY_GROUP && esk_broker_group_is_foreign(call->broker, &request)) {
         found.error_code = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, NULL);
         found.error_message = esk_slice_text("the group belongs to another key");
     } else if (node == NULL) {

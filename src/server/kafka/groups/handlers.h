@@ -14,6 +14,7 @@ void esk_kafka_leave_group(struct esk_kafka_call *call);
 
 void esk_kafka_offset_commit(struct esk_kafka_call *call);
 void esk_kafka_offset_delete(struct esk_kafka_call *call);
+void esk_kafka_txn_offset_commit(struct esk_kafka_call *call);
 void esk_kafka_offset_fetch(struct esk_kafka_call *call);
 
 void esk_kafka_describe_groups(struct esk_kafka_call *call);

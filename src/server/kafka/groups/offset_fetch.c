@@ -57,7 +57,9 @@ static void show_asked(struct fetch_call *own, const asked_group *asked, found_g
         ESK_KAFKA_NEW(own->call, partitions, topic->partition_indexes.count);
         topics[t] = (found_topic){topic->name, topic->topic_id,
                                   .partitions = {partitions, topic->partition_indexes.count}};
-        int16_t code = eski_kafka_commit_topic(own->call, &topic->topic_id, &topics[t].name);
+        int16_t code = eski_kafka_commit_topic(
+            own->call, own->call->version >= ESKI_TOPIC_IDS_VERSION ? &topic->topic_id : NULL,
+            &topics[t].name);
         for (int32_t p = 0; p < topic->partition_indexes.count; p++) {
             int32_t index = topic->partition_indexes.items[p];
             if (own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX) {

@@ -46,7 +46,7 @@ int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
 
 int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_kafka_uuid *id,
                                 struct esk_slice *name) {
-    if (call->version >= ESKI_TOPIC_IDS_VERSION) {
+    if (id != NULL) {
         struct esk_topic_view topic;
         if (!esk_broker_topic_find_uuid(call->broker, id->bytes, &topic)) {
             return ESK_KAFKA_ERR_UNKNOWN_TOPIC_ID;

@@ -3,6 +3,7 @@
 #include "server/kafka/offsets/handlers.h"
 
 #include "broker/produce/producer_ids.h"
+#include "server/kafka/transactions/handlers.h"
 
 struct ids_call {
     struct esk_producer_ids ids;
@@ -56,16 +57,16 @@ static bool may_write_somewhere(const struct esk_caller *caller) {
 void esk_kafka_init_producer_id(struct esk_kafka_call *call) {
     const struct esk_kafka_init_producer_id_request *request = call->request;
     bool is_transactional = request->transactional_id.data != NULL;
-    if (request->transactional_id.size > 0) {
-        refuse_init(call, ESK_ERR_INVALID, ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-                    "there are no transactions");
-    } else if (!may_write_somewhere(call->caller)) {
-        refuse_init(call, ESK_ERR_FORBIDDEN, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED,
+    if (!may_write_somewhere(call->caller)) {
+        refuse_init(call, ESK_ERR_FORBIDDEN,
+                    is_transactional ? ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                                     : ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED,
                     "this key may write to no topic");
-    } else if (is_transactional ||
-               (request->producer_id == -1) != (request->producer_epoch == -1)) {
+    } else if ((request->producer_id == -1) != (request->producer_epoch == -1)) {
         refuse_init(call, ESK_ERR_INVALID, ESK_KAFKA_ERR_INVALID_REQUEST,
-                    "an empty transactional id, or one of producer id and epoch alone");
+                    "one of producer id and epoch alone");
+    } else if (is_transactional) {
+        esk_kafka_init_transactions(call);
     } else {
         take_ids(call, false, id_taken);
     }

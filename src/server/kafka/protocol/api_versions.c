@@ -7,6 +7,30 @@
 
 #include <ctype.h>
 
+/* KIP-584. Clients choose their protocols by these; none can be changed. */
+static const struct {
+    const char *name;
+    int16_t level;
+} features[] = {
+    {"transaction.version", 2},
+};
+#define FEATURE_COUNT ((int32_t)(sizeof(features) / sizeof(features[0])))
+
+static void list_features(struct esk_kafka_call *call,
+                          struct esk_kafka_api_versions_response *response) {
+    struct esk_kafka_api_versions_response_supported_feature_key *supported;
+    struct esk_kafka_api_versions_response_finalized_feature_key *finalized;
+    response->supported_features.items = ESK_KAFKA_NEW(call, supported, FEATURE_COUNT);
+    response->finalized_features.items = ESK_KAFKA_NEW(call, finalized, FEATURE_COUNT);
+    response->supported_features.count = response->finalized_features.count = FEATURE_COUNT;
+    response->finalized_features_epoch = 1;
+    for (int32_t i = 0; i < FEATURE_COUNT; i++) {
+        supported[i].name = finalized[i].name = esk_slice_text(features[i].name);
+        supported[i].min_version = supported[i].max_version = features[i].level;
+        finalized[i].min_version_level = finalized[i].max_version_level = features[i].level;
+    }
+}
+
 /* KIP-511: letters and digits, and between them also '-' and '.'. */
 static bool is_software_name(struct esk_slice name) {
     for (size_t i = 0; i < name.size; i++) {
@@ -58,6 +82,9 @@ void esk_kafka_api_versions(struct esk_kafka_call *call) {
             keys[response.api_keys.count++] = (struct esk_kafka_api_versions_response_api_version){
                 key, api->version_min, api->version_max, NULL};
         }
+    }
+    if (response.error_code == ESK_KAFKA_ERR_NONE && call->version >= 3) {
+        list_features(call, &response);
     }
     esk_kafka_answer(call, &response);
 }

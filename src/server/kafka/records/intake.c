@@ -74,9 +74,6 @@ static bool check_head(struct eski_intake *intake, struct candidate *batch) {
     if (fault_of_head(header) != NULL) {
         return reject(intake, ESK_KAFKA_ERR_INVALID_RECORD, fault_of_head(header));
     }
-    if (header->attributes & ESK_BATCH_TRANSACTIONAL) {
-        return reject(intake, ESK_KAFKA_ERR_INVALID_TXN_STATE, "transactions are not served");
-    }
     if (header->attributes & ESK_BATCH_LOG_APPEND_TIME) {
         return reject(intake, ESK_KAFKA_ERR_INVALID_TIMESTAMP, "only the broker sets append times");
     }

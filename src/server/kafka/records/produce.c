@@ -2,7 +2,8 @@
 /* Produce: each partition is checked and written on its own, and all are answered together.
  *
  * The connection's next request begins when this one's batches are on their way, so batches reach a
- * partition in the order of their arrival, also when the helper had to check some. */
+ * partition in the order of their arrival, also when the helper had to check some, or a
+ * coordinator to give the tickets for those of a transaction. */
 #include "server/kafka/records/handlers.h"
 
 #include "broker/access/quotas.h"
@@ -11,9 +12,12 @@
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/records/intake_private.h"
 #include "server/kafka/records/topic_private.h"
+#include "server/kafka/transactions/asking.h"
 
 #define LOOP_EFFORT (1280 * 1024)       /* a usual request at its largest: about 0.2 ms */
 #define INFLATED_BYTES_MAX (512u << 20) /* of a request: a second or two of the helper */
+#define ABORTABLE_VERSION 11
+#define ENLISTING_VERSION 12 /* KIP-890: no AddPartitionsToTxn came before */
 
 #define LEADER_VERSION 10 /* answers name a new leader */
 
@@ -29,6 +33,7 @@ struct produce {
     bool has_failure;
     struct part *parts; /* those that have a partition to go to */
     struct part **end;
+    size_t part_count;
     struct part *unchecked;
     uint64_t received_bytes;
     uint64_t stored_bytes; /* more than that where the topic's codec packs less */
@@ -75,9 +80,6 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
 
 static void append_parts(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
-    if (produce->stored_bytes > produce->received_bytes) {
-        esk_kafka_charge(call, produce->stored_bytes - produce->received_bytes);
-    }
     for (struct part *part = produce->parts; part != NULL; part = part->next) {
         if (part->intake.batch == NULL) {
             produce->has_failure = true;
@@ -94,6 +96,88 @@ static void append_parts(struct esk_kafka_call *call) {
         answer_produce(call);
     }
 }
+
+/* --- batches of a transaction --- */
+
+static bool needs_ticket(const struct part *part) {
+    const struct esk_block *batch = part->intake.batch;
+    return batch != NULL &&
+           (esk_load_u16(batch->data + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_TRANSACTIONAL);
+}
+
+static void refuse_part(struct part *part, int16_t code, const char *text) {
+    esk_block_release(part->intake.batch);
+    part->intake.batch = NULL;
+    part->intake.result->error_code = code;
+    part->intake.result->error_message = esk_slice_text(text);
+    part->intake.result->log_append_time_ms = -1;
+}
+
+static void on_tickets(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+                       int16_t code) {
+    struct produce *produce = call->state;
+    bool has_own_epoch = call->version >= ENLISTING_VERSION;
+    code = esk_kafka_ticket_code(code, call->version >= ABORTABLE_VERSION,
+                                 ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS);
+    if (code == ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS && !has_own_epoch) {
+        /* A partition that does not know the producer would take the next batch for its first. */
+        esk_kafka_close_behind(call, "the coordinator of a transaction is not available");
+    }
+    for (struct part *part = produce->parts; part != NULL; part = part->next) {
+        if (needs_ticket(part) && code == ESK_KAFKA_ERR_NONE) {
+            part->append.ticket = (struct esk_ticket){result->serial, has_own_epoch};
+        } else if (needs_ticket(part)) {
+            refuse_part(part, code, result->ask.error.text);
+        }
+    }
+    append_parts(call);
+}
+
+static void wish_ticket(struct part *part, struct esk_transaction_wish *wish) {
+    const struct esk_kafka_produce_request *request = part->intake.call->request;
+    const uint8_t *head = part->intake.batch->data;
+    const struct esk_incarnation producer = {
+        (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID),
+        (int16_t)esk_load_u16(head + ESK_BATCH_AT_PRODUCER_EPOCH)};
+    if (request->transactional_id.data == NULL) {
+        refuse_part(part, ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                    "a batch of a transaction needs a transactional id");
+    } else if (wish->group_count > 0 &&
+               (producer.id != wish->producer.id || producer.epoch != wish->producer.epoch)) {
+        refuse_part(part, ESK_KAFKA_ERR_INVALID_PRODUCER_ID_MAPPING,
+                    "the batches of a transaction must have one producer id and epoch");
+    } else {
+        wish->producer = producer;
+        wish->groups[wish->group_count++] = part->append.group_id;
+    }
+}
+
+static void admit_parts(struct esk_kafka_call *call) {
+    const struct esk_kafka_produce_request *request = call->request;
+    struct produce *produce = call->state;
+    struct esk_transaction_wish wish = {.act = call->version >= ENLISTING_VERSION
+                                                   ? ESK_TRANSACTION_ENLIST
+                                                   : ESK_TRANSACTION_VERIFY};
+    if (produce->stored_bytes > produce->received_bytes) {
+        esk_kafka_charge(call, produce->stored_bytes - produce->received_bytes);
+    }
+    for (struct part *part = produce->parts; part != NULL; part = part->next) {
+        if (!needs_ticket(part)) {
+            continue;
+        }
+        if (wish.groups == NULL) {
+            ESK_KAFKA_NEW(call, wish.groups, produce->part_count);
+        }
+        wish_ticket(part, &wish);
+    }
+    if (wish.group_count == 0) {
+        append_parts(call);
+    } else {
+        esk_kafka_transact(call, request->transactional_id, wish, on_tickets);
+    }
+}
+
+/* --- the request --- */
 
 /* false: the effort is spent before the last. */
 static bool check_parts(struct produce *produce, size_t *effort) {
@@ -129,6 +213,7 @@ static int16_t add_part(const struct eski_intake *intake, const struct esk_topic
     part->intake = *intake;
     part->append.group_id = esk_partition_group(&topic->groups, partition);
     *produce->end = part;
+    produce->part_count++;
     produce->end = &part->next;
     return ESK_KAFKA_ERR_NONE;
 }
@@ -185,8 +270,8 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     size_t effort = LOOP_EFFORT;
     produce->unchecked = produce->parts;
     if (check_parts(produce, &effort)) {
-        append_parts(call);
+        admit_parts(call);
     } else {
-        esk_kafka_defer(call, check_on_helper, append_parts);
+        esk_kafka_defer(call, check_on_helper, admit_parts);
     }
 }

@@ -47,6 +47,8 @@ static void add_node(struct config_list *list) {
 
 static void add_groups(struct config_list *list) {
     const struct esk_broker_options *options = esk_broker_shard_options(list->call->broker);
+    add_number(list, "transaction.max.timeout.ms", ESKI_CONFIG_INT,
+               options->transaction_timeout_ms_max, "--max-transaction-timeout");
     add_number(list, "group.initial.rebalance.delay.ms", ESKI_CONFIG_INT,
                options->group_initial_delay_ms, "--group-initial-delay");
     add_number(list, "group.min.session.timeout.ms", ESKI_CONFIG_INT,

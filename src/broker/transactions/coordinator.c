@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A request's way to its clerk, and the clerks' coming and going with tenures. */
+#include "broker/transactions/clerk_private.h"
+
+#include "base/mutation.h"
+#include "broker/shards/tenure.h"
+
+#include <stdlib.h>
+
+static void carry_wish(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_transaction_request *request = (struct esk_transaction_request *)ask;
+    struct esk_transaction_wish *wish = &request->wish;
+    esk_carry_bytes(parcel, &request->id);
+    ESK_CARRY(parcel, wish->act);
+    ESK_CARRY(parcel, wish->owner);
+    ESK_CARRY(parcel, wish->admin);
+    ESK_CARRY(parcel, wish->producer.id);
+    ESK_CARRY(parcel, wish->producer.epoch);
+    ESK_CARRY(parcel, wish->raises_epoch);
+    ESK_CARRY(parcel, wish->timeout_ms);
+    ESK_CARRY_ARRAY(parcel, wish->groups, wish->group_count);
+    for (size_t i = 0; i < wish->group_count; i++) {
+        ESK_CARRY(parcel, wish->groups[i]);
+    }
+    esk_parcel_require(parcel, wish->act < ESK_TRANSACTION_ACTS);
+}
+
+static void carry_result(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_transaction_request *request = (struct esk_transaction_request *)ask;
+    ESK_CARRY(parcel, request->producer.id);
+    ESK_CARRY(parcel, request->producer.epoch);
+    ESK_CARRY(parcel, request->serial);
+}
+
+static enum esk_err check_request(struct esk_transaction_request *request) {
+    struct esk_ask *ask = &request->ask;
+    uint64_t most_ms = ask->server->broker->options.transaction_timeout_ms_max;
+    if (ask->group_id != esk_broker_coordinating_group(ask->server, request->id)) {
+        return esk_fail(&ask->error, ESK_ERR_INTERNAL, "the id belongs to another coordinator");
+    }
+    enum esk_err err = esk_transactional_id_check(request->id, &ask->error);
+    if (err == ESK_OK && request->wish.act == ESK_TRANSACTION_INIT &&
+        (request->wish.timeout_ms == 0 || request->wish.timeout_ms > most_ms)) {
+        return ESK_ERR_TRANSACTION_TIMEOUT;
+    }
+    return err;
+}
+
+static void queue_request(struct esk_ask *ask, struct esk_partition *partition) {
+    struct esk_transaction_request *request = (struct esk_transaction_request *)ask;
+    enum esk_err err = partition == NULL ? ESK_ERR_INTERNAL : check_request(request);
+    if (err != ESK_OK) {
+        esk_ask_return(ask, err);
+        return;
+    }
+    struct eski_clerk *clerk = eski_clerk_obtain(
+        ask->server, (uint32_t)(ask->group_id - ESK_FIRST_OFFSET_GROUP), request->id);
+    request->is_granted = false;
+    esk_list_append(&clerk->line, &request->link);
+    eski_clerk_tend(clerk);
+}
+
+/* Not repeatable: a second abort, late, could meet the producer's next transaction. */
+static const struct esk_ask_kind request_kind = {
+    .number = ESK_ASK_TRANSACTIONS,
+    .size = sizeof(struct esk_transaction_request),
+    .question = carry_wish,
+    .answer = carry_result,
+    .serve = queue_request,
+};
+
+void esk_broker_transact(struct esk_broker_shard *shard, struct esk_transaction_request *request) {
+    request->ask = (struct esk_ask){
+        .kind = &request_kind,
+        .group_id = esk_broker_coordinating_group(shard, request->id),
+        .wait_ms = ESK_ASK_PATIENCE_MS, /* of its markers */
+        .done = request->ask.done,
+    };
+    esk_broker_ask(shard, &request->ask);
+}
+
+/* --- life --- */
+
+static void appoint_clerks(struct esk_broker_shard *shard, uint32_t partition) {
+    size_t position = 0;
+    struct esk_slice id;
+    void *value;
+    while (esk_map_next(&shard->offsets[partition]->transactions.by_id, &position, &id, &value)) {
+        const struct esk_transaction *state = value;
+        struct eski_clerk *clerk = eski_clerk_obtain(shard, partition, id);
+        if (ESK_MUTATED(MARKERS_NOT_RESUMED) && esk_transaction_is_ending(state->phase)) {
+            clerk->marked_serial = state->serial;
+        }
+        eski_clerk_tend(clerk);
+    }
+}
+
+static bool dismiss_clerks(struct esk_broker_shard *shard, uint32_t partition) {
+    struct eski_clerk **clerks =
+        esk_alloc(shard->clerks->by_id.count * sizeof(struct eski_clerk *));
+    size_t count = 0;
+    size_t position = 0;
+    void *clerk;
+    bool is_busy = false;
+    while (esk_map_next(&shard->clerks->by_id, &position, NULL, &clerk)) {
+        clerks[count] = clerk;
+        count += clerks[count]->partition == partition;
+    }
+    for (size_t i = 0; i < count; i++) {
+        is_busy |= clerks[i]->is_busy;
+        eski_clerk_tend(clerks[i]);
+    }
+    free(clerks);
+    return !is_busy;
+}
+
+void eski_clerks_init(struct esk_broker_shard *shard) {
+    static const struct esk_tenant tenant = {appoint_clerks, dismiss_clerks};
+    shard->clerks = esk_alloc_zeroed(1, sizeof(*shard->clerks));
+    esk_map_init(&shard->clerks->by_id);
+    esk_tenant_register(shard->broker, &tenant);
+    esk_ask_register(shard->broker, &request_kind);
+    esk_ask_register(shard->broker, &eski_marker_kind);
+    esk_ask_register(shard->broker, &eski_transaction_listing_kind);
+}
+
+void eski_clerks_stop(struct esk_broker_shard *shard) {
+    size_t position = 0;
+    void *clerk;
+    while (!shard->clerks->is_stopped &&
+           esk_map_next(&shard->clerks->by_id, &position, NULL, &clerk)) {
+        esk_timer_stop(shard->loop, &((struct eski_clerk *)clerk)->timer);
+    }
+    shard->clerks->is_stopped = true;
+}
+
+void eski_clerks_fini(struct esk_broker_shard *shard) {
+    size_t position = 0;
+    void *clerk;
+    while (esk_map_next(&shard->clerks->by_id, &position, NULL, &clerk)) {
+        free(clerk);
+    }
+    esk_map_fini(&shard->clerks->by_id);
+    free(shard->clerks);
+}

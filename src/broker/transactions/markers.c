@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Markers on their way: a round sends one to each partition of a transaction, also when some fail,
+ * so that only the readers of those have to wait. */
+#include "broker/transactions/clerk_private.h"
+
+#include "broker/shards/tenure.h"
+#include "model/limits.h"
+#include "partition/transactions.h"
+
+#include <stdlib.h>
+
+/* --- one marker --- */
+
+static void carry_marker(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_marker_request *request = (struct esk_marker_request *)ask;
+    struct esk_marker *marker = &request->marker;
+    ESK_CARRY(parcel, marker->producer_id);
+    ESK_CARRY(parcel, marker->serial);
+    ESK_CARRY(parcel, marker->epoch);
+    ESK_CARRY(parcel, marker->commits);
+    ESK_CARRY(parcel, request->is_for_orphan);
+    esk_parcel_require(parcel, marker->serial > 0 || request->is_for_orphan);
+}
+
+static void on_marker_written(struct esk_submit *submit, enum esk_err err) {
+    esk_ask_return(&ESK_CONTAINER(submit, struct esk_marker_request, submit)->ask, err);
+}
+
+static void mark_offsets(struct esk_marker_request *request, uint32_t partition) {
+    struct esk_broker_shard *shard = request->ask.server;
+    request->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = true,
+        .block = esk_staged_marker_payload(&request->marker, esk_tenure_time_ms(shard, partition)),
+        .done = on_marker_written,
+    };
+    esk_tenure_submit(shard, partition, &request->submit);
+}
+
+static void mark_records(struct esk_marker_request *request, struct esk_partition *partition) {
+    struct esk_marker marker = request->marker;
+    if (request->is_for_orphan) {
+        const struct esk_participant *open =
+            esk_participants_find_open(esk_partition_participants(partition), marker.producer_id);
+        if (open == NULL || open->serial > marker.serial) {
+            esk_ask_return(&request->ask, ESK_OK);
+            return;
+        }
+        marker.serial = open->serial;
+    }
+    request->submit.done = on_marker_written;
+    esk_partition_mark(partition, &marker, &request->submit);
+}
+
+static void write_marker(struct esk_ask *ask, struct esk_partition *partition) {
+    struct esk_marker_request *request = (struct esk_marker_request *)ask;
+    uint64_t offset_partition = ask->group_id - ESK_FIRST_OFFSET_GROUP;
+    if (partition == NULL || ask->group_id == ESK_CATALOGUE_GROUP ||
+        request->marker.producer_id > INT64_MAX) {
+        esk_ask_return(ask, ESK_ERR_INVALID);
+    } else if (offset_partition < ask->server->broker->options.offset_partitions) {
+        mark_offsets(request, (uint32_t)offset_partition);
+    } else {
+        mark_records(request, partition);
+    }
+}
+
+const struct esk_ask_kind eski_marker_kind = {
+    .number = ESK_ASK_TRANSACTIONS + 1,
+    .size = sizeof(struct esk_marker_request),
+    .is_repeatable = true,
+    .question = carry_marker,
+    .serve = write_marker,
+};
+
+void esk_broker_mark(struct esk_broker_shard *shard, struct esk_marker_request *request) {
+    request->ask = (struct esk_ask){
+        .kind = &eski_marker_kind, .group_id = request->ask.group_id, .done = request->ask.done};
+    esk_broker_ask(shard, &request->ask);
+}
+
+/* --- a round --- */
+
+struct marking {
+    struct esk_ask_round round;
+    struct eski_clerk *clerk;
+    void (*done)(struct eski_clerk *clerk, uint64_t serial, enum esk_err err);
+    struct esk_marker marker;
+    enum esk_err err;
+    uint64_t groups[];
+};
+
+/* A new coordinator's catalogue may be behind the one by which the partition was enlisted. */
+static bool is_deleted_for_sure(const struct esk_broker_shard *shard, uint64_t group_id) {
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&shard->catalogue.by_name, &position, NULL, &value)) {
+        const struct esk_topic_groups *groups = &((const struct esk_topic *)value)->groups;
+        if (group_id - groups->first < groups->first_count ||
+            (groups->added != 0 && group_id - groups->added < ESK_TOPIC_PARTITIONS_MAX)) {
+            return false;
+        }
+    }
+    return group_id >= ESK_FIRST_OFFSET_GROUP + shard->broker->options.offset_partitions &&
+           group_id < shard->catalogue.next_group;
+}
+
+static bool address_marker(struct esk_ask_round *round, size_t index, struct esk_ask *ask) {
+    const struct marking *marking = (struct marking *)round;
+    ask->group_id = marking->groups[index];
+    ((struct esk_marker_request *)ask)->marker = marking->marker;
+    return true;
+}
+
+static void note_marker(struct esk_ask_round *round, size_t index, struct esk_ask *ask,
+                        enum esk_err err) {
+    (void)index;
+    if (err != ESK_OK &&
+        !(err == ESK_ERR_NOT_FOUND && is_deleted_for_sure(round->home, ask->group_id))) {
+        ((struct marking *)round)->err = err;
+    }
+}
+
+static void end_marking(struct esk_ask_round *round) {
+    struct marking *marking = (struct marking *)round;
+    marking->done(marking->clerk, marking->marker.serial, marking->err);
+    free(marking);
+}
+
+void eski_markers_send(struct eski_clerk *clerk, const struct esk_transaction *state,
+                       void (*done)(struct eski_clerk *clerk, uint64_t serial, enum esk_err err)) {
+    ESK_ASSERT(esk_transaction_is_ending(state->phase));
+    ESK_ASSERT(state->group_count > 0);
+    size_t bytes = state->group_count * sizeof(uint64_t);
+    struct marking *marking = esk_alloc(sizeof(*marking) + bytes);
+    *marking = (struct marking){
+        .round = {.kind = &eski_marker_kind,
+                  .count = state->group_count,
+                  .prepare = address_marker,
+                  .collect = note_marker,
+                  .done = end_marking},
+        .clerk = clerk,
+        .done = done,
+        .marker = {(uint64_t)state->marked.id, state->serial, state->marked.epoch,
+                   state->phase == ESK_TRANSACTION_COMMITTING},
+    };
+    memcpy(marking->groups, state->groups, bytes);
+    esk_broker_ask_round(clerk->shard, &marking->round);
+}

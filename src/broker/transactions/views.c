@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Transactions as operators see them. A listing asks one offset partition after the other. */
+#include "broker/transactions/clerk_private.h"
+
+#include "broker/shards/place.h"
+#include "broker/shards/tenure.h"
+#include "observe/exposition.h"
+
+#include <stdlib.h>
+
+uint64_t esk_broker_coordinating_group(const struct esk_broker_shard *shard,
+                                       struct esk_slice name) {
+    return ESK_FIRST_OFFSET_GROUP +
+           (uint64_t)esk_offsets_partition(name, shard->broker->options.offset_partitions);
+}
+
+/* clerk may be NULL. The view borrows. */
+static bool view_clerk(const struct eski_clerk *clerk, struct esk_transaction_view *view) {
+    if (clerk == NULL || !eski_clerk_state(clerk, &view->state)) {
+        return false;
+    }
+    int64_t age_ms = esk_tenure_time_ms(clerk->shard, clerk->partition) - view->state.started_ms;
+    view->id = eski_clerk_id(clerk);
+    view->age_ms = view->state.started_ms >= 0 && age_ms > 0 ? (uint64_t)age_ms : 0;
+    return true;
+}
+
+/* --- in the coordinator --- */
+
+static void list_id(struct esk_transaction_listing *listing, struct esk_slice id,
+                    struct esk_buffer *views) {
+    struct esk_arena *arena = listing->ask.arena;
+    struct esk_transaction_view view;
+    if (!view_clerk(esk_map_get(&listing->ask.server->clerks->by_id, id), &view) ||
+        (listing->only_open && !esk_transaction_is_open(view.state.phase))) {
+        return;
+    }
+    size_t bytes = listing->id.data == NULL ? 0 : view.state.group_count * sizeof(uint64_t);
+    view.id = esk_arena_copy(arena, id);
+    view.state.groups =
+        bytes == 0 ? NULL : memcpy(esk_arena_alloc(arena, bytes), view.state.groups, bytes);
+    esk_buffer_append(views, &view, sizeof(view));
+}
+
+/* Takes the buffer. */
+static void set_views(struct esk_transaction_listing *listing, struct esk_arena *arena,
+                      struct esk_buffer *views) {
+    listing->count = views->size / sizeof(*listing->views);
+    listing->views = views->size == 0
+                         ? NULL
+                         : memcpy(esk_arena_alloc(arena, views->size), views->data, views->size);
+    esk_buffer_fini(views);
+}
+
+static void list_partition(struct esk_ask *ask, struct esk_partition *log) {
+    struct esk_transaction_listing *listing = (struct esk_transaction_listing *)ask;
+    uint64_t partition = ask->group_id - ESK_FIRST_OFFSET_GROUP;
+    struct esk_buffer views = {0};
+    if (log == NULL || partition >= ask->server->broker->options.offset_partitions) {
+        esk_ask_return(ask, ESK_ERR_INTERNAL);
+        return;
+    }
+    if (listing->id.data != NULL) {
+        list_id(listing, listing->id, &views);
+    } else {
+        size_t position = 0;
+        struct esk_slice id;
+        void *state;
+        while (esk_map_next(&ask->server->offsets[partition]->transactions.by_id, &position, &id,
+                            &state)) {
+            list_id(listing, id, &views);
+        }
+    }
+    set_views(listing, ask->arena, &views);
+    esk_ask_return(ask, ESK_OK);
+}
+
+static void carry_filter(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_transaction_listing *listing = (struct esk_transaction_listing *)ask;
+    esk_carry_bytes(parcel, &listing->id);
+    ESK_CARRY(parcel, listing->only_open);
+}
+
+static void carry_views(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_transaction_listing *listing = (struct esk_transaction_listing *)ask;
+    ESK_CARRY_ARRAY(parcel, listing->views, listing->count);
+    for (size_t i = 0; i < listing->count; i++) {
+        struct esk_transaction *state = &listing->views[i].state;
+        esk_carry_bytes(parcel, &listing->views[i].id);
+        ESK_CARRY(parcel, listing->views[i].age_ms);
+        ESK_CARRY(parcel, state->owner);
+        ESK_CARRY(parcel, state->serial);
+        ESK_CARRY(parcel, state->phase);
+        ESK_CARRY(parcel, state->producer.id);
+        ESK_CARRY(parcel, state->producer.epoch);
+        ESK_CARRY(parcel, state->marked.id);
+        ESK_CARRY(parcel, state->timeout_ms);
+        ESK_CARRY(parcel, state->started_ms);
+        esk_parcel_require(parcel, state->phase < ESK_TRANSACTION_PHASES);
+        if (listing->id.data == NULL) {
+            ESK_CARRY(parcel, state->group_count);
+            continue;
+        }
+        ESK_CARRY_ARRAY(parcel, state->groups, state->group_count);
+        for (size_t g = 0; g < state->group_count; g++) {
+            ESK_CARRY(parcel, state->groups[g]);
+        }
+    }
+}
+
+const struct esk_ask_kind eski_transaction_listing_kind = {
+    .number = ESK_ASK_TRANSACTIONS + 2,
+    .size = sizeof(struct esk_transaction_listing),
+    .is_repeatable = true,
+    .question = carry_filter,
+    .answer = carry_views,
+    .serve = list_partition,
+};
+
+/* --- at home --- */
+
+static int compare_views(const void *a, const void *b) {
+    return esk_slice_compare(((const struct esk_transaction_view *)a)->id,
+                             ((const struct esk_transaction_view *)b)->id);
+}
+
+static bool is_listed(const struct esk_transaction_listing *listing, uint64_t group_id) {
+    if (listing->id.data != NULL) {
+        return group_id == esk_broker_coordinating_group(listing->home, listing->id);
+    }
+    return !listing->only_local ||
+           esk_broker_place(listing->home, group_id).leader == esk_broker_node(listing->home);
+}
+
+static void list_on(struct esk_ask *ask, enum esk_err err) {
+    struct esk_transaction_listing *listing = (struct esk_transaction_listing *)ask;
+    if (err == ESK_OK && listing->count > 0) {
+        esk_buffer_append(&listing->gathered, listing->views,
+                          listing->count * sizeof(*listing->views));
+    }
+    while (err == ESK_OK && listing->next < listing->home->broker->options.offset_partitions) {
+        uint64_t group_id = ESK_FIRST_OFFSET_GROUP + (uint64_t)listing->next++;
+        if (is_listed(listing, group_id)) {
+            *ask = (struct esk_ask){.kind = &eski_transaction_listing_kind,
+                                    .group_id = group_id,
+                                    .arena = listing->arena,
+                                    .done = list_on};
+            esk_broker_ask(listing->home, ask);
+            return;
+        }
+    }
+    set_views(listing, listing->arena, &listing->gathered);
+    if (listing->count > 1) {
+        qsort(listing->views, listing->count, sizeof(*listing->views), compare_views);
+    }
+    eski_operation_end(listing->home);
+    listing->done(listing, err);
+}
+
+static void begin_listing(struct esk_mail *mail) {
+    list_on(&ESK_CONTAINER(mail, struct esk_transaction_listing, mail)->ask, ESK_OK);
+}
+
+void esk_broker_transaction_list(struct esk_broker_shard *shard,
+                                 struct esk_transaction_listing *listing) {
+    listing->home = shard;
+    listing->count = listing->next = 0;
+    esk_buffer_init(&listing->gathered);
+    eski_operation_begin(shard);
+    eski_post(shard, &listing->mail, begin_listing);
+}
+
+struct esk_transaction_topics esk_broker_transaction_topics(const struct esk_broker_shard *shard,
+                                                            const struct esk_transaction *state,
+                                                            struct esk_arena *arena) {
+    struct esk_transaction_topics found = {0};
+    if (state->group_count == 0) {
+        return found;
+    }
+    size_t count;
+    const struct esk_topic **topics = esk_catalogue_sorted(&shard->catalogue, &count);
+    int32_t *partitions = esk_arena_alloc_array(arena, state->group_count, sizeof(*partitions));
+    found.topics = esk_arena_alloc_array(arena, state->group_count, sizeof(*found.topics));
+    found.has_offsets =
+        state->groups[0] - ESK_FIRST_OFFSET_GROUP < shard->broker->options.offset_partitions;
+    for (size_t t = 0; t < count; t++) {
+        struct esk_transaction_topic topic = {.partitions = partitions};
+        for (uint32_t p = 0; p < topics[t]->partition_count; p++) {
+            if (esk_transaction_has_group(state, esk_partition_group(&topics[t]->groups, p))) {
+                partitions[topic.partition_count++] = (int32_t)p;
+            }
+        }
+        if (topic.partition_count > 0) {
+            topic.name = esk_arena_copy(arena, esk_slice(topics[t]->name, topics[t]->name_size));
+            found.topics[found.count++] = topic;
+            partitions += topic.partition_count;
+        }
+    }
+    free(topics);
+    return found;
+}
+
+/* --- metrics --- */
+
+void eski_clerks_register_metrics(struct esk_broker_shard *shard) {
+    static const char *const outcomes[ESKI_OUTCOMES] = {"committed", "aborted", "timed_out"};
+    struct eski_clerks *clerks = shard->clerks;
+    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_OPEN, NULL, &clerks->open_count);
+    esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTION_OLDEST_OPEN_SECONDS, NULL,
+                    &clerks->oldest_ns);
+    for (size_t i = 0; i < ESKI_OUTCOMES; i++) {
+        esk_metrics_add(shard->metrics, ESK_METRIC_TRANSACTIONS_TOTAL, &outcomes[i],
+                        &clerks->outcomes[i]);
+    }
+}
+
+void eski_clerks_refresh_metrics(struct esk_broker_shard *shard) {
+    uint64_t count = 0;
+    uint64_t oldest_ms = 0;
+    size_t position = 0;
+    void *clerk;
+    while (esk_map_next(&shard->clerks->by_id, &position, NULL, &clerk)) {
+        struct esk_transaction_view view;
+        if (view_clerk(clerk, &view) && esk_transaction_is_open(view.state.phase)) {
+            count++;
+            oldest_ms = view.age_ms > oldest_ms ? view.age_ms : oldest_ms;
+        }
+    }
+    esk_counter_set(&shard->clerks->open_count, count);
+    esk_counter_set(&shard->clerks->oldest_ns, oldest_ms * 1000000);
+}

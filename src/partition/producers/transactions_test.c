@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "partition/producers/numbered.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum step { WRITE, ABORT, COMMIT };
+
+static void apply_step(struct eski_transactions *transactions, int64_t offset, int64_t producer_id,
+                       enum step step, int64_t time_ms) {
+    const struct esk_batch_header header = {.base_offset = offset,
+                                            .producer_id = producer_id,
+                                            .producer_epoch = 2,
+                                            .attributes = step == WRITE ? 0 : ESK_BATCH_CONTROL};
+    const struct eski_numbered_trailer trailer = {
+        .used_ms = time_ms, .serial = 3, .commits = step == COMMIT};
+    eski_transactions_apply(transactions, &header, &trailer, transactions->index + 1);
+}
+
+static void expect_golden(const char *path, const uint8_t *bytes, size_t size) {
+    uint8_t golden[256];
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    assert_int_equal(fread(golden, 1, sizeof(golden), file), size);
+    fclose(file);
+    assert_memory_equal(bytes, golden, size);
+}
+
+static void a_marker_has_the_golden_bytes(void **state) {
+    (void)state;
+    const struct eski_numbered_trailer trailer = {.used_ms = 1000, .serial = 3, .commits = true};
+    struct esk_block *block =
+        esk_block_grow(esk_marker_batch(&(struct esk_marker){7, 3, 2, true}, 1000), 1024);
+    expect_golden("tests/golden/marker-entry-v2.bin", block->data,
+                  block->size + eski_numbered_trailer_write(block, &trailer));
+    esk_block_release(block);
+}
+
+static void a_snapshot_has_the_golden_bytes_and_is_read_back(void **state) {
+    (void)state;
+    struct eski_transactions transactions;
+    eski_transactions_init(&transactions);
+    apply_step(&transactions, 10, 7, WRITE, 1000);
+    apply_step(&transactions, 20, 8, WRITE, 1000);
+    apply_step(&transactions, 30, 7, ABORT, 1000);
+    for (int round = 0; round < 2; round++) {
+        struct esk_buffer bytes = {0};
+        eski_transactions_encode(&transactions, &bytes);
+        expect_golden("tests/golden/transactions-v1.bin", bytes.data, bytes.size);
+        eski_transactions_fini(&transactions);
+        eski_transactions_init(&transactions);
+        assert_int_equal(
+            eski_transactions_decode(
+                &transactions, esk_slice(bytes.data + 4, bytes.size - 4 - (size_t)round), NULL),
+            round == 0 ? ESK_OK : ESK_ERR_CORRUPT);
+        esk_buffer_fini(&bytes);
+    }
+    eski_transactions_fini(&transactions);
+}
+
+static void a_marker_shuts_batches_out_before_it_is_applied(void **state) {
+    (void)state;
+    struct eski_transactions transactions;
+    eski_transactions_init(&transactions);
+    assert_true(eski_transactions_close(&transactions, 7, 3));
+    assert_int_equal(eski_transactions_check(&transactions, 7, 3), ESK_ERR_TRANSACTION_STATE);
+    assert_int_equal(eski_transactions_check(&transactions, 7, 4), ESK_OK);
+    eski_transactions_fini(&transactions);
+}
+
+static void ends_are_forgotten_in_time_and_open_ones_never(void **state) {
+    (void)state;
+    struct eski_transactions transactions;
+    eski_transactions_init(&transactions);
+    apply_step(&transactions, 1, 7, WRITE, 1);
+    apply_step(&transactions, 2, 8, COMMIT, 1);
+    apply_step(&transactions, 3, 9, COMMIT, ESK_PARTICIPANT_IDLE_MS + 2);
+    assert_int_equal(transactions.participants.by_id.count, 2);
+    assert_int_equal(eski_transactions_stable_offset(&transactions, 4), 1);
+    eski_transactions_fini(&transactions);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_marker_has_the_golden_bytes),
+        cmocka_unit_test(a_snapshot_has_the_golden_bytes_and_is_read_back),
+        cmocka_unit_test(a_marker_shuts_batches_out_before_it_is_applied),
+        cmocka_unit_test(ends_are_forgotten_in_time_and_open_ones_never),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

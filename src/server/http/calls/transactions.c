@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Transactions: list, describe and abort. */
+#include "broker/transactions/transactions.h"
+#include "server/http/calls/calls_private.h"
+
+#include "wire/http/target.h"
+
+static const char *const phase_names[ESK_TRANSACTION_PHASES] = {
+    "empty", "ongoing", "committing", "aborting", "committed", "aborted",
+};
+
+struct transactions_call {
+    struct esk_request *request;
+    struct esk_arena arena;
+    struct esk_transaction_listing listing;
+    struct esk_transaction_request abortion;
+};
+
+static void write_state(struct esk_json_writer *writer, const struct esk_transaction_view *view) {
+    char key_id[ESK_KEY_ID_BYTES];
+    esk_json_write_key(writer, "transactional_id");
+    esk_json_write_string(writer, view->id);
+    eski_write_text(writer, "state", phase_names[view->state.phase]);
+    esk_json_write_key(writer, "open_ms");
+    if (esk_transaction_is_open(view->state.phase)) {
+        esk_json_write_uint64(writer, view->age_ms);
+    } else {
+        esk_json_write_null(writer);
+    }
+    eski_write_number(writer, "timeout_ms", view->state.timeout_ms);
+    eski_write_number(writer, "producer_id", (uint64_t)view->state.producer.id);
+    eski_write_number(writer, "epoch", (uint64_t)view->state.producer.epoch);
+    esk_json_write_key(writer, "key_id");
+    if (view->state.owner != 0) {
+        esk_key_id_format(view->state.owner, key_id);
+        esk_json_write_text(writer, key_id);
+    } else {
+        esk_json_write_null(writer);
+    }
+}
+
+static void write_topics(struct esk_json_writer *writer, struct esk_transaction_topics found) {
+    esk_json_write_key(writer, "has_offsets");
+    esk_json_write_bool(writer, found.has_offsets);
+    esk_json_write_key(writer, "topics");
+    esk_json_open_array(writer);
+    for (size_t t = 0; t < found.count; t++) {
+        esk_json_open_object(writer);
+        esk_json_write_key(writer, "topic");
+        esk_json_write_string(writer, found.topics[t].name);
+        esk_json_write_key(writer, "partitions");
+        esk_json_open_array(writer);
+        for (int32_t p = 0; p < found.topics[t].partition_count; p++) {
+            esk_json_write_int64(writer, found.topics[t].partitions[p]);
+        }
+        esk_json_close_array(writer);
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
+static void refuse_unknown_id(struct esk_request *request) {
+    esk_respond_error_text(request, ESK_ERR_NOT_FOUND,
+                           "no producer has used this transactional id");
+}
+
+/* --- list and describe --- */
+
+static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
+    const struct transactions_call *call = esk_request_call(request, sizeof *call);
+    struct esk_json_writer writer = esk_json_writer(out);
+    if (request->position == 0) {
+        esk_json_open_object(&writer);
+        esk_json_write_key(&writer, "transactions");
+        esk_json_open_array(&writer);
+    }
+    writer.comma = request->position > 0;
+    while (request->position < call->listing.count) {
+        esk_json_open_object(&writer);
+        write_state(&writer, &call->listing.views[request->position++]);
+        esk_json_close_object(&writer);
+        if (out->size + (size_t)7 * ESK_TRANSACTIONAL_ID_BYTES_MAX > ESK_FILL_BYTES) { /* escaped */
+            return false;
+        }
+    }
+    esk_json_close_array(&writer);
+    esk_json_close_object(&writer);
+    return true;
+}
+
+static void on_listed(struct esk_transaction_listing *listing, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(listing, struct transactions_call, listing)->request;
+    if (err != ESK_OK) {
+        esk_respond_error(request, err, &listing->ask.error);
+    } else if (listing->id.data == NULL) {
+        esk_respond_fill(request, fill_list);
+    } else if (listing->count == 0) {
+        refuse_unknown_id(request);
+    } else {
+        struct esk_json_writer writer = esk_respond_begin(request);
+        esk_json_open_object(&writer);
+        write_state(&writer, listing->views);
+        write_topics(&writer, esk_broker_transaction_topics(request->broker, &listing->views->state,
+                                                            listing->arena));
+        esk_json_close_object(&writer);
+        esk_respond(request, 200);
+    }
+}
+
+static void free_views(struct esk_request *request) {
+    struct transactions_call *call = esk_request_call(request, sizeof *call);
+    esk_arena_fini(&call->arena);
+}
+
+enum esk_err eski_transaction_list_read(struct esk_request *request,
+                                        const struct esk_json_value *body,
+                                        struct esk_error *error) {
+    struct transactions_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter state = {
+        .name = "state", .is_text = true, .text = esk_slice_text("open")};
+    enum esk_err err = esk_query_read(request, &state, 1, error);
+    (void)body;
+    call->listing.only_open = esk_slice_equal(state.text, esk_slice_text("open"));
+    if (err == ESK_OK && !call->listing.only_open &&
+        !esk_slice_equal(state.text, esk_slice_text("all"))) {
+        return esk_fail(error, ESK_ERR_INVALID, "state must be open or all");
+    }
+    return err;
+}
+
+void eski_transaction_list_run(struct esk_request *request) {
+    struct transactions_call *call = esk_request_call(request, sizeof *call);
+    request->clean = free_views;
+    call->listing.arena = &call->arena;
+    call->listing.done = on_listed;
+    esk_broker_transaction_list(request->broker, &call->listing);
+}
+
+enum esk_err eski_transactional_id_read(struct esk_request *request,
+                                        const struct esk_json_value *body,
+                                        struct esk_error *error) {
+    struct esk_slice *id = &request->parameters[0];
+    (void)body;
+    if (!esk_http_percent_decode(*id, &request->arena, id)) {
+        return esk_fail(error, ESK_ERR_INVALID, "the path has a malformed percent sign");
+    }
+    return esk_transactional_id_check(*id, error);
+}
+
+void eski_transaction_describe_run(struct esk_request *request) {
+    struct transactions_call *call = esk_request_call(request, sizeof *call);
+    call->listing.id = request->parameters[0];
+    eski_transaction_list_run(request);
+}
+
+/* --- abort --- */
+
+static void on_aborted(struct esk_ask *ask, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(ask, struct transactions_call, abortion.ask)->request;
+    if (err == ESK_OK) {
+        esk_respond_empty(request);
+    } else if (err == ESK_ERR_NOT_FOUND) {
+        refuse_unknown_id(request);
+    } else if (err == ESK_ERR_TRANSACTION_STATE) {
+        esk_respond_error_text(request, err, "this transactional id has no ongoing transaction");
+    } else {
+        esk_respond_error(request, err, &ask->error);
+    }
+}
+
+void eski_transaction_abort_run(struct esk_request *request) {
+    struct transactions_call *call = esk_request_call(request, sizeof *call);
+    request->target = request->parameters[0];
+    call->abortion = (struct esk_transaction_request){
+        .ask.done = on_aborted,
+        .id = request->parameters[0],
+        .wish = {.act = ESK_TRANSACTION_CANCEL, .admin = true, .producer = {-1, -1}},
+    };
+    esk_broker_transact(request->broker, &call->abortion);
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/kafka/transactions/asking.h"
+
+struct asking {
+    struct esk_transaction_request request;
+    struct esk_kafka_call *call;
+    esk_kafka_transacted *done;
+};
+
+int16_t esk_kafka_transaction_code(struct esk_kafka_call *call, enum esk_err err,
+                                   const char *text) {
+    int16_t code = esk_kafka_fail(call, err, err == ESK_OK ? NULL : text);
+    switch (err) {
+    case ESK_OK:
+    case ESK_ERR_TRANSACTION_STATE:
+    case ESK_ERR_TRANSACTION_BUSY:
+    case ESK_ERR_TRANSACTION_TIMEOUT:
+    case ESK_ERR_PRODUCER_UNKNOWN:
+        return code;
+    case ESK_ERR_INVALID:
+        return ESK_KAFKA_ERR_INVALID_REQUEST;
+    case ESK_ERR_PRODUCER_EPOCH:
+        return ESK_KAFKA_ERR_PRODUCER_FENCED;
+    case ESK_ERR_FORBIDDEN:
+        return ESK_KAFKA_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    case ESK_ERR_NOT_FOUND:
+        return ESK_KAFKA_ERR_TRANSACTIONAL_ID_NOT_FOUND;
+    default: /* producers take all that they do not know for fatal */
+        return ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+    }
+}
+
+int16_t esk_kafka_ticket_code(int16_t code, bool knows_abortable, int16_t later) {
+    if (code == ESK_KAFKA_ERR_PRODUCER_FENCED) {
+        return ESK_KAFKA_ERR_INVALID_PRODUCER_EPOCH;
+    }
+    if (code == ESK_KAFKA_ERR_INVALID_TXN_STATE && knows_abortable) {
+        return ESK_KAFKA_ERR_TRANSACTION_ABORTABLE;
+    }
+    if (code == ESK_KAFKA_ERR_CONCURRENT_TRANSACTIONS ||
+        code == ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE) {
+        return later;
+    }
+    return code;
+}
+
+static void on_transacted(struct esk_ask *ask, enum esk_err err) {
+    struct asking *asking = (struct asking *)ask;
+    if (err != ESK_OK) {
+        asking->request.producer = (struct esk_incarnation){-1, -1};
+    }
+    asking->done(asking->call, &asking->request,
+                 esk_kafka_transaction_code(asking->call, err, ask->error.text));
+}
+
+void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
+                        struct esk_transaction_wish wish, esk_kafka_transacted *done) {
+    struct asking *asking = esk_kafka_alloc(call, 1, sizeof(*asking));
+    wish.owner = call->caller->owner;
+    wish.admin = call->caller->admin;
+    asking->call = call;
+    asking->done = done;
+    asking->request.ask.done = on_transacted;
+    asking->request.id = id;
+    asking->request.wish = wish;
+    esk_broker_transact(call->broker, &asking->request);
+}

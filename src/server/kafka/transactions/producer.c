@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a producer says to its coordinator: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and
+ * EndTxn. Any node takes them and passes them on. */
+#include "server/kafka/transactions/handlers.h"
+
+#include "broker/groups/request.h"
+#include "broker/topics/topics.h"
+#include "server/kafka/transactions/asking.h"
+
+#define FENCED_VERSION 2 /* knows PRODUCER_FENCED */
+#define INIT_FENCED_VERSION 4
+#define END_RAISES_VERSION 5
+
+typedef struct esk_kafka_add_partitions_to_txn_request_add_partitions_to_txn_topic asked_topic;
+typedef struct esk_kafka_add_partitions_to_txn_response_add_partitions_to_txn_topic_result
+    topic_result;
+typedef struct esk_kafka_add_partitions_to_txn_response_add_partitions_to_txn_partition_result
+    partition_result;
+
+static int16_t code_in_version(const struct esk_kafka_call *call, int16_t code,
+                               int16_t fenced_version) {
+    if (code == ESK_KAFKA_ERR_PRODUCER_FENCED && call->version < fenced_version) {
+        return ESK_KAFKA_ERR_INVALID_PRODUCER_EPOCH;
+    }
+    return code;
+}
+
+/* --- InitProducerId --- */
+
+static void answer_init(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+                        int16_t code) {
+    const struct esk_kafka_init_producer_id_response response = {
+        .error_code = code_in_version(call, code, INIT_FENCED_VERSION),
+        .producer_id = result->producer.id,
+        .producer_epoch = result->producer.epoch,
+        .ongoing_txn_producer_id = -1,
+        .ongoing_txn_producer_epoch = -1,
+    };
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_init_transactions(struct esk_kafka_call *call) {
+    const struct esk_kafka_init_producer_id_request *request = call->request;
+    const struct esk_transaction_wish wish = {
+        .act = ESK_TRANSACTION_INIT,
+        .producer = {request->producer_id, request->producer_epoch},
+        .timeout_ms = (uint32_t)request->transaction_timeout_ms,
+    };
+    esk_kafka_transact(call, request->transactional_id, wish, answer_init);
+}
+
+/* --- AddPartitionsToTxn: all or none --- */
+
+struct addition {
+    struct esk_kafka_add_partitions_to_txn_response response;
+    partition_result *results; /* of all topics */
+    size_t count;
+    struct esk_transaction_wish wish;
+};
+
+static void answer_addition(struct esk_kafka_call *call,
+                            const struct esk_transaction_request *result, int16_t code) {
+    struct addition *addition = call->state;
+    (void)result;
+    for (size_t i = 0; i < addition->count; i++) {
+        if (addition->results[i].partition_error_code == ESK_KAFKA_ERR_NONE) {
+            addition->results[i].partition_error_code = code_in_version(call, code, FENCED_VERSION);
+        }
+    }
+    esk_kafka_answer(call, &addition->response);
+}
+
+static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *asked) {
+    struct addition *addition = call->state;
+    partition_result *results = &addition->results[addition->count];
+    struct esk_topic_view topic;
+    bool may_write = esk_caller_may(call->caller, ESK_ACTION_WRITE, asked->name);
+    bool is_found = may_write && esk_broker_topic_find(call->broker, asked->name, &topic);
+    for (int32_t p = 0; p < asked->partitions.count; p++, addition->count++) {
+        uint32_t partition = (uint32_t)asked->partitions.items[p];
+        results[p].partition_index = asked->partitions.items[p];
+        if (is_found && partition < topic.partition_count) {
+            addition->wish.groups[addition->wish.group_count++] =
+                esk_partition_group(&topic.groups, partition);
+        } else {
+            results[p].partition_error_code =
+                esk_kafka_fail(call, may_write ? ESK_ERR_NOT_FOUND : ESK_ERR_FORBIDDEN, NULL);
+        }
+    }
+    return (topic_result){asked->name, {results, asked->partitions.count}, NULL};
+}
+
+void esk_kafka_add_partitions_to_txn(struct esk_kafka_call *call) {
+    const struct esk_kafka_add_partitions_to_txn_request *request = call->request;
+    const asked_topic *asked = request->v3_and_below_topics.items;
+    int32_t topic_count = request->v3_and_below_topics.count;
+    struct addition *addition = call->state = esk_kafka_alloc(call, 1, sizeof(*addition));
+    size_t count = 0;
+    for (int32_t t = 0; t < topic_count; t++) {
+        count += (size_t)asked[t].partitions.count;
+    }
+    addition->wish.act = ESK_TRANSACTION_ENLIST;
+    addition->wish.producer = (struct esk_incarnation){request->v3_and_below_producer_id,
+                                                       request->v3_and_below_producer_epoch};
+    ESK_KAFKA_NEW(call, addition->wish.groups, count);
+    ESK_KAFKA_NEW(call, addition->results, count);
+    topic_result *topics;
+    addition->response.results_by_topic_v3_and_below.items =
+        ESK_KAFKA_NEW(call, topics, topic_count);
+    addition->response.results_by_topic_v3_and_below.count = topic_count;
+    for (int32_t t = 0; t < topic_count; t++) {
+        topics[t] = add_topic(call, &asked[t]);
+    }
+    if (addition->wish.group_count < count) {
+        answer_addition(call, NULL, ESK_KAFKA_ERR_OPERATION_NOT_ATTEMPTED);
+    } else {
+        esk_kafka_transact(call, request->v3_and_below_transactional_id, addition->wish,
+                           answer_addition);
+    }
+}
+
+/* --- AddOffsetsToTxn --- */
+
+static void answer_offsets_added(struct esk_kafka_call *call,
+                                 const struct esk_transaction_request *result, int16_t code) {
+    const struct esk_kafka_add_offsets_to_txn_response response = {
+        .error_code = code_in_version(call, code, FENCED_VERSION)};
+    (void)result;
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_add_offsets_to_txn(struct esk_kafka_call *call) {
+    const struct esk_kafka_add_offsets_to_txn_request *request = call->request;
+    const struct esk_group_request group = {
+        .group = request->group_id, .owner = call->caller->owner, .admin = call->caller->admin};
+    if (esk_broker_group_is_foreign(call->broker, &group)) {
+        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, NULL);
+        answer_offsets_added(call, NULL, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
+        return;
+    }
+    const struct esk_transaction_wish wish = {
+        .act = ESK_TRANSACTION_ENLIST,
+        .producer = {request->producer_id, request->producer_epoch},
+        .groups = esk_kafka_alloc(call, 1, sizeof(uint64_t)),
+        .group_count = 1,
+    };
+    wish.groups[0] = esk_broker_coordinating_group(call->broker, request->group_id);
+    esk_kafka_transact(call, request->transactional_id, wish, answer_offsets_added);
+}
+
+/* --- EndTxn --- */
+
+static void answer_end(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+                       int16_t code) {
+    const struct esk_kafka_end_txn_response response = {
+        .error_code = code_in_version(call, code, FENCED_VERSION),
+        .producer_id = result->producer.id,
+        .producer_epoch = result->producer.epoch,
+    };
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_end_txn(struct esk_kafka_call *call) {
+    const struct esk_kafka_end_txn_request *request = call->request;
+    const struct esk_transaction_wish wish = {
+        .act = request->committed ? ESK_TRANSACTION_COMMIT : ESK_TRANSACTION_ABORT,
+        .producer = {request->producer_id, request->producer_epoch},
+        .raises_epoch = call->version >= END_RAISES_VERSION,
+    };
+    esk_kafka_transact(call, request->transactional_id, wish, answer_end);
+}

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* DescribeTransactions and ListTransactions. A key sees its own ids, and the topics that it may
+ * write. A list is of this node's coordinators, since tools ask every node. */
+#include "server/kafka/transactions/handlers.h"
+
+#include "server/kafka/transactions/asking.h"
+
+#define DESCRIBED_BYTES_MAX (32u << 20) /* ids that come later are to be asked for again */
+
+typedef struct esk_kafka_describe_transactions_response_transaction_state described_id;
+
+/* By phase; then those that only Kafka has. */
+static const char *const state_names[] = {
+    "Empty",          "Ongoing",       "PrepareCommit", "PrepareAbort",
+    "CompleteCommit", "CompleteAbort", "Dead",          "PrepareEpochFence",
+};
+#define STATE_NAMES (sizeof(state_names) / sizeof(state_names[0]))
+
+struct viewing {
+    struct esk_transaction_listing listing;
+    struct esk_kafka_call *call;
+    described_id *described;
+    int32_t count;
+};
+
+static struct viewing *begin_viewing(struct esk_kafka_call *call,
+                                     void (*done)(struct esk_transaction_listing *listing,
+                                                  enum esk_err err)) {
+    struct viewing *viewing = esk_kafka_alloc(call, 1, sizeof(*viewing));
+    viewing->call = call;
+    viewing->listing.arena = &call->arena;
+    viewing->listing.done = done;
+    return viewing;
+}
+
+/* --- DescribeTransactions --- */
+
+static void describe_state(struct esk_kafka_call *call, const struct esk_transaction *state,
+                           described_id *described) {
+    struct esk_transaction_topics found =
+        esk_broker_transaction_topics(call->broker, state, &call->arena);
+    struct esk_kafka_describe_transactions_response_topic_data *topic;
+    described->transaction_state = esk_slice_text(state_names[state->phase]);
+    described->transaction_timeout_ms = (int32_t)state->timeout_ms;
+    described->transaction_start_time_ms = state->started_ms;
+    described->producer_id = state->producer.id;
+    described->producer_epoch = state->producer.epoch;
+    described->topics.items = ESK_KAFKA_NEW(call, topic, found.count);
+    for (size_t t = 0; t < found.count; t++) {
+        if (esk_caller_may(call->caller, ESK_ACTION_WRITE, found.topics[t].name)) {
+            topic->topic = found.topics[t].name;
+            topic->partitions.items = found.topics[t].partitions;
+            topic->partitions.count = found.topics[t].partition_count;
+            topic++;
+            described->topics.count++;
+        }
+    }
+}
+
+static void describe_next(struct viewing *viewing) {
+    struct esk_kafka_call *call = viewing->call;
+    const struct esk_kafka_describe_transactions_request *request = call->request;
+    while (viewing->count < request->transactional_ids.count) {
+        viewing->listing.id = request->transactional_ids.items[viewing->count];
+        viewing->described[viewing->count++] = (described_id){
+            .error_code = viewing->listing.id.size == 0 ? ESK_KAFKA_ERR_INVALID_REQUEST
+                                                        : ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+            .transactional_id = viewing->listing.id,
+            .transaction_state = esk_slice_text(""),
+        };
+        if (viewing->listing.id.size > 0 && call->arena.bytes < DESCRIBED_BYTES_MAX) {
+            esk_broker_transaction_list(call->broker, &viewing->listing);
+            return;
+        }
+    }
+    const struct esk_kafka_describe_transactions_response response = {
+        .transaction_states = {viewing->described, viewing->count}};
+    esk_kafka_answer(call, &response);
+}
+
+static void on_described(struct esk_transaction_listing *listing, enum esk_err err) {
+    struct viewing *viewing = (struct viewing *)listing;
+    described_id *described = &viewing->described[viewing->count - 1];
+    if (err == ESK_OK && listing->count == 0) {
+        err = ESK_ERR_NOT_FOUND;
+    } else if (err == ESK_OK &&
+               !esk_caller_owns(viewing->call->caller, listing->views->state.owner)) {
+        err = ESK_ERR_FORBIDDEN;
+    } else if (err == ESK_OK) {
+        describe_state(viewing->call, &listing->views->state, described);
+    }
+    described->error_code = esk_kafka_transaction_code(viewing->call, err, NULL);
+    describe_next(viewing);
+}
+
+void esk_kafka_describe_transactions(struct esk_kafka_call *call) {
+    const struct esk_kafka_describe_transactions_request *request = call->request;
+    struct viewing *viewing = begin_viewing(call, on_described);
+    ESK_KAFKA_NEW(call, viewing->described, request->transactional_ids.count);
+    describe_next(viewing);
+}
+
+/* --- ListTransactions --- */
+
+/* A bit for each phase that is asked for. */
+static unsigned read_states(struct esk_kafka_call *call,
+                            struct esk_kafka_list_transactions_response *response) {
+    const struct esk_kafka_list_transactions_request *request = call->request;
+    unsigned phases = request->state_filters.count == 0 ? ~0u : 0;
+    struct esk_slice *unknown;
+    response->unknown_state_filters.items =
+        ESK_KAFKA_NEW(call, unknown, request->state_filters.count);
+    for (int32_t i = 0; i < request->state_filters.count; i++) {
+        struct esk_slice name = request->state_filters.items[i];
+        size_t phase = 0;
+        while (phase < STATE_NAMES && !esk_slice_equal(name, esk_slice_text(state_names[phase]))) {
+            phase++;
+        }
+        phases |= 1u << phase;
+        if (phase == STATE_NAMES) {
+            unknown[response->unknown_state_filters.count++] = name;
+        }
+    }
+    return phases;
+}
+
+static void on_listed(struct esk_transaction_listing *listing, enum esk_err err) {
+    struct esk_kafka_call *call = ((struct viewing *)listing)->call;
+    const struct esk_kafka_list_transactions_request *request = call->request;
+    struct esk_kafka_list_transactions_response response = {
+        .error_code = esk_kafka_transaction_code(call, err, NULL)};
+    struct esk_kafka_list_transactions_response_transaction_state *row;
+    struct esk_u64_map producers = {0};
+    unsigned phases = read_states(call, &response);
+    for (int32_t i = 0; i < request->producer_id_filters.count; i++) {
+        esk_u64_map_put(&producers, (uint64_t)request->producer_id_filters.items[i], call);
+    }
+    response.transaction_states.items = ESK_KAFKA_NEW(call, row, listing->count);
+    for (size_t i = 0; err == ESK_OK && i < listing->count; i++) {
+        const struct esk_transaction_view *view = &listing->views[i];
+        if (esk_caller_owns(call->caller, view->state.owner) && (phases >> view->state.phase & 1) &&
+            (int64_t)view->age_ms > request->duration_filter &&
+            (producers.count == 0 ||
+             esk_u64_map_get(&producers, (uint64_t)view->state.producer.id) != NULL)) {
+            row->transactional_id = view->id;
+            row->producer_id = view->state.producer.id;
+            row->transaction_state = esk_slice_text(state_names[view->state.phase]);
+            row++;
+            response.transaction_states.count++;
+        }
+    }
+    esk_u64_map_fini(&producers);
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_list_transactions(struct esk_kafka_call *call) {
+    struct viewing *viewing = begin_viewing(call, on_listed);
+    viewing->listing.only_local = true;
+    esk_broker_transaction_list(call->broker, &viewing->listing);
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* WriteTxnMarkers, as an operator's tool sends it to abort a transaction in one partition. That
+ * would tear the transaction apart, so its coordinator aborts all of it instead. Only what no
+ * coordinator has open gets a marker of its own. Commits are refused. Partition by partition. */
+#include "server/kafka/transactions/handlers.h"
+
+#include "broker/topics/topics.h"
+#include "server/kafka/transactions/asking.h"
+
+typedef struct esk_kafka_write_txn_markers_request_writable_txn_marker asked_marker;
+typedef struct esk_kafka_write_txn_markers_response_writable_txn_marker_result marker_result;
+typedef struct esk_kafka_write_txn_markers_response_writable_txn_marker_topic_result topic_result;
+typedef struct esk_kafka_write_txn_markers_response_writable_txn_marker_partition_result
+    partition_result;
+
+struct place {
+    struct place *next;
+    const asked_marker *marker;
+    struct esk_slice topic;
+    uint64_t group_id;
+    int16_t *code;
+};
+
+struct aborting {
+    struct esk_kafka_call *call;
+    struct esk_transaction_listing listing;
+    struct esk_marker_request marking;
+    struct esk_kafka_write_txn_markers_response response;
+    struct place *places;              /* that are left; the first is under way, */
+    struct esk_transaction_view *view; /* and of this id; NULL: of none */
+};
+
+static void abort_next(struct aborting *aborting);
+
+static void end_place(struct aborting *aborting, int16_t code) {
+    *aborting->places->code =
+        esk_kafka_ticket_code(code, false, ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER);
+    esk_kafka_audit(aborting->call,
+                    aborting->view != NULL ? aborting->view->id : aborting->places->topic,
+                    code == 0 ? ESK_OK : ESK_ERR_CONFLICT);
+    aborting->places = aborting->places->next;
+    abort_next(aborting);
+}
+
+static void on_cancelled(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+                         int16_t code) {
+    struct aborting *aborting = call->state;
+    if (code == ESK_KAFKA_ERR_NONE) {
+        aborting->view->state.phase = ESK_TRANSACTION_ABORTED;
+        aborting->view->state.serial = result->serial;
+    }
+    end_place(aborting, code);
+}
+
+static void on_place_marked(struct esk_ask *ask, enum esk_err err) {
+    struct aborting *aborting = ESK_CONTAINER(ask, struct aborting, marking.ask);
+    end_place(aborting, esk_kafka_transaction_code(aborting->call, err, ask->error.text));
+}
+
+static struct esk_transaction_view *find_producer(const struct esk_transaction_listing *listing,
+                                                  int64_t producer_id) {
+    for (size_t i = 0; i < listing->count; i++) {
+        const struct esk_transaction *state = &listing->views[i].state;
+        if (state->producer.id == producer_id || state->marked.id == producer_id) {
+            return &listing->views[i];
+        }
+    }
+    return NULL;
+}
+
+static void abort_next(struct aborting *aborting) {
+    if (aborting->places == NULL) {
+        esk_kafka_answer(aborting->call, &aborting->response);
+        return;
+    }
+    const asked_marker *marker = aborting->places->marker;
+    const struct esk_transaction_view *view = aborting->view =
+        find_producer(&aborting->listing, marker->producer_id);
+    if (view != NULL && esk_transaction_is_open(view->state.phase)) {
+        const struct esk_transaction_wish wish = {
+            .act = ESK_TRANSACTION_CANCEL,
+            .producer = {marker->producer_id, marker->producer_epoch}};
+        esk_kafka_transact(aborting->call, view->id, wish, on_cancelled);
+        return;
+    }
+    aborting->marking = (struct esk_marker_request){
+        .ask = {.group_id = aborting->places->group_id, .done = on_place_marked},
+        .marker = {(uint64_t)marker->producer_id, view != NULL ? view->state.serial : UINT64_MAX,
+                   marker->producer_epoch, false},
+        .is_for_orphan = true,
+    };
+    esk_broker_mark(aborting->call->broker, &aborting->marking);
+}
+
+static void on_ids_listed(struct esk_transaction_listing *listing, enum esk_err err) {
+    struct aborting *aborting = ESK_CONTAINER(listing, struct aborting, listing);
+    for (; err != ESK_OK && aborting->places != NULL; aborting->places = aborting->places->next) {
+        *aborting->places->code = ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER;
+    }
+    abort_next(aborting);
+}
+
+static void add_place(struct aborting *aborting, const asked_marker *marker, struct esk_slice name,
+                      partition_result *result) {
+    struct esk_kafka_call *call = aborting->call;
+    uint32_t partition = (uint32_t)result->partition_index;
+    struct esk_topic_view topic;
+    if (!call->caller->admin) {
+        (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, NULL);
+        result->error_code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
+    } else if (!esk_broker_topic_find(call->broker, name, &topic) ||
+               partition >= topic.partition_count) {
+        result->error_code = esk_kafka_fail(call, ESK_ERR_NOT_FOUND, NULL);
+    } else if (marker->transaction_result || marker->producer_id < 0) {
+        result->error_code = esk_kafka_transaction_code(call, ESK_ERR_INVALID, NULL);
+    } else {
+        struct place *place = esk_kafka_alloc(call, 1, sizeof(*place));
+        *place = (struct place){aborting->places, marker, name,
+                                esk_partition_group(&topic.groups, partition), &result->error_code};
+        aborting->places = place;
+    }
+}
+
+static marker_result add_marker(struct aborting *aborting, const asked_marker *marker) {
+    topic_result *topics;
+    ESK_KAFKA_NEW(aborting->call, topics, marker->topics.count);
+    for (int32_t t = 0; t < marker->topics.count; t++) {
+        int32_t count = marker->topics.items[t].partition_indexes.count;
+        partition_result *partitions;
+        ESK_KAFKA_NEW(aborting->call, partitions, count);
+        topics[t] = (topic_result){marker->topics.items[t].name, {partitions, count}, NULL};
+        for (int32_t p = 0; p < count; p++) {
+            partitions[p].partition_index = marker->topics.items[t].partition_indexes.items[p];
+            add_place(aborting, marker, topics[t].name, &partitions[p]);
+        }
+    }
+    return (marker_result){marker->producer_id, {topics, marker->topics.count}, NULL};
+}
+
+void esk_kafka_write_txn_markers(struct esk_kafka_call *call) {
+    const struct esk_kafka_write_txn_markers_request *request = call->request;
+    struct aborting *aborting = call->state = esk_kafka_alloc(call, 1, sizeof(*aborting));
+    marker_result *results;
+    aborting->call = call;
+    aborting->response.markers.items = ESK_KAFKA_NEW(call, results, request->markers.count);
+    aborting->response.markers.count = request->markers.count;
+    for (int32_t i = 0; i < request->markers.count; i++) {
+        results[i] = add_marker(aborting, &request->markers.items[i]);
+    }
+    if (aborting->places == NULL) {
+        esk_kafka_answer(call, &aborting->response);
+        return;
+    }
+    aborting->listing.arena = &call->arena;
+    aborting->listing.done = on_ids_listed;
+    esk_broker_transaction_list(call->broker, &aborting->listing);
+}
