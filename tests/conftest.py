@@ -12,6 +12,7 @@ import tempfile
 import pytest
 
 from harness import Broker
+from harness.cluster import Cluster
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -56,6 +57,25 @@ def make_broker(request, data_root):
         for broker in made:
             print(broker.log_text())
     assert not problems, "\n".join(problems)
+
+
+@pytest.fixture
+def make_cluster(request, make_broker, data_root):
+    """make_cluster(size, *options) -> Cluster, settled"""
+
+    def make(size, *options):
+        cluster = Cluster(make_broker, data_root, *options)
+        request.addfinalizer(cluster.close)
+        for _ in range(size):
+            cluster.add()
+        return cluster.settle()
+
+    return make
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(3)
 
 
 @pytest.fixture

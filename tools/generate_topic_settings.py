@@ -90,6 +90,8 @@ class Setting:
     choices: list[str] = dataclasses.field(default_factory=list)
     c_type: str = ""
     unlimited: bool = False
+    null: str = "no limit"
+    words: str = ""
     shown: bool = False
     fixed: bool = False
     kept: bool = False
@@ -137,7 +139,7 @@ class Setting:
         plain = {
             "name": self.name, "kafka_name": self.kafka, "kafka_synonym": self.synonym,
             "about": "Has no effect here. " * self.kept + self.about,
-            "allowed": self.allowed(*self.accepted), "min": self.min,
+            "allowed": self.words or self.allowed(*self.accepted), "min": self.min,
             "max": self.max, "accepted_min": self.accepted[0], "accepted_max": self.accepted[1],
             "may_be_unlimited": self.unlimited, "is_shown": self.shown, "is_fixed": self.fixed,
             "is_kept_only": self.kept}
@@ -150,9 +152,10 @@ class Setting:
         return f"    [{self.code}] = {{\n{lines}    }},\n"
 
     def page_row(self) -> str:
-        default = {-1: "no limit" if self.unlimited else "-1", LARGEST: "2^63-1", "": "none"}.get(
+        default = {-1: self.null if self.unlimited else "-1", LARGEST: "2^63-1", "": "none"}.get(
             self.default, json.dumps(self.default).strip('"'))
         allowed = "0 or more, or no limit" if self.unlimited else self.allowed(self.min, self.max)
+        allowed = self.words or allowed
         cells = [f"`{self.name}`", self.kafka and f"`{self.kafka}`", allowed, default, self.about]
         return f"| {' | '.join(cells[1:] if self.kept else cells)} |\n"
 

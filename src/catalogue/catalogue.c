@@ -173,8 +173,20 @@ static void machine_snapshot(struct esk_machine *machine,
     esk_schemas_snapshot(&catalogue->schemas, emit, context);
 }
 
-static const struct esk_machine_ops machine_ops = {.apply = machine_apply,
-                                                   .snapshot = machine_snapshot};
+static void machine_clear(struct esk_machine *machine) {
+    esk_catalogue_install_begin(ESK_CONTAINER(machine, struct esk_catalogue, machine));
+}
+
+static void machine_restored(struct esk_machine *machine) {
+    struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
+    esk_catalogue_install_end(catalogue);
+    if (catalogue->revised != NULL) {
+        catalogue->revised(catalogue, esk_slice(NULL, 0));
+    }
+}
+
+static const struct esk_machine_ops machine_ops = {machine_apply, machine_snapshot, machine_clear,
+                                                   machine_restored};
 
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group) {
     *catalogue = (struct esk_catalogue){

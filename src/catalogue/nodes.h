@@ -8,7 +8,6 @@
 #include "model/limits.h"
 
 #define ESK_FIRST_NODE 1
-#define ESK_RACK_BYTES_MAX 200
 
 enum esk_node_state {                       /* bytes on disk */
                       ESK_NODE_JOINING = 0, /* it has an id and has not served yet */

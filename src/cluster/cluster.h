@@ -29,7 +29,7 @@ struct esk_cluster_events {
     /* A new channel to the node, which may have missed anything before; and its end. */
     void (*connected)(void *shard, uint32_t node);
     void (*disconnected)(void *shard, uint32_t node);
-    void (*status_changed)(void *shard, uint32_t node, struct esk_node_status before);
+    void (*status_changed)(void *shard, uint32_t node);
     /* Shard 0's. */
     struct esk_node_vitals (*vitals)(void *shard);
     void (*expelled)(void *shard); /* another node knows that this one was removed */

@@ -12,8 +12,8 @@
 #define ESKI_MS UINT64_C(1000000)
 
 /* The context of a channel, as the head of one of the next three. */
-struct eski_line {
-    enum { ESKI_LINE_OUT, ESKI_LINE_IN, ESKI_LINE_HEARTBEAT } role;
+struct eski_wire {
+    enum { ESKI_WIRE_OUT, ESKI_WIRE_IN, ESKI_WIRE_HEARTBEAT } role;
     struct esk_peer_channel *channel; /* NULL: there is none now */
 };
 
@@ -25,12 +25,12 @@ struct eski_contact {
 };
 
 struct eski_peer {
-    struct eski_line line;
+    struct eski_wire wire;
     struct eski_contact contact;
 };
 
 struct eski_caller {
-    struct eski_line line;
+    struct eski_wire wire;
     struct esk_link link;
     uint64_t number;
     uint32_t node, lane;
@@ -39,7 +39,7 @@ struct eski_caller {
 };
 
 struct eski_watched {
-    struct eski_line line;
+    struct eski_wire wire;
     struct eski_contact contact;
     struct esk_node_vitals vitals;
     /* Beats, not time: a node that was paused must not find all others dead. */
@@ -75,9 +75,9 @@ struct esk_cluster {
 };
 
 /* courier.c */
-void eski_line_connect(struct esk_courier *courier, struct eski_line *line,
+void eski_wire_connect(struct esk_courier *courier, struct eski_wire *wire,
                        const struct eski_contact *contact);
-void eski_line_close(const struct esk_cluster *cluster, struct eski_line *line);
+void eski_wire_close(const struct esk_cluster *cluster, struct eski_wire *wire);
 void eski_peer_ended(struct esk_courier *courier, struct eski_peer *peer);
 /* From shard 0 to all couriers. */
 void eski_contact_spread(struct esk_cluster *cluster, const struct eski_watched *watched);

@@ -7,7 +7,7 @@
 
 #define RECONNECT_MS 50
 
-void eski_line_connect(struct esk_courier *courier, struct eski_line *line,
+void eski_wire_connect(struct esk_courier *courier, struct eski_wire *wire,
                        const struct eski_contact *contact) {
     const struct esk_cluster_options *options = &courier->cluster->options;
     const struct eski_node_frame hello = {
@@ -16,26 +16,26 @@ void eski_line_connect(struct esk_courier *courier, struct eski_line *line,
             .uuid = options->uuid,
             .sender = options->node,
             .receiver = contact->node,
-            .lane = line->role == ESKI_LINE_HEARTBEAT ? ESKI_HEARTBEAT_LANE : courier->port.index,
+            .lane = wire->role == ESKI_WIRE_HEARTBEAT ? ESKI_HEARTBEAT_LANE : courier->port.index,
             .start = options->start,
             .address = esk_slice_text(options->address),
         }};
-    line->channel =
+    wire->channel =
         options->network->ops->connect(options->network, &courier->port, contact->address);
-    line->channel->context = line;
-    eski_node_frame_send(options->network, line->channel, &hello, NULL);
+    wire->channel->context = wire;
+    eski_node_frame_send(options->network, wire->channel, &hello, NULL);
 }
 
-void eski_line_close(const struct esk_cluster *cluster, struct eski_line *line) {
-    if (line->channel != NULL) {
-        cluster->options.network->ops->close(line->channel);
-        line->channel = NULL;
+void eski_wire_close(const struct esk_cluster *cluster, struct eski_wire *wire) {
+    if (wire->channel != NULL) {
+        cluster->options.network->ops->close(wire->channel);
+        wire->channel = NULL;
     }
 }
 
 static void connect_if_due(struct esk_courier *courier, struct eski_peer *peer) {
-    if (peer->line.channel == NULL && peer->contact.status.liveness != ESK_NODE_DEAD) {
-        eski_line_connect(courier, &peer->line, &peer->contact);
+    if (peer->wire.channel == NULL && peer->contact.status.liveness != ESK_NODE_DEAD) {
+        eski_wire_connect(courier, &peer->wire, &peer->contact);
         courier->cluster->options.events->connected(courier->shard, peer->contact.node);
     }
 }
@@ -78,12 +78,12 @@ static void update_peer(struct esk_courier *courier, struct eski_peer *peer,
     if (contact->node == 0 || (is_dead && before.liveness != ESK_NODE_DEAD)) {
         eski_callers_close(courier, node);
     }
-    if ((is_dead || is_another) && peer->line.channel != NULL) {
-        eski_line_close(courier->cluster, &peer->line);
+    if ((is_dead || is_another) && peer->wire.channel != NULL) {
+        eski_wire_close(courier->cluster, &peer->wire);
         events->disconnected(courier->shard, node);
     }
     connect_if_due(courier, peer);
-    events->status_changed(courier->shard, node, before);
+    events->status_changed(courier->shard, node);
 }
 
 static void news_arrives(struct esk_mail *mail) {
@@ -125,7 +125,7 @@ struct esk_node_status esk_courier_status(const struct esk_courier *courier, uin
 }
 
 size_t esk_courier_queued_bytes(const struct esk_courier *courier, uint32_t node) {
-    const struct esk_peer_channel *channel = find_peer(courier, node)->line.channel;
+    const struct esk_peer_channel *channel = find_peer(courier, node)->wire.channel;
     return channel != NULL ? courier->cluster->options.network->ops->queued_bytes(channel) : 0;
 }
 
@@ -141,7 +141,7 @@ static void send_message(struct esk_courier *courier, struct esk_peer_channel *c
 bool esk_courier_send(struct esk_courier *courier, uint32_t node, enum esk_delivery_kind kind,
                       uint64_t group_id, const struct esk_message_body *body) {
     const struct esk_cluster_options *options = &courier->cluster->options;
-    struct esk_peer_channel *channel = find_peer(courier, node)->line.channel;
+    struct esk_peer_channel *channel = find_peer(courier, node)->wire.channel;
     if (channel == NULL) {
         return false;
     }
@@ -158,8 +158,8 @@ void esk_courier_announce(struct esk_courier *courier, uint32_t only_node,
     const struct esk_message_body body = {.head = bytes};
     for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
         const struct eski_peer *peer = &courier->peers[i];
-        if (peer->line.channel != NULL && (only_node == 0 || only_node == peer->contact.node)) {
-            send_message(courier, peer->line.channel, kind, ESK_ANY_SHARD, &body);
+        if (peer->wire.channel != NULL && (only_node == 0 || only_node == peer->contact.node)) {
+            send_message(courier, peer->wire.channel, kind, ESK_ANY_SHARD, &body);
         }
     }
 }
@@ -168,7 +168,7 @@ bool esk_courier_reply(struct esk_courier *courier, uint64_t channel, enum esk_d
                        const struct esk_message_body *body) {
     const struct eski_caller *caller = esk_u64_map_get(&courier->callers_by_number, channel);
     if (caller != NULL) {
-        send_message(courier, caller->line.channel, kind, ESK_ANY_SHARD, body);
+        send_message(courier, caller->wire.channel, kind, ESK_ANY_SHARD, body);
     }
     return caller != NULL;
 }

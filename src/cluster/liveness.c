@@ -38,12 +38,12 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_watched *watch
 
 static void send_heartbeat(struct esk_cluster *cluster, struct eski_watched *watched) {
     static const struct eski_node_frame heartbeat = {.type = ESKI_FRAME_HEARTBEAT};
-    if (watched->line.channel == NULL) {
+    if (watched->wire.channel == NULL) {
         watched->has_echoed = false;
         watched->channel_beats = 0;
-        eski_line_connect(&cluster->couriers[0], &watched->line, &watched->contact);
+        eski_wire_connect(&cluster->couriers[0], &watched->wire, &watched->contact);
     }
-    eski_node_frame_send(cluster->options.network, watched->line.channel, &heartbeat, NULL);
+    eski_node_frame_send(cluster->options.network, watched->wire.channel, &heartbeat, NULL);
 }
 
 static void beat_for(struct esk_cluster *cluster, struct eski_watched *watched) {
@@ -51,9 +51,9 @@ static void beat_for(struct esk_cluster *cluster, struct eski_watched *watched) 
         declare_dead(cluster, watched, "a node does not answer");
     }
     if (++watched->channel_beats > CHANNEL_BEATS) {
-        eski_line_close(cluster, &watched->line);
+        eski_wire_close(cluster, &watched->wire);
     }
-    if (watched->line.channel != NULL || watched->contact.status.liveness != ESK_NODE_DEAD ||
+    if (watched->wire.channel != NULL || watched->contact.status.liveness != ESK_NODE_DEAD ||
         watched->channel_beats >= DEAD_RETRY_BEATS) {
         send_heartbeat(cluster, watched);
     }
@@ -90,7 +90,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *wa
                    is_stalled ? "a node's disk does not finish a write" : "a node answers");
         return;
     }
-    eski_line_close(cluster, &watched->line);
+    eski_wire_close(cluster, &watched->wire);
     if (frame->type == ESKI_FRAME_REFUSAL && frame->refusal == ESKI_REFUSED_REMOVED) {
         cluster->options.events->expelled(cluster->couriers[0].shard);
     } else if (frame->type == ESKI_FRAME_REFUSAL && frame->refusal == ESKI_REFUSED_CLUSTER) {
@@ -125,7 +125,7 @@ static struct eski_watched *watch_node(struct esk_cluster *cluster, uint32_t nod
     size_t slot = slot_of(cluster, node);
     if (slot == ESKI_PEERS_MAX && (slot = slot_of(cluster, 0)) < ESKI_PEERS_MAX) {
         cluster->watched[slot] = (struct eski_watched){
-            .line = {.role = ESKI_LINE_HEARTBEAT},
+            .wire = {.role = ESKI_WIRE_HEARTBEAT},
             .contact = {.node = node, .status = {.liveness = ESK_NODE_UNHEARD}}};
     }
     return slot < ESKI_PEERS_MAX ? &cluster->watched[slot] : NULL;
@@ -137,7 +137,7 @@ static void set_address(struct esk_cluster *cluster, struct eski_watched *watche
     if (!esk_slice_equal(address, esk_slice_text(contact->address))) {
         snprintf(contact->address, sizeof(contact->address), "%.*s", (int)address.size,
                  (const char *)address.data);
-        eski_line_close(cluster, &watched->line);
+        eski_wire_close(cluster, &watched->wire);
         eski_contact_spread(cluster, watched);
         send_heartbeat(cluster, watched);
     }
@@ -154,9 +154,9 @@ bool eski_liveness_greet(struct esk_cluster *cluster, const struct eski_hello *h
     watched->has_called = true;
     set_address(cluster, watched, hello->address);
     if (watched->contact.status.start != hello->start && watched->channel_beats > 1) {
-        eski_line_close(cluster, &watched->line); /* it leads to the start before */
+        eski_wire_close(cluster, &watched->wire); /* it leads to the start before */
     }
-    if (watched->line.channel == NULL) {
+    if (watched->wire.channel == NULL) {
         send_heartbeat(cluster, watched);
     }
     return true;
@@ -181,7 +181,7 @@ void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_clust
         struct eski_watched *watched = &cluster->watched[i];
         uint32_t node = watched->contact.node;
         if (node != 0 && node < next_node && !is_member(members, count, node)) {
-            eski_line_close(cluster, &watched->line);
+            eski_wire_close(cluster, &watched->wire);
             *watched = (struct eski_watched){0};
             eski_contact_spread(cluster, watched);
         }

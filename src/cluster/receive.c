@@ -8,7 +8,7 @@
 /* --- callers --- */
 
 static void close_caller(struct esk_courier *courier, struct eski_caller *caller) {
-    eski_line_close(courier->cluster, &caller->line);
+    eski_wire_close(courier->cluster, &caller->wire);
     esk_list_remove(&caller->link);
     esk_u64_map_remove(&courier->callers_by_number, caller->number);
     free(caller);
@@ -58,13 +58,13 @@ static void add_caller(struct esk_courier *courier, struct esk_peer_channel *cha
     const struct eski_node_frame verdict = {
         .type = ESKI_FRAME_REFUSAL, .refusal = hello->sender != 0 ? admit_node(courier, hello) : 0};
     struct eski_caller *caller = esk_alloc(sizeof(*caller));
-    *caller = (struct eski_caller){.line = {ESKI_LINE_IN, channel},
+    *caller = (struct eski_caller){.wire = {ESKI_WIRE_IN, channel},
                                    .number = ++courier->last_number,
                                    .node = hello->sender,
                                    .lane = hello->lane,
                                    .start = hello->start,
                                    .is_refused = verdict.refusal != 0};
-    channel->context = &caller->line;
+    channel->context = &caller->wire;
     esk_list_append(&courier->callers, &caller->link);
     esk_u64_map_put(&courier->callers_by_number, caller->number, caller);
     if (caller->is_refused) {
@@ -136,7 +136,7 @@ static bool serve_caller(struct esk_courier *courier, const struct eski_caller *
         const struct eski_node_frame echo = {
             .type = ESKI_FRAME_ECHO,
             .echo = {options->start, options->events->vitals(courier->shard)}};
-        eski_node_frame_send(options->network, caller->line.channel, &echo, NULL);
+        eski_node_frame_send(options->network, caller->wire.channel, &echo, NULL);
         return true;
     }
     if (frame->type != ESKI_FRAME_MESSAGE ||
@@ -153,22 +153,22 @@ static bool serve_caller(struct esk_courier *courier, const struct eski_caller *
 
 static bool dispatch_frame(struct esk_courier *courier, struct esk_peer_channel *channel,
                            const struct eski_node_frame *frame) {
-    struct eski_line *line = channel->context;
-    if (line == NULL) {
+    struct eski_wire *wire = channel->context;
+    if (wire == NULL) {
         if (frame->type == ESKI_FRAME_HELLO) {
             add_caller(courier, channel, &frame->hello);
         }
         return frame->type == ESKI_FRAME_HELLO;
     }
-    if (line->role == ESKI_LINE_IN) {
-        return serve_caller(courier, ESK_CONTAINER(line, struct eski_caller, line), frame);
+    if (wire->role == ESKI_WIRE_IN) {
+        return serve_caller(courier, ESK_CONTAINER(wire, struct eski_caller, wire), frame);
     }
-    if (line->role == ESKI_LINE_HEARTBEAT) {
-        eski_liveness_received(courier->cluster, ESK_CONTAINER(line, struct eski_watched, line),
+    if (wire->role == ESKI_WIRE_HEARTBEAT) {
+        eski_liveness_received(courier->cluster, ESK_CONTAINER(wire, struct eski_watched, wire),
                                frame);
         return true;
     }
-    const struct eski_contact *contact = &ESK_CONTAINER(line, struct eski_peer, line)->contact;
+    const struct eski_contact *contact = &ESK_CONTAINER(wire, struct eski_peer, wire)->contact;
     if (frame->type == ESKI_FRAME_MESSAGE) {
         deliver(courier, frame,
                 (struct esk_delivery){.node = contact->node, .start = contact->status.start});
@@ -176,21 +176,21 @@ static bool dispatch_frame(struct esk_courier *courier, struct esk_peer_channel 
     return frame->type == ESKI_FRAME_MESSAGE;
 }
 
-static void line_ended(struct esk_courier *courier, struct eski_line *line,
+static void wire_ended(struct esk_courier *courier, struct eski_wire *wire,
                        enum esk_channel_end why, const char *detail) {
-    if (line == NULL) {
+    if (wire == NULL) {
         return;
     }
-    line->channel = NULL;
-    switch (line->role) {
-    case ESKI_LINE_IN:
-        close_caller(courier, ESK_CONTAINER(line, struct eski_caller, line));
+    wire->channel = NULL;
+    switch (wire->role) {
+    case ESKI_WIRE_IN:
+        close_caller(courier, ESK_CONTAINER(wire, struct eski_caller, wire));
         break;
-    case ESKI_LINE_OUT:
-        eski_peer_ended(courier, ESK_CONTAINER(line, struct eski_peer, line));
+    case ESKI_WIRE_OUT:
+        eski_peer_ended(courier, ESK_CONTAINER(wire, struct eski_peer, wire));
         break;
-    case ESKI_LINE_HEARTBEAT:
-        eski_liveness_ended(courier->cluster, ESK_CONTAINER(line, struct eski_watched, line), why,
+    case ESKI_WIRE_HEARTBEAT:
+        eski_liveness_ended(courier->cluster, ESK_CONTAINER(wire, struct eski_watched, wire), why,
                             detail);
         break;
     }
@@ -202,13 +202,13 @@ void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
     struct eski_node_frame frame;
     esk_counter_add(&courier->metrics.received_bytes, bytes.size);
     if (!eski_node_frame_decode(bytes, &frame) || !dispatch_frame(courier, channel, &frame)) {
-        struct eski_line *line = channel->context;
+        struct eski_wire *wire = channel->context;
         courier->cluster->options.network->ops->close(channel);
-        line_ended(courier, line, ESK_CHANNEL_BROKEN, "it sent what this program cannot read");
+        wire_ended(courier, wire, ESK_CHANNEL_BROKEN, "it sent what this program cannot read");
     }
 }
 
 void eski_port_ended(struct esk_port *port, struct esk_peer_channel *channel,
                      enum esk_channel_end why, const char *detail) {
-    line_ended(ESK_CONTAINER(port, struct esk_courier, port), channel->context, why, detail);
+    wire_ended(ESK_CONTAINER(port, struct esk_courier, port), channel->context, why, detail);
 }

@@ -12,8 +12,8 @@ static enum esk_err write_quantity(struct esk_json_writer *writer,
                                    struct esk_error *error) {
     bool is_size = setting->type == ESK_SETTING_TYPE_SIZE;
     uint64_t number;
-    if (setting->may_be_unlimited &&
-        (strcmp(text, "unlimited") == 0 || strcmp(text, "null") == 0 || strcmp(text, "-1") == 0)) {
+    if (setting->may_be_unlimited && (strcmp(text, "unlimited") == 0 || strcmp(text, "null") == 0 ||
+                                      strcmp(text, "automatic") == 0 || strcmp(text, "-1") == 0)) {
         esk_json_write_null(writer);
     } else if (esk_number_read(text, is_size ? ESK_TOOL_SIZE : ESK_TOOL_DURATION, &number) ||
                esk_number_read(text, ESK_TOOL_INTEGER, &number)) {

@@ -3,6 +3,7 @@
 #include "base/standard_files.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
+#include "esker/node.h"
 #include "esker/options.h"
 #include "esker/startup.h"
 #include "esker/stop.h"
@@ -47,6 +48,7 @@ static int run(int argc, char **argv) {
                                   options.values[ESK_OPTION_VERSION].number);
     if (err == ESK_OK && !asks) {
         err = esk_tls_check(&options, &error);
+        err = err == ESK_OK ? esk_node_options_check(&options, &error) : err;
     }
     if (err != ESK_OK) {
         code = print_failure(&error, ESK_EXIT_USAGE);

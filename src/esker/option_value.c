@@ -54,6 +54,16 @@ static bool is_address(const char *text) {
     return text[size - 1] == ']' && inet_pton(AF_INET6, host + 1, &parsed) == 1;
 }
 
+static bool is_address_list(const char *text) {
+    char *copy = esk_text_copy(text), *rest = copy;
+    bool is_valid = true;
+    for (char *part; is_valid && (part = strsep(&rest, ",")) != NULL;) {
+        is_valid = is_address(part == copy ? part : part + strspn(part, " "));
+    }
+    free(copy);
+    return is_valid;
+}
+
 static enum esk_err read_choice(const struct esk_option_description *option, const char *text,
                                 uint64_t *number, struct esk_error *error) {
     for (uint64_t i = 0; option->choices[i]; i++) {
@@ -159,7 +169,8 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
     case ESK_OPTION_TYPE_CHOICE:
         return read_choice(option, text, number, error);
     case ESK_OPTION_TYPE_ADDRESS:
-        return is_address(text) || (strcmp(text, "none") == 0 && strstr(option->value, "|none"))
+        return (strchr(option->value, ',') ? is_address_list(text) : is_address(text)) ||
+                       (strcmp(text, "none") == 0 && strstr(option->value, "|none"))
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
                               "not an address; allowed is %s, such as 127.0.0.1:9000 or "
@@ -167,6 +178,9 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
                               option->value);
     case ESK_OPTION_TYPE_PATH:
         return *text ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "empty; allowed is a path");
+    case ESK_OPTION_TYPE_TEXT:
+        return *text ? ESK_OK
+                     : esk_fail(error, ESK_ERR_INVALID, "empty; allowed is %s", option->value);
     case ESK_OPTION_TYPE_ORIGIN:
         return read_origins(text, error);
     case ESK_OPTION_TYPE_FLAG:

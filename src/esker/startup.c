@@ -8,6 +8,7 @@
 #include "broker/broker.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
+#include "esker/node.h"
 #include "esker/stop.h"
 #include "esker/tls.h"
 #include "runtime/faults.h"
@@ -18,6 +19,7 @@
 #include "server/es01/es01.h"
 #include "server/http/http.h"
 #include "server/kafka/apis.h"
+#include "server/peers/peers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +43,8 @@ struct startup {
     struct esk_certificates *certificates; /* NULL: no TLS */
     struct esk_counter certificate_expiry_ns;
     struct esk_backups *backups;
+    struct esk_network *network; /* NULL: it is no node, and has none of these addresses */
+    char *node_address, *http_address, *binary_address, *kafka_address;
     struct esk_broker *broker;
     struct esk_http *http;
     struct esk_es01 *es01;                    /* NULL: off */
@@ -54,6 +58,17 @@ struct startup {
 
 static uint64_t number(const struct startup *startup, enum esk_option option) {
     return startup->options->values[option].number;
+}
+
+static const char *data_folder(const struct startup *startup) {
+    const char *survivor = startup->options->values[ESK_OPTION_NEW_CLUSTER_FROM].text;
+    return survivor ? survivor : startup->options->values[ESK_OPTION_DATA_DIR].text;
+}
+
+/* Whether it only makes the folder that of a single broker, and ends. */
+static bool is_offline(const struct startup *startup) {
+    return startup->options->values[ESK_OPTION_NEW_CLUSTER_FROM].text ||
+           startup->options->values[ESK_OPTION_RESTORE].text;
 }
 
 /* What --shards and --memory leave to the machine. */
@@ -120,7 +135,7 @@ static void on_broker_failed(void *context, const struct esk_error *error) {
 
 /* What is there must be a folder; what is not there is made. */
 static enum esk_err check_data_folder(const struct startup *startup, struct esk_error *error) {
-    const char *path = startup->options->values[ESK_OPTION_DATA_DIR].text;
+    const char *path = data_folder(startup);
     struct stat status;
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
         return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a folder", path);
@@ -134,9 +149,8 @@ static const char *backup_to_restore(const struct startup *startup) {
 }
 
 static enum esk_err restore(const struct startup *startup, struct esk_error *error) {
-    const char *folder = startup->options->values[ESK_OPTION_DATA_DIR].text;
+    const char *folder = data_folder(startup);
     int64_t time_ms;
-    esk_stop_task_begin();
     enum esk_err err =
         esk_backup_unpack(startup->platform, backup_to_restore(startup), folder, &time_ms, error);
     if (err != ESK_OK) {
@@ -152,15 +166,29 @@ static bool asks_for_keys(const struct startup *startup) {
     return strcmp(startup->options->values[ESK_OPTION_AUTH].text, "required") == 0;
 }
 
+static enum esk_err open_network(struct startup *startup, struct esk_error *error) {
+    const struct esk_option_value *values = startup->options->values;
+    const struct esk_peers_options options = {.platform = startup->real,
+                                              .loops = startup->loops,
+                                              .loop_count = startup->shard_count,
+                                              .bind = values[ESK_OPTION_CLUSTER_BIND].text,
+                                              .key_file = values[ESK_OPTION_CLUSTER_KEY].text};
+    enum esk_err err = options.bind ? esk_peers_create(&options, &startup->network, error) : ESK_OK;
+    if (err == ESK_OK && options.bind) {
+        startup->node_address =
+            esk_node_address(startup->options, esk_peers_address(startup->network));
+    }
+    return err;
+}
+
 static enum esk_err start_broker(struct startup *startup, struct esk_error *error) {
     struct esk_broker_options options;
     esk_broker_options_init(&options);
-    startup->backups =
-        esk_backups_create(startup->platform, startup->options->values[ESK_OPTION_DATA_DIR].text);
+    startup->backups = esk_backups_create(startup->platform, data_folder(startup));
     options.platform = esk_backups_platform(startup->backups);
     options.loops = startup->loops;
     options.shard_count = startup->shard_count;
-    options.data_folder = startup->options->values[ESK_OPTION_DATA_DIR].text;
+    options.data_folder = data_folder(startup);
     options.log = startup->log;
     options.flush_every_records = (uint32_t)number(startup, ESK_OPTION_FLUSH_EVERY_RECORDS);
     options.flush_interval_ms = (uint32_t)number(startup, ESK_OPTION_FLUSH_INTERVAL);
@@ -178,6 +206,12 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.session_timeout_ms_max = number(startup, ESK_OPTION_GROUP_MAX_SESSION_TIMEOUT);
     options.offsets_retention_ms = number(startup, ESK_OPTION_OFFSETS_RETENTION);
     options.auth_required = asks_for_keys(startup);
+    options.network = startup->network;
+    options.cluster_address = startup->node_address;
+    options.join = startup->options->values[ESK_OPTION_JOIN].text;
+    options.rack = startup->options->values[ESK_OPTION_RACK].text;
+    options.has_doors = true;
+    options.founds_new_cluster = is_offline(startup);
     options.probe = &esk_runtime_probe;
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);
@@ -278,6 +312,12 @@ static enum esk_err open_door(struct startup *startup, struct esk_door *door, co
         esk_wrap(error, "%s", option_name);
         return err;
     }
+    if (startup->network) {
+        char **address = strcmp(name, "http") == 0     ? &startup->http_address
+                         : strcmp(name, "binary") == 0 ? &startup->binary_address
+                                                       : &startup->kafka_address;
+        *address = esk_node_door_address(startup->node_address, where, addresses.texts[0]);
+    }
     bool asks_clients =
         startup->certificates && esk_certificates_ask_clients(startup->certificates);
     for (uint32_t i = 0; i < addresses.count; i++) {
@@ -306,6 +346,14 @@ static void offer_kafka(struct startup *startup) {
         ESK_LOG(startup->log, ESK_LOG_WARN, "door-closed", error.text,
                 esk_field_text("door", "kafka"));
     }
+}
+
+static void advertise_doors(const struct startup *startup) {
+    const char *kafka = startup->options->values[ESK_OPTION_ADVERTISE_KAFKA].text;
+    kafka = kafka ? kafka : startup->kafka_address;
+    esk_broker_advertise(startup->broker, startup->http_address,
+                         startup->binary_address ? startup->binary_address : "",
+                         startup->kafka_address ? kafka : "");
 }
 
 static enum esk_err open_doors(struct startup *startup, struct esk_error *error) {
@@ -345,6 +393,9 @@ static enum esk_err open_doors(struct startup *startup, struct esk_error *error)
     if (err == ESK_OK && !kafka_address) {
         offer_kafka(startup);
     }
+    if (err == ESK_OK && startup->network) {
+        advertise_doors(startup);
+    }
     return err;
 }
 
@@ -361,7 +412,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     }
     settle_resources(startup);
     ESK_LOG(startup->log, ESK_LOG_INFO, "starting", "esker " ESK_VERSION,
-            esk_field_text("data", startup->options->values[ESK_OPTION_DATA_DIR].text),
+            esk_field_text("data", data_folder(startup)),
             esk_field_u64("shards", startup->shard_count),
             esk_field_u64("memory_bytes", startup->memory_bytes));
     uint64_t began_ns = esk_monotonic_ns(startup->platform);
@@ -373,18 +424,23 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     if (err == ESK_OK) {
         err = check_data_folder(startup, error);
     }
+    if (is_offline(startup)) {
+        esk_stop_task_begin();
+    } else if (err == ESK_OK) {
+        err = open_network(startup, error);
+    }
     if (err == ESK_OK && backup_to_restore(startup)) {
         err = restore(startup, error);
     }
     if (err == ESK_OK) {
         err = start_broker(startup, error);
     }
-    if (backup_to_restore(startup)) {
+    if (is_offline(startup)) {
         esk_stop_task_end();
-        if (err == ESK_OK) {
+        if (err == ESK_OK && backup_to_restore(startup)) {
             ESK_LOG(startup->log, ESK_LOG_INFO, "restored",
                     "the backup is restored; start without --restore to serve it",
-                    esk_field_text("data_dir", startup->options->values[ESK_OPTION_DATA_DIR].text));
+                    esk_field_text("data_dir", data_folder(startup)));
         }
         return err;
     }
@@ -425,6 +481,7 @@ static void on_day(void *context) {
 static void end(struct startup *startup) {
     struct esk_error error = {0};
     if (startup->server) {
+        esk_broker_hand_over(startup->broker);
         esk_server_stop(startup->server);
     }
     if (startup->http) {
@@ -444,6 +501,11 @@ static void end(struct startup *startup) {
         end_at_once();
     }
     esk_backups_destroy(startup->backups);
+    esk_peers_destroy(startup->network);
+    free(startup->node_address);
+    free(startup->http_address);
+    free(startup->binary_address);
+    free(startup->kafka_address);
     stop_loops(startup);
     esk_certificates_release(startup->certificates);
 #ifdef ESK_TEST_HOOKS

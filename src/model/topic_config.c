@@ -113,6 +113,9 @@ static enum esk_err check_together(const struct esk_setting_values *old,
                             esk_topic_settings[id].name);
         }
     }
+    if (values->of[ESK_SETTING_REPLICAS].number % 2 == 0) {
+        return esk_fail(error, ESK_ERR_INVALID, "replicas must be 1, 3, 5 or null");
+    }
     if (values->of[ESK_SETTING_MIN_COMPACTION_LAG_MS].number >
         values->of[ESK_SETTING_MAX_COMPACTION_LAG_MS].number) {
         return esk_fail(error, ESK_ERR_INVALID, "the minimum compaction lag is above the maximum");
@@ -135,6 +138,10 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
                ESK_OK);
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         uint64_t bit = ESK_SETTING_BIT(id);
+        if (id == ESK_SETTING_REPLICAS && (change->values.given & bit) &&
+            change->values.of[id].number < 0) {
+            continue; /* automatic is as if it was never set */
+        }
         if ((change->added | change->subtracted) & bit) {
             write_combined(id, old.of[id], change->values.of[id], change->added & bit, after);
         } else if (change->values.given & bit) {

@@ -79,6 +79,8 @@ void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *
 
 bool esk_shard_is_open(const struct esk_shard *shard);
 bool esk_shard_has_space(const struct esk_shard *shard); /* false: the journal's disk is full */
+/* As esk_journal_unfinished_since_ns; any thread, until the stop. */
+uint64_t esk_shard_unfinished_since_ns(const struct esk_shard *shard);
 struct esk_loop *esk_shard_loop(const struct esk_shard *shard);
 struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id);
 /* *position starts at 0; NULL at the end. None may come or go meanwhile. */

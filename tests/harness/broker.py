@@ -154,6 +154,11 @@ class Broker:
                     raise BrokerFailed(f"no event {event} {fields}\n{self.log_text()}")
                 self._changed.wait(left)
 
+    def wait_for_line(self, timeout_s):
+        """Whether one more came in that time."""
+        with self._changed:
+            return self._changed.wait(timeout_s)
+
     def log_text(self):
         """The present process's log, for people."""
         return "\n".join(line.get("raw") or json.dumps(line) for line in self.log[self._first:])

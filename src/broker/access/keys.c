@@ -150,8 +150,10 @@ static void revoke_done(struct esk_change *change, enum esk_err err) {
 }
 
 void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation) {
-    revocation->change =
-        (struct esk_change){.decide = revoke_decide, .done = revoke_done, .frees_room = true};
+    revocation->change = (struct esk_change){.decide = revoke_decide,
+                                             .done = revoke_done,
+                                             .frees_room = true,
+                                             .reach = ESK_REACH_ALL_NODES};
     esk_change_submit(shard, &revocation->change);
 }
 

@@ -41,7 +41,8 @@ struct esk_key_revocation {
     /* internal */
     struct esk_change change;
 };
-/* Every shard refuses the key when done. ESK_ERR_NOT_FOUND; ESK_ERR_CONFLICT: the last admin key.
+/* When done, every node refuses the key, but those in change.missing. ESK_ERR_NOT_FOUND;
+ * ESK_ERR_CONFLICT: the last admin key.
  */
 void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation);
 

@@ -61,9 +61,6 @@ static bool wait_until_created(struct bootstrap *bootstrap) {
 
 enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *error) {
     struct esk_broker_shard *zero = &broker->shards[0];
-    if (!broker->options.auth_required || zero->catalogue.keys.by_id.count > 0) {
-        return ESK_OK;
-    }
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     bootstrap->everything = (struct esk_grant){ESK_ACTION_ADMIN, esk_slice_text("*")};
     bootstrap->zero = zero;

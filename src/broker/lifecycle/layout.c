@@ -9,10 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* esker.meta: magic, version, layout, shards, offset partitions, node, CRC-32C of all before it. */
+/* esker.meta: magic, version, layout, shards, offset partitions, node; in version 2, which only
+ * nodes write, cluster, replica of the catalogue, flags; CRC-32C of all before it. */
 #define META_MAGIC 0x45534b4du /* "ESKM" */
-#define META_VERSION 1u
-#define META_BYTES 32
+#define META_VERSION 2u
+#define META_BYTES_MAX 60
 
 /* Makes the folder's own name durable, whoever made it: a process that died may have, without a
  * sync. A parent that we may not read is somebody else's, who made the folder. */
@@ -85,13 +86,18 @@ static enum esk_err parse(const char *path, struct esk_slice bytes, struct eski_
     layout->shard_count = esk_read_u32(&reader);
     layout->offset_partitions = esk_read_u32(&reader);
     layout->node = esk_read_u32(&reader);
+    bool is_of_node = version == META_VERSION;
+    uint64_t uuid_high = is_of_node ? esk_read_u64(&reader) : 0;
+    layout->cluster = esk_uuid(uuid_high, is_of_node ? esk_read_u64(&reader) : 0);
+    layout->catalogue_replica = is_of_node ? esk_read_u64(&reader) : 0;
+    layout->is_refounding = is_of_node && esk_read_u32(&reader) != 0;
     uint32_t crc = esk_read_u32(&reader);
-    if (!reader.failed && magic == META_MAGIC && version != META_VERSION) {
+    if (!reader.failed && magic == META_MAGIC && (version == 0 || version > META_VERSION)) {
         return esk_fail(error, ESK_ERR_VERSION, "%s has version %u; this program knows version %u",
                         path, version, META_VERSION);
     }
-    if (reader.failed || bytes.size != META_BYTES || magic != META_MAGIC ||
-        crc != esk_crc32c(0, bytes.data, META_BYTES - 4) || layout->shard_count == 0 ||
+    if (reader.failed || esk_reader_left(&reader) > 0 || magic != META_MAGIC ||
+        crc != esk_crc32c(0, bytes.data, bytes.size - 4) || layout->shard_count == 0 ||
         layout->offset_partitions == 0) {
         return esk_fail(error, ESK_ERR_CORRUPT, "%s is damaged (%zu bytes)", path, bytes.size);
     }
@@ -116,17 +122,24 @@ enum esk_err eski_layout_load(struct esk_platform *platform, const char *folder,
 
 enum esk_err eski_layout_store(struct esk_platform *platform, const char *folder,
                                const struct eski_layout *layout, struct esk_error *error) {
-    uint8_t bytes[META_BYTES];
+    uint8_t bytes[META_BYTES_MAX];
+    bool is_of_node = !esk_uuid_is_none(layout->cluster.bytes);
     struct esk_writer writer = esk_writer(bytes, sizeof(bytes));
     esk_write_u32(&writer, META_MAGIC);
-    esk_write_u32(&writer, META_VERSION);
+    esk_write_u32(&writer, is_of_node ? META_VERSION : 1);
     esk_write_u64(&writer, layout->layout);
     esk_write_u32(&writer, layout->shard_count);
     esk_write_u32(&writer, layout->offset_partitions);
     esk_write_u32(&writer, layout->node);
-    esk_write_u32(&writer, esk_crc32c(0, bytes, META_BYTES - 4));
+    if (is_of_node) {
+        esk_write_bytes(&writer, esk_slice(layout->cluster.bytes, ESK_UUID_BYTES));
+        esk_write_u64(&writer, layout->catalogue_replica);
+        esk_write_u32(&writer, layout->is_refounding);
+    }
+    esk_write_u32(&writer, esk_crc32c(0, bytes, esk_writer_size(&writer)));
     char *path = esk_text_format("%s/esker.meta", folder);
-    enum esk_err err = esk_file_store(platform, path, esk_slice(bytes, sizeof(bytes)), error);
+    enum esk_err err =
+        esk_file_store(platform, path, esk_slice(bytes, esk_writer_size(&writer)), error);
     free(path);
     return err;
 }

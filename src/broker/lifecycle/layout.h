@@ -5,6 +5,7 @@
 #define ESK_BROKER_LIFECYCLE_LAYOUT_H
 
 #include "base/error.h"
+#include "model/uuid.h"
 #include "platform/platform.h"
 
 /* What esker.meta holds. */
@@ -13,6 +14,9 @@ struct eski_layout {
     uint32_t shard_count; /* that this layout is for */
     uint32_t offset_partitions;
     uint32_t node;
+    struct esk_uuid cluster;    /* none: a single broker's folder, and the rest is 0 */
+    uint64_t catalogue_replica; /* that it joined with; 0: it founded the cluster */
+    bool is_refounding;
 };
 
 /* Makes the folder when missing and locks it; ESK_ERR_CONFLICT: another broker has it. */

@@ -2,7 +2,8 @@
 /* What is in the data folder becomes shards with their partitions. With another number of shards
  * than before everything is first settled in segments and snapshots, and begins in journals of a
  * new layout; the old ones count until the identity file names the new. */
-#include "broker/lifecycle/layout.h"
+#include "broker/cluster/housing_private.h"
+#include "broker/cluster/steward_private.h"
 #include "broker/lifecycle/start_private.h"
 
 #include "base/mutation.h"
@@ -28,13 +29,7 @@ struct carried {
 };
 
 static void shard_failed(void *context, const struct esk_error *error) {
-    struct esk_broker *broker = context;
-    if (!atomic_exchange(&broker->failed, true)) {
-        ESK_LOG(broker->options.log, ESK_LOG_ERROR, "storage-failed", error->text);
-        if (broker->options.failed != NULL) {
-            broker->options.failed(broker->options.context, error);
-        }
-    }
+    eski_broker_fail(context, "storage-failed", error);
 }
 
 static uint64_t key_map_bytes(const struct esk_broker_options *options) {
@@ -87,6 +82,8 @@ static void shard_options(struct esk_broker *broker, uint32_t index, const char 
         .log = given->log,
         .failed = shard_failed,
         .context = broker,
+        .peers = given->network != NULL ? &eski_peer_ops : NULL,
+        .peers_context = &broker->shards[index],
     };
 }
 
@@ -106,10 +103,29 @@ static const struct esk_group_state *find_carried(const struct carried *carried,
                : bsearch(&key, carried->states, carried->count, sizeof(key), compare_states);
 }
 
-static enum esk_err recover_one(struct esk_broker *broker, const struct esk_partition_spec *spec,
-                                const struct carried *carried, struct esk_error *error) {
+static enum esk_err recover_replica(struct esk_broker *broker, struct esk_partition_spec *spec,
+                                    const struct carried *carried, struct esk_error *error) {
+    if (broker->is_refounding) {
+        spec->survives_alone = true;
+        spec->replica = 0;
+    }
     return esk_shard_recover_partition(eski_owner(broker, spec->group_id)->log, spec,
                                        find_carried(carried, spec->group_id), NULL, error);
+}
+
+/* A replica that a move adds, or one that takes the place of another, is made behind the start,
+ * when the files of its predecessor are gone. */
+static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
+                                  const struct carried *carried, struct esk_error *error) {
+    struct esk_broker_shard *owner = eski_owner(broker, group_id);
+    const struct esk_group_state *state = find_carried(carried, group_id);
+    uint64_t stored =
+        state != NULL ? state->replica : esk_shard_stored_replica(owner->log, group_id);
+    struct esk_partition_spec spec;
+    bool is_here = eski_housing_spec(owner, &broker->shards[0].catalogue, group_id, &spec) &&
+                   (stored != 0 ? stored == spec.replica : spec.founders.count > 0);
+    return is_here || broker->is_refounding ? recover_replica(broker, &spec, carried, error)
+                                            : ESK_OK;
 }
 
 static enum esk_err recover_offsets(struct esk_broker *broker, const struct carried *carried,
@@ -119,11 +135,7 @@ static enum esk_err recover_offsets(struct esk_broker *broker, const struct carr
         struct esk_broker_shard *owner = eski_owner(broker, ESK_FIRST_OFFSET_GROUP + i);
         owner->offsets[i] = esk_alloc_zeroed(1, sizeof(struct esk_offsets));
         esk_offsets_init(owner->offsets[i]);
-        const struct esk_partition_spec spec = {
-            .group_id = ESK_FIRST_OFFSET_GROUP + i,
-            .machine = &owner->offsets[i]->machine,
-        };
-        err = recover_one(broker, &spec, carried, error);
+        err = recover_group(broker, ESK_FIRST_OFFSET_GROUP + i, carried, error);
     }
     return err;
 }
@@ -132,11 +144,7 @@ static enum esk_err recover_topic(struct esk_broker *broker, const struct esk_to
                                   const struct carried *carried, struct esk_error *error) {
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < topic->partition_count && err == ESK_OK; i++) {
-        const struct esk_partition_spec spec = {
-            .group_id = esk_partition_group(&topic->groups, i),
-            .settings = topic->config,
-        };
-        err = recover_one(broker, &spec, carried, error);
+        err = recover_group(broker, esk_partition_group(&topic->groups, i), carried, error);
         if (err != ESK_OK) {
             esk_wrap(error, "topic %s, partition %u", topic->name, i);
         }
@@ -172,18 +180,66 @@ static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
     return err;
 }
 
-/* The groups that were made with the data folder: where one is unknown its journal is gone. */
+static enum esk_err check_known(struct esk_broker *broker, uint64_t id, struct esk_error *error) {
+    const struct esk_broker_shard *owner = eski_owner(broker, id);
+    return esk_shard_knows(owner->log, id)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CORRUPT,
+                          "%s: it knows nothing of group %llu: the journal, or its beginning, is "
+                          "missing",
+                          owner->journal_folder, (unsigned long long)id);
+}
+
+/* Offset partitions were made with the data folder, or caught up before they got a vote: where one
+ * is unknown its journal is gone. */
 static enum esk_err check_founded(struct esk_broker *broker, struct esk_error *error) {
-    for (uint64_t id = 0; id < ESK_FIRST_OFFSET_GROUP + broker->options.offset_partitions; id++) {
-        const struct esk_broker_shard *owner = eski_owner(broker, id);
-        if (!esk_shard_knows(owner->log, id)) {
-            return esk_fail(error, ESK_ERR_CORRUPT,
-                            "%s: it knows nothing of group %llu: the journal, or its beginning, "
-                            "is missing",
-                            owner->journal_folder, (unsigned long long)id);
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    enum esk_err err = ESK_OK;
+    for (uint64_t id = ESK_FIRST_OFFSET_GROUP; id < catalogue->first_topic_group && !err; id++) {
+        const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
+        const struct esk_placed_replica *own = esk_placement_on(&placement, broker->node);
+        if (own != NULL && own->votes && !placement.is_moving) {
+            err = check_known(broker, id, error);
         }
     }
-    return ESK_OK;
+    return err;
+}
+
+static void report_missing_replicas(struct esk_broker *broker) {
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
+        const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, id);
+        uint32_t partition = (uint32_t)(id - ESK_FIRST_OFFSET_GROUP);
+        if (topic != NULL) {
+            esk_group_partition(&topic->groups, id, &partition);
+        }
+        if (!esk_shard_knows(eski_owner(broker, id)->log, id)) {
+            ESK_LOG(broker->options.log, ESK_LOG_WARN, "partition-lost",
+                    "this node had no replica of a partition: it begins empty",
+                    esk_field_text("topic", topic != NULL ? topic->name : "$offsets"),
+                    esk_field_u64("partition", partition));
+        }
+    }
+}
+
+static enum esk_err recover_catalogue(struct esk_broker *broker, const struct carried *carried,
+                                      struct esk_error *error) {
+    struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    struct esk_partition_spec spec = {.group_id = ESK_CATALOGUE_GROUP,
+                                      .machine = &catalogue->machine,
+                                      .never_goes_back = true,
+                                      .replica = broker->catalogue_replica};
+    enum esk_err err = recover_replica(broker, &spec, carried, error);
+    err = err == ESK_OK ? replay_all(broker, ESK_CATALOGUE_GROUP, error) : err;
+    bool has_others = catalogue->nodes.count > 1 || err == ESK_ERR_VERSION;
+    if (has_others && !esk_uuid_is_none(broker->uuid.bytes) && broker->options.network == NULL &&
+        !broker->is_refounding) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "%s belongs to node %u of a cluster: start it with --cluster-bind, or, if "
+                        "the other nodes are lost for good, see --new-cluster-from",
+                        broker->data_folder, broker->node);
+    }
+    return err;
 }
 
 /* The shards' journals read, and every partition as it was. founded: there was a start with this
@@ -199,17 +255,15 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
         err = esk_shard_recover(&options, &shard->log, error);
     }
     if (err == ESK_OK && founded) {
+        err = check_known(broker, ESK_CATALOGUE_GROUP, error);
+    }
+    if (err == ESK_OK) {
+        err = recover_catalogue(broker, carried, error);
+    }
+    if (err == ESK_OK && founded && broker->is_refounding) {
+        report_missing_replicas(broker);
+    } else if (err == ESK_OK && founded) {
         err = check_founded(broker, error);
-    }
-    const struct esk_partition_spec catalogue = {
-        .group_id = ESK_CATALOGUE_GROUP,
-        .machine = &broker->shards[0].catalogue.machine,
-    };
-    if (err == ESK_OK) {
-        err = recover_one(broker, &catalogue, carried, error);
-    }
-    if (err == ESK_OK) {
-        err = replay_all(broker, ESK_CATALOGUE_GROUP, error);
     }
     if (err == ESK_OK) {
         err = recover_offsets(broker, carried, error);
@@ -276,7 +330,8 @@ static void report_foreign(void *context, const char *name) {
             "a folder among the groups is not one of ours", esk_field_text("name", name));
 }
 
-/* Folders of no known group: of a deleted topic they go later, others are set aside. */
+/* Folders of no known group: of a deleted topic they go later, of a replica that a node gave up
+ * now; others are set aside. */
 static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_error *error) {
     uint64_t *ids = NULL;
     size_t count = 0;
@@ -296,7 +351,9 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
             uint32_t partition;
             deleted = topic->deleted && esk_group_partition(&topic->groups, ids[i], &partition);
         }
-        if (!deleted) {
+        if (!deleted && catalogue->nodes.count > 0 && ids[i] < catalogue->next_group) {
+            err = esk_group_files_remove(&broker->storage, ids[i], error);
+        } else if (!deleted) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "unknown-group",
                     "a group's folder that the catalogue does not know is set aside in lost/",
                     esk_field_u64("group", ids[i]));
@@ -360,16 +417,9 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
     return err;
 }
 
-/* From here on this layout counts. */
-static enum esk_err store_layout(const struct esk_broker *broker, struct esk_error *error) {
-    const struct eski_layout now = {broker->layout, broker->options.shard_count,
-                                    broker->options.offset_partitions, broker->node};
-    return eski_layout_store(broker->options.platform, broker->data_folder, &now, error);
-}
-
 static enum esk_err found_layout(struct esk_broker *broker, struct esk_error *error) {
     enum esk_err err = open_layout(broker, 1, false, NULL, error);
-    return err == ESK_OK ? store_layout(broker, error) : err;
+    return err == ESK_OK ? eski_belonging_store(broker, error) : err;
 }
 
 static enum esk_err change_layout(struct esk_broker *broker, const struct eski_layout *old,
@@ -382,7 +432,7 @@ static enum esk_err change_layout(struct esk_broker *broker, const struct eski_l
     free(carried.states);
     esk_buffer_fini(&carried.entries);
     if (err == ESK_OK) {
-        err = store_layout(broker, error);
+        err = eski_belonging_store(broker, error);
     }
     if (err == ESK_OK) { /* the old journals are nothing now */
         err =
@@ -398,8 +448,9 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     bool is_new = err == ESK_ERR_NOT_FOUND;
     if (is_new) {
         err = eski_layout_check_fresh(platform, broker->data_folder, error);
-    } else if (err == ESK_OK) {
-        broker->options.offset_partitions = layout.offset_partitions;
+    }
+    if (err == ESK_OK) {
+        err = eski_belonging_load(broker, is_new ? NULL : &layout, error);
     }
     if (err == ESK_OK) {
         err = eski_layout_clean(platform, broker->data_folder, layout.layout, error);

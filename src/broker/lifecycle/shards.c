@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The shards' views: made, given their copies of the catalogue, and freed. */
 #include "broker/access/keys_private.h"
+#include "broker/cluster/housing_private.h"
+#include "broker/cluster/steward_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/shards/ask.h"
+#include "broker/shards/leaders_private.h"
 #include "broker/transactions/clerk_private.h"
 
 #include "base/assert.h"
-#include "broker/shards/leaders_private.h"
 #include "observe/exposition.h"
 
 #include <stdlib.h>
@@ -24,7 +26,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
         shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
-        esk_list_init(&shard->changes);
+        eski_housing_init(shard);
         eski_memory_start(shard);
         esk_asks_init(shard);
         eski_membership_init(shard);
@@ -39,6 +41,8 @@ void eski_shards_destroy(struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
         eski_leaders_fini(shard);
+        eski_housing_fini(shard);
+        eski_steward_fini(shard);
         if (shard->log != NULL) {
             esk_shard_destroy(shard->log);
         }
@@ -77,7 +81,8 @@ static void copy_payload(void *context, struct esk_slice payload) {
 void eski_catalogue_copy(struct esk_broker *broker) {
     struct esk_machine *machine = &broker->shards[0].catalogue.machine;
     machine->ops->snapshot(machine, copy_payload, broker);
-    for (uint32_t i = 1; i < broker->shard_count; i++) {
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        broker->shards[i].revision = broker->shards[i].catalogue.revision;
         size_t position = 0;
         void *topic;
         while (esk_map_next(&broker->shards[i].catalogue.by_name, &position, NULL, &topic)) {

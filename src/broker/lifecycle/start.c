@@ -2,11 +2,14 @@
 /* Start and stop. A start, in this order: lock, identity, journals read (each shard's), group 0
  * replayed (which says what exists), partitions made from disk, everything replayed, folders that
  * nothing knows set aside, terms raised and stored, identity stored, loops take over, every group
- * serves. */
+ * serves. A node then meets the others, and waits for their catalogue but for none of its groups.
+ */
 #include "broker/lifecycle/start.h"
 #include "broker/access/keys_private.h"
+#include "broker/cluster/housing_private.h"
+#include "broker/cluster/presence_private.h"
+#include "broker/cluster/steward_private.h"
 #include "broker/groups/coordinator_private.h"
-#include "broker/lifecycle/layout.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
 #include "broker/report/history_private.h"
@@ -28,7 +31,7 @@
 
 /* --- the loops --- */
 
-static void shard_told(void *context) {
+void eski_shard_told(void *context) {
     struct esk_broker_shard *shard = context;
     atomic_fetch_sub(&shard->broker->waiting, 1);
 }
@@ -40,49 +43,71 @@ static bool wait_for_shards(struct esk_broker *broker) {
     return atomic_load(&broker->waiting) == 0;
 }
 
-/* In shard 0, once everything serves: deletions that a crash cut off. */
-static void resume_deletions(struct esk_broker_shard *zero) {
-    size_t position = 0;
-    uint64_t id;
-    void *value;
-    while (esk_u64_map_next(&zero->catalogue.by_id, &position, &id, &value)) {
-        if (((struct esk_topic *)value)->deleted) {
-            eski_topic_delete_again(zero, id);
-        }
+bool eski_run_in_shards(struct esk_broker *broker, void (*run)(struct esk_mail *mail)) {
+    if (atomic_load(&broker->failed)) {
+        return false; /* the mails may still be on their way */
     }
+    atomic_store(&broker->waiting, broker->shard_count);
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        eski_post(&broker->shards[i], &broker->shards[i].mail, run);
+    }
+    return wait_for_shards(broker);
 }
 
 static void serve_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     if (shard->index == 0) {
-        resume_deletions(shard);
         eski_producers_start(shard);
         eski_history_start(shard);
     }
     eski_cleaning_start(shard);
     eski_membership_serve(shard);
     esk_tenures_start(shard);
-    if (shard->index == 0) {
-        eski_cluster_identify(shard, shard_told);
-    } else {
-        shard_told(shard);
+    if (!esk_broker_is_alone(shard)) {
+        eski_steward_start(shard);
     }
+    if (!shard->broker->is_refounding) { /* its placements are still the old cluster's */
+        eski_housing_review_all(shard);
+    }
+    eski_shard_told(shard);
+}
+
+static void follow_catalogue_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    if (shard->index != 0) {
+        eski_shard_told(shard);
+        return;
+    }
+    eski_revisions_start(shard->broker->changes, &eski_catalogue_effects);
+    if (!shard->broker->is_refounding) {
+        eski_topics_bury_all(shard);
+    }
+    eski_cluster_identify(shard, eski_shard_told);
+}
+
+static void count_keys_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    if (shard->index == 0) {
+        shard->broker->lacks_keys = shard->catalogue.keys.by_id.count == 0;
+    }
+    eski_shard_told(shard);
 }
 
 static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *error) {
+    eski_changes_init(&broker->shards[0]);
+    eski_burials_register(broker);
+    if (broker->options.network != NULL) {
+        eski_node_create(broker);
+    }
     atomic_store(&broker->waiting, broker->shard_count);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_metrics_start(&broker->shards[i]);
-        esk_shard_start(broker->shards[i].log, shard_told, &broker->shards[i]);
+        esk_shard_start(broker->shards[i].log, eski_shard_told, &broker->shards[i]);
     }
-    if (!wait_for_shards(broker)) {
-        return esk_fail(error, ESK_ERR_IO, "the disk failed during the start");
-    }
-    atomic_store(&broker->waiting, broker->shard_count);
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
-        eski_post(&broker->shards[i], &broker->shards[i].mail, serve_run);
-    }
-    if (!wait_for_shards(broker)) {
+    if (!wait_for_shards(broker) || !eski_run_in_shards(broker, serve_run) ||
+        !eski_run_in_shards(broker, follow_catalogue_run) ||
+        (broker->cluster != NULL && !eski_node_start(broker)) ||
+        (broker->options.auth_required && !eski_run_in_shards(broker, count_keys_run))) {
         return esk_fail(error, ESK_ERR_IO, "the disk failed during the start");
     }
     atomic_store(&broker->serving, true);
@@ -106,6 +131,9 @@ static bool relieve(void *context) {
 static void destroy(struct esk_broker *broker) {
     struct esk_platform *platform = broker->options.platform;
     eski_shards_destroy(broker);
+    esk_cluster_destroy(broker->cluster);
+    eski_presence_destroy(broker->presence);
+    free(broker->changes);
     eski_history_destroy(broker);
     esk_usage_registry_destroy(broker->usages);
     if (broker->helpers != NULL) {
@@ -126,7 +154,7 @@ static void destroy(struct esk_broker *broker) {
 
 static void stop_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    esk_shard_stop(shard->log, shard_told, shard);
+    esk_shard_stop(shard->log, eski_shard_told, shard);
 }
 
 static enum esk_err failed_stop(struct esk_error *error) {
@@ -141,21 +169,34 @@ static enum esk_err close_journals(struct esk_broker *broker, struct esk_error *
         if (shard->log != NULL && esk_shard_is_open(shard->log)) {
             eski_post(shard, &shard->mail, stop_run);
         } else {
-            shard_told(shard);
+            eski_shard_told(shard);
         }
     }
     /* A journal may have failed and then told, before anybody looked. */
     return wait_for_shards(broker) && !atomic_load(&broker->failed) ? ESK_OK : failed_stop(error);
 }
 
-static enum esk_err drain(struct esk_broker *broker, struct esk_error *error);
+static enum esk_err complete_start(struct esk_broker *broker, struct esk_error *error) {
+    enum esk_err err =
+        broker->is_refounding ? eski_belonging_end_refounding(broker, error) : ESK_OK;
+    if (err == ESK_OK && broker->lacks_keys) {
+        err = eski_keys_bootstrap(broker, error);
+    }
+    if (err == ESK_OK && broker->cluster != NULL && !broker->options.has_doors) {
+        esk_broker_advertise(broker, "", "", "");
+    }
+    return err;
+}
+
+static enum esk_err end_service(struct esk_broker *broker, struct esk_error *error);
 
 enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **made,
                               struct esk_error *error) {
     ESK_ASSERT(options->shard_count > 0);
     struct esk_broker *broker = esk_alloc_zeroed(1, sizeof(*broker));
     broker->options = *options;
-    broker->node = ESK_FIRST_NODE;
+    esk_random_bytes(options->platform, &broker->start, sizeof(broker->start));
+    broker->start |= 1;
     broker->guard = esk_descriptors_guard_create(options->platform, relieve, broker);
     broker->options.platform = broker->guard;
     broker->data_folder = esk_text_copy(options->data_folder);
@@ -169,6 +210,9 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
         err = eski_layout_recover(broker, error);
     }
     if (err == ESK_OK) {
+        err = eski_belonging_found(broker, error);
+    }
+    if (err == ESK_OK) {
         eski_catalogue_copy(broker);
         for (uint32_t i = 0; i < broker->shard_count; i++) {
             eski_producers_purge(&broker->shards[i]);
@@ -176,15 +220,15 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
         err = start_loops(broker, error);
     }
     if (err == ESK_OK) {
-        err = eski_keys_bootstrap(broker, error);
+        err = complete_start(broker, error);
         if (err != ESK_OK) {
-            struct esk_error ignored; /* the first one counts */
-            drain(broker, &ignored);  /* everything serves by now */
+            struct esk_error ignored;      /* the first one counts */
+            end_service(broker, &ignored); /* everything serves by now */
         }
     }
     if (err != ESK_OK) {
         struct esk_error ignored; /* the first one counts */
-        if (close_journals(broker, &ignored) == ESK_OK) {
+        if (!atomic_load(&broker->failed) && close_journals(broker, &ignored) == ESK_OK) {
             destroy(broker);
         } /* else loops still refer to it; the process ends */
         return err;
@@ -208,23 +252,19 @@ static void drain_run(struct esk_mail *mail) {
     esk_shard_end_waits(shard->log);
     atomic_fetch_add(&shard->broker->operations, shard->operations);
     atomic_fetch_add(&shard->broker->full, !esk_shard_has_space(shard->log));
-    shard_told(shard);
+    eski_shard_told(shard);
 }
 
 /* Waits until everything that was begun has its answer: none of it may meet a closed journal. An
- * operation counts in the shard where it began, until its answer there; a change of a topic counts
- * in shard 0 from its arrival on, which a round may miss by asking shard 0 before and the other one
- * behind: so two rounds must agree. */
+ * operation counts in the shard where it began, until its answer there; what follows from a change
+ * counts in shard 0, which a round may miss by asking shard 0 before and the other one behind: so
+ * two rounds must agree. */
 static enum esk_err drain(struct esk_broker *broker, struct esk_error *error) {
     uint64_t patience_ns = FULL_PATIENCE_NS;
     for (unsigned quiet = 0; quiet < 2;) {
         atomic_store(&broker->full, 0);
         atomic_store(&broker->operations, 0);
-        atomic_store(&broker->waiting, broker->shard_count);
-        for (uint32_t i = 0; i < broker->shard_count; i++) {
-            eski_post(&broker->shards[i], &broker->shards[i].mail, drain_run);
-        }
-        if (!wait_for_shards(broker)) {
+        if (!eski_run_in_shards(broker, drain_run)) {
             return failed_stop(error);
         }
         quiet = atomic_load(&broker->operations) == 0 ? quiet + 1 : 0;
@@ -240,9 +280,19 @@ static enum esk_err drain(struct esk_broker *broker, struct esk_error *error) {
     return ESK_OK;
 }
 
+/* Answers may need the other nodes, and those bring new work until they are cut off. */
+static enum esk_err end_service(struct esk_broker *broker, struct esk_error *error) {
+    esk_broker_hand_over(broker);
+    enum esk_err err = drain(broker, error);
+    if (err == ESK_OK && broker->cluster != NULL) {
+        err = eski_node_disconnect(broker) ? drain(broker, error) : failed_stop(error);
+    }
+    return err;
+}
+
 enum esk_err esk_broker_stop(struct esk_broker *broker, struct esk_error *error) {
     atomic_store(&broker->serving, false);
-    enum esk_err err = drain(broker, error);
+    enum esk_err err = end_service(broker, error);
     if (err == ESK_OK) {
         err = close_journals(broker, error);
     }

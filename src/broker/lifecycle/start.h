@@ -12,6 +12,13 @@ struct esk_broker;
  * worker, never in a loop; the loops must be able to run meanwhile. */
 enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **broker,
                               struct esk_error *error);
+/* Of a node with has_doors, once, when they are open: HOST:PORT each, or empty. Blocks until the
+ * others know, unless there is no majority. */
+void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
+                          const char *kafka);
+/* Before the doors close: other nodes take over what this one leads. Blocks, for some seconds at
+ * most. A stop does it too. */
+void esk_broker_hand_over(struct esk_broker *broker);
 /* Answers what is in flight, checkpoints, closes the journals; blocks likewise. No operation may be
  * started afterwards. Frees the broker. */
 enum esk_err esk_broker_stop(struct esk_broker *broker, struct esk_error *error);

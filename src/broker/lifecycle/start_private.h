@@ -3,7 +3,28 @@
 #ifndef ESK_BROKER_LIFECYCLE_START_PRIVATE_H
 #define ESK_BROKER_LIFECYCLE_START_PRIVATE_H
 
-#include "broker/shards/broker_private.h"
+#include "broker/lifecycle/layout.h"
+#include "broker/shards/changes_private.h"
+
+/* start.c: posts each shard's mail, and waits until each has told. False: the broker failed. */
+bool eski_run_in_shards(struct esk_broker *broker, void (*run)(struct esk_mail *mail));
+void eski_shard_told(void *shard);
+
+extern const struct eski_effects eski_catalogue_effects; /* effects.c */
+
+/* node.c, unless the broker is alone. False: it failed. */
+void eski_node_create(struct esk_broker *broker);
+bool eski_node_start(struct esk_broker *broker); /* until its catalogue has caught up */
+bool eski_node_disconnect(struct esk_broker *broker);
+
+/* belonging.c: who this broker is. layout: NULL for an empty folder. */
+enum esk_err eski_belonging_load(struct esk_broker *broker, const struct eski_layout *layout,
+                                 struct esk_error *error);
+/* Behind the recovery: a single broker's folder becomes the first node's, if it is to. */
+enum esk_err eski_belonging_found(struct esk_broker *broker, struct esk_error *error);
+enum esk_err eski_belonging_end_refounding(struct esk_broker *broker, struct esk_error *error);
+/* esker.meta, with the broker's layout. */
+enum esk_err eski_belonging_store(const struct esk_broker *broker, struct esk_error *error);
 
 /* shards.c: the shards' views, still empty. */
 void eski_shards_create(struct esk_broker *broker, uint32_t count);

@@ -21,13 +21,10 @@ static enum esk_err decide_ids(struct esk_change *change, const struct esk_catal
     return ESK_OK;
 }
 
-static void keep_spare_ids(struct esk_broker_shard *shard,
-                           const struct esk_catalogue_change *entry) {
-    if (shard->index == 0) {
-        shard->catalogue.producers.spare_id = entry->producer_block.first + 1;
-        shard->catalogue.producers.spare_end =
-            entry->producer_block.first + entry->producer_block.count;
-    }
+static void keep_spare_ids(struct esk_change *change, struct esk_catalogue *catalogue) {
+    const struct esk_producer_ids *ids = ESK_CONTAINER(change, struct esk_producer_ids, change);
+    catalogue->producers.spare_id = ids->first + 1;
+    catalogue->producers.spare_end = ids->first + ESK_PRODUCER_BLOCK;
 }
 
 static void ids_taken(struct esk_change *change, enum esk_err err) {
@@ -36,11 +33,10 @@ static void ids_taken(struct esk_change *change, enum esk_err err) {
 }
 
 void esk_broker_take_producer_ids(struct esk_broker_shard *shard, struct esk_producer_ids *ids) {
-    static const struct esk_change_work keeps_rest = {.in_copy = keep_spare_ids};
     ids->shard = shard;
     ids->change = (struct esk_change){
         .decide = decide_ids,
-        .work = ids->is_block ? NULL : &keeps_rest,
+        .applied = ids->is_block ? NULL : keep_spare_ids,
         .done = ids_taken,
     };
     esk_change_submit(shard, &ids->change);

@@ -36,9 +36,31 @@ void eski_forget_windows(struct eski_forgetting *forgetting) {
     eski_visits_start(&forgetting->visits);
 }
 
+struct following {
+    struct eski_forgetting forgetting;
+    uint64_t ids[];
+};
+
+static void following_done(struct eski_forgetting *forgetting) {
+    free(ESK_CONTAINER(forgetting, struct following, forgetting));
+}
+
+void eski_producers_forgotten_elsewhere(struct esk_broker_shard *home, struct esk_slice ids) {
+    struct following *following = esk_alloc(sizeof(*following) + ids.size);
+    following->forgetting = (struct eski_forgetting){
+        .home = home, .done = following_done, .ids = following->ids, .count = ids.size / 8};
+    for (size_t i = 0; i < following->forgetting.count; i++) {
+        following->ids[i] = esk_load_u64(ids.data + 8 * i);
+    }
+    eski_forget_windows(&following->forgetting);
+}
+
+/* Also an id that this node's catalogue has not given out yet: its partitions may be ahead. */
 static bool keeps(void *context, uint64_t producer_id) {
     const struct esk_broker_shard *shard = context;
-    return esk_producer_by_id(&shard->catalogue.producers, producer_id) != NULL;
+    const struct esk_producers *producers = &shard->catalogue.producers;
+    return esk_producer_by_id(producers, producer_id) != NULL ||
+           (!esk_broker_is_alone(shard) && producer_id >= producers->next_id);
 }
 
 void eski_producers_purge(struct esk_broker_shard *shard) {

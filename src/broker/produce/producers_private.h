@@ -54,6 +54,8 @@ struct eski_forgetting {
     size_t *next; /* of ids, by shard */
 };
 void eski_forget_windows(struct eski_forgetting *forgetting);
+/* The same for an entry that no change of this node waits for; ids as it has them. */
+void eski_producers_forgotten_elsewhere(struct esk_broker_shard *home, struct esk_slice ids);
 /* The windows of ids that the catalogue does not have go. Before the loops run. */
 void eski_producers_purge(struct esk_broker_shard *shard);
 

@@ -7,5 +7,6 @@
 
 /* The shard's registry; before the loops run. */
 void eski_metrics_start(struct esk_broker_shard *shard);
+void eski_cluster_metrics_write(const struct esk_broker_shard *shard, struct esk_buffer *out);
 
 #endif

@@ -33,7 +33,8 @@ enum esk_ask_number {
     ESK_ASK_TRANSACTIONS = 24, /* the first of eight, as the following */
     ESK_ASK_SHARES = 32,
     ESK_ASK_TIER = 40,
-    ESK_ASK_CLUSTER = 48,
+    ESK_ASK_REVISION = 48,
+    ESK_ASK_TOPIC_DROP,
     ESK_ASK_NUMBERS = 56,
 };
 

@@ -36,8 +36,6 @@ struct esk_broker_shard {
     atomic_bool memory_awaited;                /* some claim waits */
     atomic_bool memory_posted;                 /* the mail is on its way */
     struct esk_mail memory_mail;
-    struct esk_link changes; /* shard 0: changes.c's line */
-    bool changing;           /* one of it is being written */
     struct esk_timer retention_timer;
     struct esk_timer producers_timer; /* shard 0's, running while producers_armed */
     bool producers_armed;
@@ -65,6 +63,7 @@ struct esk_broker {
     uint64_t start;                 /* random, not 0 */
     struct esk_uuid uuid;           /* of its cluster, unless it is alone */
     uint64_t catalogue_replica;     /* that it joined with; 0: it founded the cluster */
+    bool lacks_keys;                /* at its start */
     bool is_refounding;             /* this start makes it a cluster of its own */
     struct esk_cluster *cluster;    /* NULL: it is alone */
     struct eski_changes *changes;   /* shard 0's, */
@@ -119,6 +118,9 @@ static inline void eski_post(struct esk_broker_shard *to, struct esk_mail *mail,
     mail->run = run;
     esk_post(&to->loop->executor, mail);
 }
+
+/* The process is to end; the first reason counts. Any loop. */
+void eski_broker_fail(struct esk_broker *broker, const char *event, const struct esk_error *error);
 
 /* memory.c */
 void eski_memory_start(struct esk_broker_shard *shard);

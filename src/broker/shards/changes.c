@@ -1,228 +1,212 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The line of catalogue changes. An answer waits until every copy has the change, since the
- * client's next request may come to any shard. */
-#include "broker/shards/changes.h"
-
-#include "broker/shards/visits_private.h"
-
-#include "base/assert.h"
+/* A node's line of changes. Only the first has a proposal. That may be sent any number of times, to
+ * any leader, since it counts at most once; and its fate needs no answer: the next revision is
+ * either this proposal or proof that it will never count. */
+#include "broker/shards/changes_private.h"
 
 #include <stdlib.h>
 
-static const struct esk_change_work no_work;
+#define LOOK_MS 20     /* for a new leader */
+#define REPEAT_MS 1000 /* to the same one */
 
-/* A change on its way; shard 0's from its first mail on. */
-struct esk_applied_change {
+/* A change on its way; shard 0's between its two mails. */
+struct eski_pending {
     struct esk_mail mail;
-    struct esk_link link; /* in the line */
-    struct esk_broker_shard *home;
-    struct esk_broker_shard *zero;
-    struct esk_change *change; /* NULL once it was answered: it is the caller's again */
-    const struct esk_change_work *work;
-    bool frees_room;
-    struct esk_submit submit;
-    struct esk_block *payload;
-    struct esk_catalogue_change entry; /* as the payload has it */
-    struct esk_topic_cursor *shared;   /* from shard 0's catalogue to the copies */
-    struct eski_visits copies;         /* home: set when they begin */
-};
-
-/* --- the answer --- */
-
-/* It outlives the change on its way, which may still wait for the disk. */
-struct answer {
-    struct esk_mail mail;
+    struct esk_link link;
     struct esk_broker_shard *home;
     struct esk_change *change;
+    uint64_t arrived_ns;
+    bool is_written;
     enum esk_err err;
     struct esk_error error;
 };
 
-static void answer_run(struct esk_mail *mail) {
-    struct answer *answer = ESK_CONTAINER(mail, struct answer, mail);
-    struct esk_change *change = answer->change;
-    enum esk_err err = answer->err;
-    change->error = answer->error;
-    eski_operation_end(answer->home);
-    free(answer);
-    change->done(change, err);
-}
+/* --- the answer --- */
 
-/* Once; later calls find nobody who waits. */
-static void answer_change(struct esk_applied_change *applied, enum esk_err err,
-                          const struct esk_error *error) {
-    if (applied->change == NULL) {
-        return;
-    }
-    struct answer *answer = esk_alloc_zeroed(1, sizeof(*answer));
-    answer->home = applied->home;
-    answer->change = applied->change;
-    answer->err = err;
-    if (err != ESK_OK) {
-        answer->error = *error;
-    }
-    applied->change = NULL;
-    eski_post(applied->home, &answer->mail, answer_run);
-}
-
-static void end_change(struct esk_applied_change *applied, enum esk_err err,
-                       const struct esk_error *error) {
-    answer_change(applied, err, error);
-    eski_operation_end(applied->zero);
-    esk_block_release(applied->payload);
-    free(applied);
-}
-
-static void start_next(struct esk_broker_shard *zero);
-
-static void complete_change(struct esk_applied_change *applied) {
-    struct esk_broker_shard *zero = applied->zero;
-    bool held_line = applied->work->holds_line;
-    end_change(applied, ESK_OK, NULL);
-    if (held_line) {
-        zero->changing = false;
-        start_next(zero);
-    }
-}
-
-/* --- copies --- */
-
-static void tell_copy(const struct esk_applied_change *applied, struct esk_broker_shard *shard) {
-    if (applied->work->in_copy != NULL) {
-        applied->work->in_copy(shard, &applied->entry);
-    }
-}
-
-static enum eski_visited copy_change(struct eski_visits *visits, struct esk_broker_shard *shard) {
-    const struct esk_applied_change *applied =
-        ESK_CONTAINER(visits, struct esk_applied_change, copies);
-    if (shard != applied->zero) {
-        struct esk_slice payload = esk_slice(applied->payload->data, applied->payload->size);
-        ESK_ASSERT(esk_catalogue_apply(&shard->catalogue, payload, applied->shared, NULL) ==
-                   ESK_OK);
-        tell_copy(applied, shard);
-    }
-    return ESKI_VISIT_DONE;
-}
-
-static void copies_done(struct eski_visits *visits) {
-    struct esk_applied_change *applied = ESK_CONTAINER(visits, struct esk_applied_change, copies);
-    if (applied->work->behind_copies != NULL) {
-        applied->work->behind_copies(applied);
+static void answer_at_home(struct esk_mail *mail) {
+    struct eski_pending *pending = ESK_CONTAINER(mail, struct eski_pending, mail);
+    struct esk_change *change = pending->change;
+    change->error = pending->error;
+    change->missing.count = 0;
+    eski_operation_end(pending->home);
+    if (pending->is_written) {
+        eski_change_confirm(pending->home, change);
     } else {
-        complete_change(applied);
+        change->done(change, pending->err);
     }
+    free(pending);
 }
 
-static void copy_to_all(struct esk_applied_change *applied) {
-    applied->shared = esk_catalogue_shared(&applied->zero->catalogue, &applied->entry);
-    tell_copy(applied, applied->zero);
-    applied->copies.home = applied->zero;
-    applied->copies.visit = copy_change;
-    applied->copies.done = copies_done;
-    eski_visits_start(&applied->copies);
-}
-
-void esk_applied_change_continue(struct esk_applied_change *applied) {
-    ESK_ASSERT(esk_executor_is_current(&applied->zero->loop->executor));
-    if (applied->copies.home == NULL) {
-        copy_to_all(applied);
-    } else {
-        complete_change(applied);
-    }
-}
-
-struct esk_broker_shard *esk_applied_change_shard(const struct esk_applied_change *applied) {
-    return applied->zero;
-}
-
-const struct esk_catalogue_change *
-esk_applied_change_entry(const struct esk_applied_change *applied) {
-    return &applied->entry;
+void eski_change_complete(struct eski_pending *pending) {
+    eski_post(pending->home, &pending->mail, answer_at_home);
 }
 
 /* --- the line --- */
 
-static void entry_done(struct esk_submit *submit, enum esk_err err) {
-    struct esk_applied_change *applied = ESK_CONTAINER(submit, struct esk_applied_change, submit);
-    struct esk_broker_shard *zero = applied->zero;
-    zero->changing = err == ESK_OK && applied->work->holds_line;
-    if (err != ESK_OK) {
-        struct esk_error error;
-        eski_explain(err, &error);
-        end_change(applied, err, &error);
-    } else if (applied->work->before_copies != NULL) {
-        applied->work->before_copies(applied);
-    } else {
-        copy_to_all(applied);
+static struct eski_pending *first_in_line(const struct eski_changes *changes) {
+    return ESK_CONTAINER(changes->line.next, struct eski_pending, link);
+}
+
+static void send_if_due(struct eski_changes *changes) {
+    struct esk_broker_shard *zero = changes->zero;
+    uint64_t now_ns = esk_loop_now_ns(zero->loop);
+    uint32_t leader = esk_broker_leader(zero, ESK_CATALOGUE_GROUP);
+    if (leader != 0 &&
+        (leader != changes->sent_to || now_ns - changes->sent_ns > REPEAT_MS * ESKI_NS_PER_MS) &&
+        eski_proposal_send(changes, leader)) {
+        changes->sent_to = leader;
+        changes->sent_ns = now_ns;
+        changes->sent_count++;
     }
-    start_next(zero);
+    if (!esk_broker_is_alone(zero)) {
+        esk_timer_start(zero->loop, &changes->timer, now_ns + LOOK_MS * ESKI_NS_PER_MS);
+    }
 }
 
-static void entry_late(struct esk_submit *submit) {
-    struct esk_error error;
-    eski_explain(ESK_ERR_AGAIN, &error);
-    answer_change(ESK_CONTAINER(submit, struct esk_applied_change, submit), ESK_ERR_AGAIN, &error);
+static void propose(struct eski_changes *changes, const struct esk_catalogue_change *entry,
+                    const struct esk_change *change) {
+    struct eski_proposal *proposal = &changes->proposal;
+    struct esk_buffer inner;
+    esk_buffer_init(&inner);
+    if (entry->kind != 0) {
+        esk_catalogue_encode(&inner, entry);
+    }
+    proposal->number += 2; /* stays odd, so never 0 */
+    proposal->revision = changes->zero->catalogue.revision + 1;
+    proposal->frees_room = change->frees_room;
+    proposal->payload = esk_catalogue_payload(&(struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_REVISED,
+        .revised = {proposal->revision, proposal->number, esk_buffer_slice(&inner),
+                    esk_buffer_slice(change->placements)}});
+    esk_buffer_fini(&inner);
+    changes->sent_to = 0;
+    changes->sent_count = 0;
+    send_if_due(changes);
 }
 
-/* Makes the entry, unless the change is refused or needs none. */
-static void decide(struct esk_applied_change *applied) {
-    struct esk_broker_shard *zero = applied->zero;
-    struct esk_catalogue_change entry = {0};
-    struct esk_error error;
-    enum esk_err err = applied->change->decide(applied->change, &zero->catalogue, &entry, &error);
-    if (err != ESK_OK || entry.kind == 0) {
-        end_change(applied, err, &error);
+static void decide_until_proposal(struct eski_changes *changes) {
+    while (changes->proposal.payload == NULL && !esk_list_empty(&changes->line)) {
+        struct eski_pending *pending = first_in_line(changes);
+        struct esk_change *change = pending->change;
+        struct esk_catalogue_change entry = {0};
+        struct esk_buffer placements;
+        esk_buffer_init(&placements);
+        change->placements = &placements;
+        pending->err = change->decide(change, &changes->zero->catalogue, &entry, &pending->error);
+        if (pending->err == ESK_OK && (entry.kind != 0 || placements.size > 0)) {
+            propose(changes, &entry, change);
+        }
+        change->placements = NULL;
+        esk_buffer_fini(&placements);
+        if (changes->proposal.payload == NULL) {
+            esk_list_remove(&pending->link);
+            eski_change_complete(pending);
+        }
+    }
+}
+
+static void resume_line(struct esk_mail *mail) {
+    struct eski_changes *changes = ESK_CONTAINER(mail, struct eski_changes, mail);
+    mail->run = NULL;
+    eski_operation_end(changes->zero);
+    decide_until_proposal(changes);
+}
+
+/* The line goes on in a later turn: this may be inside the log's apply. */
+static void end_proposal(struct eski_changes *changes) {
+    esk_block_release(changes->proposal.payload);
+    changes->proposal.payload = NULL;
+    esk_timer_stop(changes->zero->loop, &changes->timer);
+    if (changes->mail.run == NULL) {
+        eski_operation_begin(changes->zero);
+        eski_post(changes->zero, &changes->mail, resume_line);
+    }
+}
+
+static void fail_first(struct eski_changes *changes, enum esk_err err) {
+    struct eski_pending *pending = first_in_line(changes);
+    pending->err = eski_explain(err, &pending->error);
+    esk_list_remove(&pending->link);
+    eski_change_complete(pending);
+    end_proposal(changes);
+}
+
+struct eski_pending *eski_changes_revised(struct eski_changes *changes, uint64_t number) {
+    struct esk_catalogue *catalogue = &changes->zero->catalogue;
+    if (changes->proposal.payload == NULL || catalogue->revision < changes->proposal.revision) {
+        return NULL;
+    }
+    if (number == 0 && changes->sent_count > 0) {
+        fail_first(changes, ESK_ERR_OUTCOME_UNKNOWN);
+        return NULL;
+    }
+    end_proposal(changes);
+    if (number != changes->proposal.number) {
+        return NULL;
+    }
+    struct eski_pending *pending = first_in_line(changes);
+    changes->progress_ns = esk_loop_now_ns(changes->zero->loop);
+    esk_list_remove(&pending->link);
+    pending->is_written = true;
+    if (pending->change->applied != NULL) {
+        pending->change->applied(pending->change, catalogue);
+    }
+    return pending;
+}
+
+void eski_changes_refused(struct eski_changes *changes, uint64_t number, enum esk_err err) {
+    if (changes->proposal.payload == NULL || number != changes->proposal.number) {
         return;
     }
-    zero->changing = true;
-    applied->payload = esk_catalogue_payload(&entry);
-    ESK_ASSERT(esk_catalogue_decode(esk_slice(applied->payload->data, applied->payload->size),
-                                    &applied->entry, NULL) == ESK_OK);
-    applied->submit = (struct esk_submit){
-        .kind = ESK_ENTRY_CATALOGUE,
-        .strict = true,
-        .frees_room = applied->frees_room,
-        .block = esk_block_retain(applied->payload),
-        .done = entry_done,
-        .late = entry_late,
-    };
-    esk_partition_submit(esk_shard_find(zero->log, ESK_CATALOGUE_GROUP), &applied->submit);
-}
-
-static void start_next(struct esk_broker_shard *zero) {
-    struct esk_link *link;
-    while (!zero->changing && (link = esk_list_first(&zero->changes)) != NULL) {
-        esk_list_remove(link);
-        decide(ESK_CONTAINER(link, struct esk_applied_change, link));
+    if (esk_broker_is_alone(changes->zero) || err == ESK_ERR_AGAIN) {
+        fail_first(changes, err);
+    } else if (err == ESK_ERR_NO_SPACE) {
+        fail_first(changes, changes->sent_count == 1 ? err : ESK_ERR_AGAIN);
+    } else {
+        changes->sent_count -= err != ESK_ERR_OUTCOME_UNKNOWN && changes->sent_count > 0;
+        changes->sent_to = 0;
     }
 }
 
-static void arrive(struct esk_mail *mail) {
-    struct esk_applied_change *applied = ESK_CONTAINER(mail, struct esk_applied_change, mail);
-    eski_operation_begin(applied->zero);
-    esk_list_append(&applied->zero->changes, &applied->link);
-    start_next(applied->zero);
+/* A long line is no fault while it moves. A stop does not wait for a leader that is not there. */
+static void look_at_proposal(struct esk_timer *timer) {
+    struct eski_changes *changes = ESK_CONTAINER(timer, struct eski_changes, timer);
+    uint64_t since_ns = first_in_line(changes)->arrived_ns;
+    since_ns = since_ns > changes->progress_ns ? since_ns : changes->progress_ns;
+    uint64_t patience_ms = changes->zero->stopping ? REPEAT_MS / 4 : ESKI_CHANGE_PATIENCE_MS;
+    if (esk_loop_now_ns(changes->zero->loop) - since_ns < patience_ms * ESKI_NS_PER_MS) {
+        send_if_due(changes);
+    } else {
+        fail_first(changes, changes->sent_count > 0 ? ESK_ERR_OUTCOME_UNKNOWN : ESK_ERR_NO_QUORUM);
+    }
+}
+
+static void join_line(struct esk_mail *mail) {
+    struct eski_pending *pending = ESK_CONTAINER(mail, struct eski_pending, mail);
+    struct eski_changes *changes = pending->home->broker->changes;
+    pending->arrived_ns = esk_loop_now_ns(changes->zero->loop);
+    esk_list_append(&changes->line, &pending->link);
+    decide_until_proposal(changes);
 }
 
 void esk_change_submit(struct esk_broker_shard *shard, struct esk_change *change) {
     ESK_ASSERT(esk_executor_is_current(&shard->loop->executor));
-    struct esk_applied_change *applied = esk_alloc_zeroed(1, sizeof(*applied));
-    applied->home = shard;
-    applied->zero = &shard->broker->shards[0];
-    applied->change = change;
-    applied->work = change->work != NULL ? change->work : &no_work;
-    applied->frees_room = change->frees_room;
+    struct eski_pending *pending = esk_alloc_zeroed(1, sizeof(*pending));
+    pending->home = shard;
+    pending->change = change;
     eski_operation_begin(shard);
-    eski_post(applied->zero, &applied->mail, arrive);
+    eski_post(&shard->broker->shards[0], &pending->mail, join_line);
 }
 
-void esk_broker_await_revision(struct esk_broker_shard *shard, struct esk_revision_wait *wait) {
-    ESK_ASSERT(wait->revision > shard->revision);
-    struct esk_link *before = shard->revision_waits.previous;
-    while (before != &shard->revision_waits &&
-           ESK_CONTAINER(before, struct esk_revision_wait, link)->revision > wait->revision) {
-        before = before->previous;
-    }
-    esk_list_prepend(before, &wait->link);
+void eski_changes_init(struct esk_broker_shard *zero) {
+    struct eski_changes *changes = esk_alloc_zeroed(1, sizeof(*changes));
+    changes->zero = zero;
+    changes->proposal.node = zero->broker->node;
+    changes->proposal.number = zero->broker->start | 1;
+    changes->timer.run = look_at_proposal;
+    esk_list_init(&changes->line);
+    esk_list_init(&changes->revisions);
+    zero->broker->changes = changes;
+    zero->catalogue.revised = eski_revision_arrived;
+    eski_confirmations_register(zero->broker);
 }

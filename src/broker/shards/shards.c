@@ -55,6 +55,15 @@ bool esk_broker_ready(const struct esk_broker *broker) {
     return atomic_load(&broker->serving) && !atomic_load(&broker->failed);
 }
 
+void eski_broker_fail(struct esk_broker *broker, const char *event, const struct esk_error *error) {
+    if (!atomic_exchange(&broker->failed, true)) {
+        ESK_LOG(broker->options.log, ESK_LOG_ERROR, event, error->text);
+        if (broker->options.failed != NULL) {
+            broker->options.failed(broker->options.context, error);
+        }
+    }
+}
+
 bool esk_broker_has_room(const struct esk_broker *broker) {
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         if (esk_counter_get(&esk_shard_metrics(broker->shards[i].log)->is_full)) {

@@ -1,212 +1,175 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* After a topic's tombstone: every shard drops its partitions (then the client is answered: the
- * data is out of reach for good), their files go, the commits on it go, and an entry says that
- * nothing is left. A start after a crash begins again behind the tombstone; each step may be done
- * twice. */
+/* After a topic's tombstone each node removes its replicas (cluster/housing_private.h). The node
+ * that leads the catalogue also has the commits on it dropped, and when its own files are gone,
+ * writes that nothing is left. The others stand by until then; each step may be done twice. */
+#include "broker/cluster/housing_private.h"
 #include "broker/groups/coordinator_private.h"
+#include "broker/shards/ask.h"
 #include "broker/shards/visits_private.h"
 #include "broker/topics/topics_private.h"
 
 #include <stdlib.h>
 
-#define PARTITIONS_PER_TURN 256
+#define FILES_POLL_MS 2
+#define RETRY_MS 100
 
-/* The commits on the topic in one offset partition. */
+/* --- the commits in one offset partition --- */
+
 struct commit_drop {
-    struct share *share;
-    uint32_t partition;
+    struct esk_ask ask;
+    uint64_t topic;
     struct esk_submit submit;
 };
 
-struct share {
-    struct deletion *deletion;
-    struct esk_broker_shard *shard;
-    uint64_t *group_ids;
-    size_t count;
-    size_t next; /* of group_ids: those before it are dropped */
-    struct esk_partition_removal removal;
-    struct commit_drop *commit_drops;
-    size_t going;    /* offset partitions, and 1 for the files */
-    bool is_awaited; /* by the second visits */
-    bool incomplete; /* the tombstone stays for the next start */
-};
-
-struct deletion {
-    struct esk_applied_change *applied; /* NULL: nobody waits for it */
-    struct esk_topic_groups groups;
-    struct eski_visits dropping; /* until all partitions are dropped */
-    struct eski_visits clearing; /* until files and commits are gone */
-    struct esk_change forget;
-    struct share shares[];
-};
-
-static void part_gone(struct share *share) {
-    if (--share->going == 0 && share->is_awaited) {
-        eski_visit_resume(&share->deletion->clearing, share->shard);
-    }
+static void carry_drop(struct esk_parcel *parcel, struct esk_ask *ask) {
+    ESK_CARRY(parcel, ESK_CONTAINER(ask, struct commit_drop, ask)->topic);
 }
-
-/* --- commits --- */
 
 static void commits_dropped(struct esk_submit *submit, enum esk_err err) {
-    struct commit_drop *drop = ESK_CONTAINER(submit, struct commit_drop, submit);
-    struct share *share = drop->share;
+    struct esk_ask *ask = &ESK_CONTAINER(submit, struct commit_drop, submit)->ask;
     if (err == ESK_OK) {
-        eski_membership_topic_dropped(share->shard, drop->partition);
+        eski_membership_topic_dropped(ask->server,
+                                      (uint32_t)(ask->group_id - ESK_FIRST_OFFSET_GROUP));
     }
-    share->incomplete |= err != ESK_OK;
-    part_gone(share);
+    esk_ask_return(ask, err);
 }
 
-static void drop_commits(struct share *share) {
-    const struct esk_broker_shard *shard = share->shard;
-    uint32_t count = shard->broker->options.offset_partitions;
-    share->commit_drops = esk_alloc_zeroed(count, sizeof(struct commit_drop));
-    for (uint32_t i = 0; i < count; i++) {
-        struct commit_drop *drop = &share->commit_drops[i];
-        if (shard->offsets[i] == NULL) {
-            continue;
-        }
-        drop->share = share;
-        drop->partition = i;
-        drop->submit = (struct esk_submit){
-            .kind = ESK_ENTRY_OFFSETS,
-            .strict = true,
-            .frees_room = true,
-            .block = esk_offsets_drop_payload(share->deletion->groups.first),
-            .done = commits_dropped,
-        };
-        share->going++;
-        esk_partition_submit(esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + i), &drop->submit);
-    }
+static void serve_drop(struct esk_ask *ask, struct esk_partition *partition) {
+    struct commit_drop *drop = ESK_CONTAINER(ask, struct commit_drop, ask);
+    drop->submit = (struct esk_submit){
+        .kind = ESK_ENTRY_OFFSETS,
+        .strict = true,
+        .frees_room = true,
+        .block = esk_offsets_drop_payload(drop->topic),
+        .done = commits_dropped,
+    };
+    esk_partition_submit(partition, &drop->submit);
 }
 
-/* --- partitions --- */
+static const struct esk_ask_kind drop_kind = {.number = ESK_ASK_TOPIC_DROP,
+                                              .size = sizeof(struct commit_drop),
+                                              .is_repeatable = true,
+                                              .question = carry_drop,
+                                              .serve = serve_drop};
 
-static void removal_done(struct esk_partition_removal *removal) {
-    struct share *share = ESK_CONTAINER(removal, struct share, removal);
-    share->incomplete |= removal->incomplete;
-    if (share->next < share->count) {
-        eski_visit_resume(&share->deletion->dropping, share->shard);
+void eski_burials_register(struct esk_broker *broker) {
+    esk_ask_register(broker, &drop_kind);
+}
+
+/* --- the topic --- */
+
+struct burial {
+    struct esk_broker_shard *zero;
+    uint64_t topic;
+    bool has_commits, has_files;
+    struct esk_timer timer;
+    struct esk_ask_round drops;
+    struct eski_visits visits;
+    struct esk_change change;
+};
+
+/* A stop leaves the tombstone to the next start, or to another node. */
+static void go_on_later(struct burial *burial, uint64_t delay_ms) {
+    struct esk_broker_shard *zero = burial->zero;
+    if (zero->stopping || esk_catalogue_topic(&zero->catalogue, burial->topic) == NULL) {
+        eski_operation_end(zero);
+        free(burial);
     } else {
-        part_gone(share);
+        esk_timer_start(zero->loop, &burial->timer,
+                        esk_loop_now_ns(zero->loop) + delay_ms * ESKI_NS_PER_MS);
     }
 }
 
-static void begin_share(struct share *share) {
-    const struct deletion *deletion = share->deletion;
-    struct esk_broker *broker = share->shard->broker;
-    /* Each of the two blocks may give this shard one more than its even share. */
-    share->group_ids =
-        esk_alloc((deletion->groups.count / broker->shard_count + 2) * sizeof(uint64_t));
-    for (uint32_t i = 0; i < deletion->groups.count; i++) {
-        if (eski_owner(broker, esk_partition_group(&deletion->groups, i)) == share->shard) {
-            share->group_ids[share->count++] = esk_partition_group(&deletion->groups, i);
-        }
-    }
-    share->going = share->count > 0;
-}
-
-static enum eski_visited drop_some(struct eski_visits *visits, struct esk_broker_shard *shard) {
-    struct deletion *deletion = ESK_CONTAINER(visits, struct deletion, dropping);
-    struct share *share = &deletion->shares[shard->index];
-    bool is_first = share->deletion == NULL;
-    if (is_first) {
-        share->deletion = deletion;
-        share->shard = shard;
-        begin_share(share);
-    }
-    size_t left = share->count - share->next;
-    size_t count = left < PARTITIONS_PER_TURN ? left : PARTITIONS_PER_TURN;
-    if (count > 0) {
-        share->removal = (struct esk_partition_removal){
-            .group_ids = share->group_ids + share->next, .count = count, .done = removal_done};
-        share->next += count;
-        esk_shard_remove_partitions(shard->log, &share->removal);
-    }
-    if (is_first) {
-        drop_commits(share);
-    }
-    return count == left ? ESKI_VISIT_DONE : ESKI_VISIT_WAITS;
-}
-
-/* --- the end --- */
-
-static void destroy(struct deletion *deletion, uint32_t shard_count) {
-    for (uint32_t i = 0; i < shard_count; i++) {
-        free(deletion->shares[i].group_ids);
-        free(deletion->shares[i].commit_drops);
-    }
-    free(deletion);
-}
-
-static enum esk_err decide_forget(struct esk_change *change, const struct esk_catalogue *catalogue,
-                                  struct esk_catalogue_change *entry, struct esk_error *error) {
-    (void)catalogue;
+static enum esk_err decide_gone(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                struct esk_catalogue_change *entry, struct esk_error *error) {
+    uint64_t topic = ESK_CONTAINER(change, struct burial, change)->topic;
     (void)error;
-    entry->kind = ESK_CATALOGUE_TOPIC_GONE;
-    entry->topic_gone.first_group = ESK_CONTAINER(change, struct deletion, forget)->groups.first;
+    if (esk_catalogue_topic(catalogue, topic) != NULL) {
+        *entry =
+            (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_GONE, .topic_gone = {topic}};
+    }
     return ESK_OK;
 }
 
-/* If it failed, the next start does all of it again. */
-static void forgotten(struct esk_change *change, enum esk_err err) {
-    struct deletion *deletion = ESK_CONTAINER(change, struct deletion, forget);
+static void gone_written(struct esk_change *change, enum esk_err err) {
     (void)err;
-    destroy(deletion, deletion->clearing.home->broker->shard_count);
+    go_on_later(ESK_CONTAINER(change, struct burial, change), RETRY_MS);
 }
 
-static enum eski_visited wait_for_share(struct eski_visits *visits,
+static enum eski_visited look_for_files(struct eski_visits *visits,
                                         struct esk_broker_shard *shard) {
-    struct share *share = &ESK_CONTAINER(visits, struct deletion, clearing)->shares[shard->index];
-    share->is_awaited = true;
-    return share->going == 0 ? ESKI_VISIT_DONE : ESKI_VISIT_WAITS;
+    ESK_CONTAINER(visits, struct burial, visits)->has_files |= !eski_housing_is_tidy(shard);
+    return ESKI_VISIT_DONE;
 }
 
-static void all_gone(struct eski_visits *visits) {
-    struct deletion *deletion = ESK_CONTAINER(visits, struct deletion, clearing);
-    uint32_t shard_count = visits->home->broker->shard_count;
-    for (uint32_t i = 0; i < shard_count; i++) {
-        if (deletion->shares[i].incomplete) {
-            destroy(deletion, shard_count);
-            return;
+static void files_looked_for(struct eski_visits *visits) {
+    struct burial *burial = ESK_CONTAINER(visits, struct burial, visits);
+    if (burial->has_files) {
+        go_on_later(burial, FILES_POLL_MS);
+        return;
+    }
+    burial->change = (struct esk_change){.decide = decide_gone,
+                                         .done = gone_written,
+                                         .frees_room = true,
+                                         .reach = ESK_REACH_THIS_NODE};
+    esk_change_submit(burial->zero, &burial->change);
+}
+
+static bool prepare_drop(struct esk_ask_round *round, size_t index, struct esk_ask *ask) {
+    ask->group_id = ESK_FIRST_OFFSET_GROUP + index;
+    ESK_CONTAINER(ask, struct commit_drop, ask)->topic =
+        ESK_CONTAINER(round, struct burial, drops)->topic;
+    return true;
+}
+
+static void collect_drop(struct esk_ask_round *round, size_t index, struct esk_ask *ask,
+                         enum esk_err err) {
+    (void)index;
+    (void)ask;
+    ESK_CONTAINER(round, struct burial, drops)->has_commits |= err != ESK_OK;
+}
+
+static void drops_done(struct esk_ask_round *round) {
+    struct burial *burial = ESK_CONTAINER(round, struct burial, drops);
+    go_on_later(burial, burial->has_commits ? RETRY_MS : 0);
+}
+
+static void take_next_step(struct esk_timer *timer) {
+    struct burial *burial = ESK_CONTAINER(timer, struct burial, timer);
+    struct esk_broker_shard *zero = burial->zero;
+    if (zero->stopping || esk_broker_leader(zero, ESK_CATALOGUE_GROUP) != zero->broker->node) {
+        go_on_later(burial, RETRY_MS);
+    } else if (burial->has_commits) {
+        burial->has_commits = false;
+        burial->drops = (struct esk_ask_round){.kind = &drop_kind,
+                                               .count = zero->broker->options.offset_partitions,
+                                               .prepare = prepare_drop,
+                                               .collect = collect_drop,
+                                               .done = drops_done};
+        esk_broker_ask_round(zero, &burial->drops);
+    } else {
+        burial->has_files = false;
+        burial->visits = (struct eski_visits){
+            .home = zero, .visit = look_for_files, .done = files_looked_for, .one_by_one = true};
+        eski_visits_start(&burial->visits);
+    }
+}
+
+void eski_topic_bury(struct esk_broker_shard *zero, uint64_t first_group) {
+    struct burial *burial = esk_alloc(sizeof(*burial));
+    *burial = (struct burial){
+        .zero = zero, .topic = first_group, .has_commits = true, .timer = {.run = take_next_step}};
+    eski_operation_begin(zero);
+    take_next_step(&burial->timer);
+}
+
+void eski_topics_bury_all(struct esk_broker_shard *zero) {
+    size_t position = 0;
+    uint64_t id;
+    void *topic;
+    while (esk_u64_map_next(&zero->catalogue.by_id, &position, &id, &topic)) {
+        if (((struct esk_topic *)topic)->deleted) {
+            eski_topic_bury(zero, id);
         }
     }
-    deletion->forget =
-        (struct esk_change){.decide = decide_forget, .done = forgotten, .frees_room = true};
-    esk_change_submit(visits->home, &deletion->forget);
-}
-
-static void all_dropped(struct eski_visits *visits) {
-    struct deletion *deletion = ESK_CONTAINER(visits, struct deletion, dropping);
-    deletion->clearing.home = visits->home;
-    deletion->clearing.visit = wait_for_share;
-    deletion->clearing.done = all_gone;
-    eski_visits_start(&deletion->clearing);
-    if (deletion->applied != NULL) {
-        esk_applied_change_continue(deletion->applied);
-    }
-}
-
-/* --- start --- */
-
-static void start_deletion(struct esk_broker_shard *zero, uint64_t first_group,
-                           struct esk_applied_change *applied) {
-    struct deletion *deletion =
-        esk_alloc_zeroed(1, sizeof(*deletion) + zero->broker->shard_count * sizeof(struct share));
-    deletion->applied = applied;
-    deletion->groups = esk_catalogue_topic(&zero->catalogue, first_group)->groups;
-    deletion->dropping.home = zero;
-    deletion->dropping.visit = drop_some;
-    deletion->dropping.done = all_dropped;
-    eski_visits_start(&deletion->dropping);
-}
-
-void eski_topic_drop_partitions(struct esk_applied_change *applied) {
-    start_deletion(esk_applied_change_shard(applied),
-                   esk_applied_change_entry(applied)->topic_deleted.first_group, applied);
-}
-
-void eski_topic_delete_again(struct esk_broker_shard *zero, uint64_t first_group) {
-    start_deletion(zero, first_group, NULL);
 }

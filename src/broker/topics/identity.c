@@ -24,10 +24,18 @@ const char *esk_broker_cluster_id(const struct esk_broker_shard *shard) {
 static enum esk_err decide_identity(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_broker_shard *zero =
+        ESK_CONTAINER(change, struct identification, change)->zero;
+    const struct esk_broker *broker = zero->broker;
     (void)error;
-    if (esk_uuid_is_none(catalogue->uuid.bytes)) {
+    if (broker->is_refounding) {
+        struct esk_uuid uuid = eski_uuid_draw(zero);
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_CLUSTER_REFOUNDED,
+            .cluster_refounded = {esk_uuid_high(uuid), esk_uuid_low(uuid)}};
+    } else if (esk_uuid_is_none(catalogue->uuid.bytes) && broker->catalogue_replica == 0) {
         struct esk_uuid uuid =
-            eski_uuid_draw(ESK_CONTAINER(change, struct identification, change)->zero);
+            esk_uuid_is_none(broker->uuid.bytes) ? eski_uuid_draw(zero) : broker->uuid;
         *entry = (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_CLUSTER_IDENTIFIED,
             .cluster_identified = {esk_uuid_high(uuid), esk_uuid_low(uuid)}};

@@ -5,12 +5,13 @@
 #include "broker/topics/topics_private.h"
 
 #include "base/assert.h"
-#include "base/mutation.h"
-#include "broker/groups/coordinator_private.h"
+#include "broker/cluster/placer_private.h"
 #include "model/limits.h"
 #include "model/names.h"
 
 #include <stdlib.h>
+
+#define LEADERS_POLL_MS 2
 
 struct topic_job;
 /* Makes the entry or refuses. topic: the one of the operation's name; NULL only for a creation. */
@@ -23,43 +24,14 @@ struct topic_job {
     struct esk_topic_operation *asked;
     struct esk_topic_operation operation;
     decide_function *decide;
+    struct esk_broker_shard *home, *zero;
     uint64_t next_group;
+    struct esk_topic_groups made; /* with the partitions that it makes, from `led` on */
+    uint32_t led;
+    struct esk_timer timer;
+    uint64_t deadline_ns;
     struct esk_buffer settings; /* that the entry borrows */
 };
-
-/* --- what comes with the entries --- */
-
-static void configure_partitions(struct esk_broker_shard *shard,
-                                 const struct esk_catalogue_change *entry) {
-    const struct esk_topic *topic =
-        esk_catalogue_topic(&shard->catalogue, entry->topic_settings.first_group);
-    for (uint32_t i = 0; i < topic->partition_count; i++) {
-        struct esk_partition *partition =
-            esk_shard_find(shard->log, esk_partition_group(&topic->groups, i));
-        if (partition != NULL) {
-            esk_partition_configure(partition, &topic->config);
-        }
-    }
-}
-
-static void serve_added(struct esk_broker_shard *shard, const struct esk_catalogue_change *entry) {
-    ESK_REACHED(PARTITIONS_ADDED);
-    eski_topic_serve_partitions(shard, entry);
-    eski_membership_topic_grew(shard);
-}
-
-static const struct esk_change_work creation_work = {
-    .before_copies = eski_topic_make_partitions,
-    .in_copy = eski_topic_serve_partitions,
-};
-/* The topic serves meanwhile: no other change may meet it with half of its partitions. */
-static const struct esk_change_work growth_work = {
-    .before_copies = eski_topic_make_partitions,
-    .in_copy = serve_added,
-    .holds_line = true,
-};
-static const struct esk_change_work configuration_work = {.in_copy = configure_partitions};
-static const struct esk_change_work deletion_work = {.behind_copies = eski_topic_drop_partitions};
 
 /* --- the entries --- */
 
@@ -68,6 +40,23 @@ static enum esk_err check_partition_count(uint32_t count, struct esk_error *erro
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "partitions must be from 1 to %d",
                           ESK_TOPIC_PARTITIONS_MAX);
+}
+
+static enum esk_err check_replicas(const struct topic_job *job, struct esk_error *error) {
+    uint32_t nodes = esk_nodes_counting(&job->zero->catalogue.nodes);
+    int64_t replicas = job->operation.resolved.replicas;
+    return replicas <= nodes
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "replicas is %d, but there %s only %u node%s",
+                          (int)replicas, nodes == 1 ? "is" : "are", nodes, nodes == 1 ? "" : "s");
+}
+
+static void place_partitions(struct topic_job *job, const struct esk_topic_config *config) {
+    if (job->zero->catalogue.nodes.next_id > ESK_FIRST_NODE + 1) {
+        struct esk_plan plan;
+        eski_plan_init(&plan, job->zero);
+        esk_plan_found(&plan, &job->made, job->led, config, job->change.placements);
+    }
 }
 
 static enum esk_err decide_creation(struct topic_job *job, const struct esk_topic *topic,
@@ -85,6 +74,9 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
     if (err == ESK_OK && topic != NULL) {
         err = esk_fail(error, ESK_ERR_CONFLICT, "topic '%s' exists", topic->name);
     }
+    err = err == ESK_OK ? check_replicas(job, error) : err;
+    job->made = (struct esk_topic_groups){job->next_group, 0, operation->partition_count,
+                                          operation->partition_count};
     entry->kind = ESK_CATALOGUE_TOPIC_DEFINED;
     entry->topic_defined = (struct esk_catalogue_topic_defined){
         .first_group = job->next_group,
@@ -103,6 +95,9 @@ static enum esk_err decide_configuration(struct topic_job *job, const struct esk
     const struct esk_slice before = esk_topic_stored_settings(topic);
     enum esk_err err = esk_topic_config_apply(&before, job->operation.config, &job->settings,
                                               &job->operation.resolved, error);
+    if (err == ESK_OK && job->operation.resolved.replicas != topic->config.replicas) {
+        err = check_replicas(job, error);
+    }
     *entry = (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
         .topic_settings = {topic->first_group, esk_buffer_slice(&job->settings)}};
@@ -112,14 +107,16 @@ static enum esk_err decide_configuration(struct topic_job *job, const struct esk
 static enum esk_err decide_growth(struct topic_job *job, const struct esk_topic *topic,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
     uint32_t count = job->operation.partition_count;
-    ESK_ASSERT(topic->partition_count == topic->groups.count);
-    if (count < topic->partition_count) {
+    if (count < topic->groups.count) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "topic '%s' has %u partitions, and none can be taken away", topic->name,
-                        topic->partition_count);
+                        topic->groups.count);
     }
-    if (count > topic->partition_count) {
+    if (count > topic->groups.count) {
         uint64_t added = topic->groups.added != 0 ? topic->groups.added : job->next_group;
+        job->made =
+            (struct esk_topic_groups){topic->first_group, added, topic->groups.first_count, count};
+        job->led = topic->groups.count;
         *entry =
             (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
                                           .partitions_added = {topic->first_group, added, count}};
@@ -153,12 +150,18 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
             return eski_unknown_topic(operation->name, error);
         }
         operation->uuid = topic->uuid;
-        operation->partition_count_before = topic->partition_count;
+        operation->partition_count_before = topic->groups.count;
     }
     job->next_group = catalogue->next_group;
+    job->settings.size = 0;
+    job->made.count = 0;
     enum esk_err err = job->decide(job, topic, entry, error);
     if (operation->is_dry_run) {
         entry->kind = 0;
+        job->made.count = 0;
+    }
+    if (err == ESK_OK && job->made.count > 0) {
+        place_partitions(job, topic != NULL ? &topic->config : &operation->resolved);
     }
     return err;
 }
@@ -173,14 +176,47 @@ static void answer_job(struct esk_change *change, enum esk_err err) {
     operation->done(operation, err);
 }
 
+/* The answer waits until each new partition has a leader, or is gone again. */
+static void await_leaders(struct esk_timer *timer) {
+    struct topic_job *job = ESK_CONTAINER(timer, struct topic_job, timer);
+    struct esk_broker_shard *home = job->home;
+    uint64_t now_ns = esk_loop_now_ns(home->loop);
+    for (; job->led < job->made.count; job->led++) {
+        uint64_t group_id = esk_partition_group(&job->made, job->led);
+        if (esk_broker_leader(home, group_id) == 0 && esk_broker_group_exists(home, group_id)) {
+            break;
+        }
+    }
+    job->operation.is_pending = job->led < job->made.count;
+    if (job->operation.is_pending && now_ns < job->deadline_ns && !home->stopping) {
+        esk_timer_start(home->loop, timer, now_ns + LEADERS_POLL_MS * ESKI_NS_PER_MS);
+        return;
+    }
+    eski_operation_end(home);
+    answer_job(&job->change, ESK_OK);
+}
+
+static void job_changed(struct esk_change *change, enum esk_err err) {
+    struct topic_job *job = ESK_CONTAINER(change, struct topic_job, change);
+    if (err != ESK_OK) {
+        answer_job(change, err);
+        return;
+    }
+    job->deadline_ns = esk_loop_now_ns(job->home->loop) + ESKI_CHANGE_PATIENCE_MS * ESKI_NS_PER_MS;
+    job->timer.run = await_leaders;
+    eski_operation_begin(job->home);
+    await_leaders(&job->timer);
+}
+
 static void submit_job(struct esk_broker_shard *shard, struct esk_topic_operation *operation,
-                       decide_function *decide, const struct esk_change_work *work) {
+                       decide_function *decide) {
     struct topic_job *job = esk_alloc(sizeof(*job));
     *job = (struct topic_job){
         .change = {.decide = decide_job,
-                   .work = work,
-                   .done = answer_job,
-                   .frees_room = work == &deletion_work},
+                   .done = job_changed,
+                   .frees_room = decide == decide_deletion},
+        .home = shard,
+        .zero = &shard->broker->shards[0],
         .asked = operation,
         .operation = *operation,
         .decide = decide,
@@ -192,20 +228,20 @@ static void submit_job(struct esk_broker_shard *shard, struct esk_topic_operatio
 void esk_broker_topic_create(struct esk_broker_shard *shard,
                              struct esk_topic_operation *operation) {
     operation->uuid = eski_uuid_draw(shard);
-    submit_job(shard, operation, decide_creation, &creation_work);
+    submit_job(shard, operation, decide_creation);
 }
 
 void esk_broker_topic_configure(struct esk_broker_shard *shard,
                                 struct esk_topic_operation *operation) {
     ESK_ASSERT(operation->config != NULL);
-    submit_job(shard, operation, decide_configuration, &configuration_work);
+    submit_job(shard, operation, decide_configuration);
 }
 
 void esk_broker_topic_grow(struct esk_broker_shard *shard, struct esk_topic_operation *operation) {
-    submit_job(shard, operation, decide_growth, &growth_work);
+    submit_job(shard, operation, decide_growth);
 }
 
 void esk_broker_topic_delete(struct esk_broker_shard *shard,
                              struct esk_topic_operation *operation) {
-    submit_job(shard, operation, decide_deletion, &deletion_work);
+    submit_job(shard, operation, decide_deletion);
 }

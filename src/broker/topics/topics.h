@@ -43,6 +43,7 @@ struct esk_topic_operation {
     const struct esk_topic_config_change *config; /* create, configure: the fields given */
     bool is_dry_run;                              /* is checked, and changes nothing */
     struct esk_uuid uuid;            /* out; if given, the topic of that name must have it */
+    bool is_pending;                 /* out: it is done, but some new partition has no leader yet */
     uint32_t partition_count_before; /* out */
     void (*done)(struct esk_topic_operation *operation, enum esk_err err);
     struct esk_topic_config resolved; /* out: create, configure */

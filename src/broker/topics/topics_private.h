@@ -4,21 +4,13 @@
 #define ESK_BROKER_TOPICS_TOPICS_PRIVATE_H
 
 #include "broker/shards/broker_private.h"
-#include "broker/shards/changes.h"
+#include "broker/shards/changes_private.h"
 #include "broker/topics/topics.h"
 
-/* In shard 0, when a topic's entry is applied: makes its new partitions, then lets the change go
- * on. */
-void eski_topic_make_partitions(struct esk_applied_change *applied);
-/* In each shard, once they are made. */
-void eski_topic_serve_partitions(struct esk_broker_shard *shard,
-                                 const struct esk_catalogue_change *entry);
-
-/* In shard 0, when all shards know that a topic is deleted: the change goes on when its partitions
- * are dropped; files and commits go behind that. */
-void eski_topic_drop_partitions(struct esk_applied_change *applied);
-/* Goes on with a deletion that a crash cut off; in shard 0's loop. */
-void eski_topic_delete_again(struct esk_broker_shard *zero, uint64_t first_group);
+/* deletion.c. In shard 0's loop, behind a topic's tombstone: sees to it that nothing is left. */
+void eski_topic_bury(struct esk_broker_shard *zero, uint64_t first_group);
+void eski_topics_bury_all(struct esk_broker_shard *zero);
+void eski_burials_register(struct esk_broker *broker); /* before the loops run */
 
 /* identity.c */
 struct esk_uuid eski_uuid_draw(const struct esk_broker_shard *shard);

@@ -362,6 +362,10 @@ bool esk_shard_is_open(const struct esk_shard *shard) {
     return shard->journal != NULL;
 }
 
+uint64_t esk_shard_unfinished_since_ns(const struct esk_shard *shard) {
+    return esk_journal_unfinished_since_ns(shard->journal);
+}
+
 struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {
     return shard->loop;
 }

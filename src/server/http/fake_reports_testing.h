@@ -4,6 +4,8 @@
 #define ESK_SERVER_HTTP_FAKE_REPORTS_TESTING_H
 
 #include "broker/browse/browse.h"
+#include "broker/cluster/admin.h"
+#include "broker/cluster/overview.h"
 #include "broker/report/census.h"
 #include "broker/report/history.h"
 #include "broker/report/vitals.h"
@@ -27,6 +29,28 @@ void esk_broker_census(struct esk_broker_shard *shard, struct esk_census *census
 }
 void esk_census_fini(struct esk_census *census) {
     (void)census;
+}
+
+void esk_broker_overview(const struct esk_broker_shard *shard,
+                         struct esk_cluster_overview *overview) {
+    (void)shard;
+    *overview = (struct esk_cluster_overview){.id = ""};
+}
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return 0;
+}
+static inline void node_change_done(void *context, enum esk_err err) {
+    ((struct esk_node_change *)context)->done(context, err);
+}
+void esk_broker_node_change(struct esk_broker_shard *shard, struct esk_node_change *operation) {
+    answer_later(shard, operation, ESK_OK, node_change_done);
+}
+static inline void move_done(void *context, enum esk_err err) {
+    ((struct esk_move *)context)->done(context, err);
+}
+void esk_broker_move(struct esk_broker_shard *shard, struct esk_move *move) {
+    answer_later(shard, move, ESK_OK, move_done);
 }
 
 static inline void history_done(void *context, enum esk_err err) {

@@ -14,6 +14,8 @@ const char *esk_http_reason(int status) {
         return "OK";
     case 201:
         return "Created";
+    case 202:
+        return "Accepted";
     case 204:
         return "No Content";
     case 308:

@@ -25,6 +25,8 @@ static inline void eski_write_text(struct esk_json_writer *writer, const char *n
     esk_json_write_key(writer, name);
     esk_json_write_text(writer, text);
 }
+void eski_write_nodes(struct esk_json_writer *writer, const char *name,
+                      const struct esk_node_set *set); /* cluster.c */
 
 /* topics.c: the list without totals. */
 void eski_topic_names_respond(struct esk_request *request);

@@ -301,7 +301,14 @@ static void revoked(struct esk_key_revocation *revocation, enum esk_err err) {
         esk_respond_error(request, err, &revocation->error);
         return;
     }
-    esk_respond_empty(request);
+    const struct esk_node_set *missing = &revocation->change.missing;
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    if (missing->count > 0) {
+        eski_write_nodes(&writer, "missing_nodes", missing);
+    }
+    esk_json_close_object(&writer);
+    esk_respond(request, missing->count > 0 ? 202 : 200);
 }
 
 void eski_key_revoke_run(struct esk_request *request) {

@@ -161,7 +161,7 @@ static void created(struct esk_topic_operation *operation, enum esk_err err) {
     esk_json_write_key(&writer, "config");
     write_config(&writer, &operation->resolved);
     esk_json_close_object(&writer);
-    esk_respond(request, 201);
+    esk_respond(request, operation->is_pending ? 202 : 201);
 }
 
 void eski_topic_create_run(struct esk_request *request) {

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/cluster/admin.h"
+
+#include "broker/cluster/placer_private.h"
+#include "broker/cluster/presence_private.h"
+#include "broker/shards/leaders_private.h"
+
+static bool is_dead(const struct esk_broker_shard *zero, uint32_t node) {
+    return esk_broker_status(zero, node).liveness == ESK_NODE_DEAD;
+}
+
+/* --- nodes --- */
+
+static bool has_live_majority(const struct esk_broker_shard *zero,
+                              const struct esk_placement *placement) {
+    int lead = 0;
+    for (uint32_t i = 0; i < placement->count; i++) {
+        if (placement->replicas[i].votes && !placement->replicas[i].is_adding) {
+            lead += is_dead(zero, placement->replicas[i].node) ? -1 : 1;
+        }
+    }
+    return lead > 0;
+}
+
+/* Only a group's own majority can take a replica out of it. */
+static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint32_t node,
+                                      struct esk_error *error) {
+    const struct esk_catalogue *catalogue = &zero->catalogue;
+    for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
+        const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
+        const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, id);
+        if (topic != NULL && esk_placement_on(&placement, node) != NULL &&
+            esk_broker_leader(zero, id) == 0 && !has_live_majority(zero, &placement)) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "node %u is dead, and a partition of topic '%s' has no majority "
+                            "without it: start the node, or delete the topic",
+                            node, topic->name);
+        }
+    }
+    return ESK_OK;
+}
+
+static enum esk_err decide_state(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                 struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_node_change *asked = ESK_CONTAINER(change, struct esk_node_change, change);
+    const struct esk_broker_shard *zero = &asked->broker->shards[0];
+    const struct esk_node *node = esk_nodes_find(&catalogue->nodes, asked->node);
+    if (node == NULL && asked->node != asked->broker->node) {
+        return esk_fail(error, ESK_ERR_NOT_FOUND, "node %u does not exist", asked->node);
+    }
+    if ((node != NULL ? node->state : ESK_NODE_ACTIVE) == asked->state) {
+        return ESK_OK;
+    }
+    if (node == NULL || (asked->state != ESK_NODE_ACTIVE && esk_node_counts(node) &&
+                         esk_nodes_counting(&catalogue->nodes) == 1)) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is the only one", asked->node);
+    }
+    if (!esk_node_counts(node) && asked->state != ESK_NODE_REMOVING) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is %s", node->id,
+                        node->state == ESK_NODE_JOINING ? "still joining" : "being removed");
+    }
+    *entry = esk_node_description(node);
+    entry->node_described.state = (uint8_t)asked->state;
+    return asked->state == ESK_NODE_REMOVING && is_dead(zero, node->id)
+               ? check_dispensable(zero, node->id, error)
+               : ESK_OK;
+}
+
+static void state_changed(struct esk_change *change, enum esk_err err) {
+    struct esk_node_change *operation = ESK_CONTAINER(change, struct esk_node_change, change);
+    operation->done(operation, err);
+}
+
+void esk_broker_node_change(struct esk_broker_shard *shard, struct esk_node_change *operation) {
+    ESK_ASSERT(operation->state != ESK_NODE_JOINING);
+    operation->broker = shard->broker;
+    operation->change =
+        (struct esk_change){.decide = decide_state, .done = state_changed, .frees_room = true};
+    esk_change_submit(shard, &operation->change);
+}
+
+/* --- moves --- */
+
+static enum esk_err check_target(const struct esk_broker_shard *zero,
+                                 const struct esk_placement *old, uint32_t id,
+                                 struct esk_error *error) {
+    const struct esk_node *node = esk_nodes_find(&zero->catalogue.nodes, id);
+    const struct eski_leadership *leadership = eski_leadership_of(zero, old->group_id);
+    if (esk_placement_on(old, id) != NULL && (node == NULL || esk_node_counts(node))) {
+        return ESK_OK;
+    }
+    if (node == NULL || node->state != ESK_NODE_ACTIVE) {
+        return esk_fail(error, ESK_ERR_INVALID, "node %u %s", id,
+                        node == NULL ? "does not exist" : "takes no replicas: it is not active");
+    }
+    if (is_dead(zero, id)) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is dead", id);
+    }
+    uint64_t size = leadership != NULL ? leadership->size_bytes : 0;
+    const struct esk_node_vitals vitals = id == zero->broker->node
+                                              ? eski_own_vitals(zero)
+                                              : esk_cluster_vitals(zero->broker->cluster, id);
+    if (vitals.free_bytes < size + size / 5) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "node %u has no room for the partition's %llu bytes and a fifth more", id,
+                        (unsigned long long)size);
+    }
+    return ESK_OK;
+}
+
+static enum esk_err check_targets(const struct esk_broker_shard *zero,
+                                  const struct esk_placement *old, const struct esk_node_set *nodes,
+                                  struct esk_error *error) {
+    struct esk_node_set seen = {0};
+    uint32_t count = esk_plan_voter_count(&zero->catalogue, old->group_id);
+    enum esk_err err = ESK_OK;
+    for (uint32_t i = 0; i < nodes->count && err == ESK_OK; i++) {
+        esk_node_set_add(&seen, nodes->nodes[i]);
+        err = check_target(zero, old, nodes->nodes[i], error);
+    }
+    if (err == ESK_OK && (nodes->count != count || seen.count != count)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the partition needs %u %s; the topic's setting replicas changes that",
+                        count, count == 1 ? "node" : "different nodes");
+    }
+    return err;
+}
+
+/* The voters are given, or else those from before the move. Of two nodes the other keeps its copy.
+ */
+static struct esk_placement moved_placement(const struct esk_placement *old,
+                                            struct esk_node_set nodes) {
+    bool is_pinned = nodes.count > 0, has_copy = false;
+    for (uint32_t i = 0; i < old->count; i++) {
+        const struct esk_placed_replica *replica = &old->replicas[i];
+        has_copy |= !replica->votes && old->count == 2;
+        if (!is_pinned && replica->votes && !replica->is_adding) {
+            esk_node_set_add(&nodes, replica->node);
+        }
+    }
+    if (nodes.count == 0) {
+        esk_node_set_add(&nodes, old->replicas[0].node);
+    }
+    uint32_t voter_count = nodes.count;
+    for (uint32_t i = 0; has_copy && i < old->count; i++) {
+        esk_node_set_add(&nodes, old->replicas[i].node);
+    }
+    struct esk_placement next = esk_placement_toward(old, nodes.nodes, nodes.count, voter_count);
+    next.is_pinned = is_pinned;
+    return next;
+}
+
+static enum esk_err decide_move(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_move *move = ESK_CONTAINER(change, struct esk_move, change);
+    const struct esk_broker_shard *zero = &move->broker->shards[0];
+    const struct esk_topic *topic = eski_serving_topic(zero, move->topic);
+    (void)entry;
+    if (topic == NULL) {
+        return eski_unknown_topic(move->topic, error);
+    }
+    if (move->partition >= topic->partition_count) {
+        return eski_unknown_partition(move->topic, move->partition, error);
+    }
+    const struct esk_placement old =
+        esk_catalogue_placement(catalogue, esk_partition_group(&topic->groups, move->partition));
+    move->was_moving = old.is_moving;
+    enum esk_err err =
+        move->nodes.count > 0 ? check_targets(zero, &old, &move->nodes, error) : ESK_OK;
+    if (err != ESK_OK || catalogue->nodes.count <= 1) {
+        return err;
+    }
+    if (old.is_founding && esk_broker_leader(zero, old.group_id) == 0) {
+        return eski_no_leader(error); /* late founders would begin empty */
+    }
+    const struct esk_placement next = moved_placement(&old, move->nodes);
+    esk_placement_write(&next, change->placements);
+    return ESK_OK;
+}
+
+static void move_begun(struct esk_change *change, enum esk_err err) {
+    struct esk_move *move = ESK_CONTAINER(change, struct esk_move, change);
+    move->done(move, err);
+}
+
+void esk_broker_move(struct esk_broker_shard *shard, struct esk_move *move) {
+    move->broker = shard->broker;
+    move->change =
+        (struct esk_change){.decide = decide_move, .done = move_begun, .frees_room = true};
+    esk_change_submit(shard, &move->change);
+}

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/cluster/housing_private.h"
+
+#include "broker/cluster/steward_private.h"
+#include "broker/shards/tenure.h"
+
+#include <stdlib.h>
+
+#define GROUPS_PER_TURN 256 /* about 1 us each: a quarter of a millisecond */
+
+struct eski_housing {
+    struct esk_u64_map going; /* groups whose files are being removed: none is made meanwhile */
+    unsigned reviews;
+    bool has_leftovers; /* a stop left files to the next start */
+};
+
+struct review {
+    struct esk_mail mail;
+    struct esk_broker_shard *shard;
+    struct eski_effect *effect; /* or NULL */
+    struct esk_buffer groups;   /* u64 each */
+    size_t position;
+    struct esk_partition_spec *specs;
+    struct esk_partition_creation creation;
+};
+
+struct eviction {
+    struct esk_partition_removal removal;
+    struct esk_broker_shard *shard;
+    uint64_t group_ids[GROUPS_PER_TURN];
+};
+
+void eski_housing_init(struct esk_broker_shard *shard) {
+    shard->housing = esk_alloc_zeroed(1, sizeof(*shard->housing));
+    esk_u64_map_init(&shard->housing->going);
+}
+
+void eski_housing_fini(struct esk_broker_shard *shard) {
+    esk_u64_map_fini(&shard->housing->going);
+    free(shard->housing);
+}
+
+bool eski_housing_is_tidy(const struct esk_broker_shard *shard) {
+    const struct eski_housing *housing = shard->housing;
+    return housing->reviews == 0 && housing->going.count == 0 && !housing->has_leftovers;
+}
+
+/* --- what is to be here --- */
+
+/* Up or down by node: the next in this order succeeds a dead leader, and not always the same. */
+struct esk_configuration eski_placement_configuration(const struct esk_placement *placement) {
+    struct esk_configuration configuration = {0};
+    bool descends = __builtin_parityll(placement->group_id);
+    for (uint32_t i = 0; i < placement->count; i++) {
+        const struct esk_placed_replica *replica = &placement->replicas[i];
+        uint32_t rank = 0;
+        for (uint32_t other = 0; other < placement->count; other++) {
+            rank += other != i && !placement->replicas[other].is_leaving &&
+                    (placement->replicas[other].node > replica->node) == descends;
+        }
+        if (!replica->is_leaving) {
+            configuration.replicas[rank] = esk_replica_id(replica->node, replica->serial);
+            configuration.learners |= (uint32_t)!replica->votes << rank;
+            configuration.count++;
+        }
+    }
+    return configuration;
+}
+
+static struct esk_machine *offsets_machine(struct esk_broker_shard *owner, uint64_t group_id) {
+    uint64_t partition = group_id - ESK_FIRST_OFFSET_GROUP;
+    return partition < owner->broker->options.offset_partitions
+               ? &owner->offsets[partition]->machine
+               : NULL;
+}
+
+bool eski_housing_spec(struct esk_broker_shard *owner, const struct esk_catalogue *catalogue,
+                       uint64_t group_id, struct esk_partition_spec *spec) {
+    const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
+    const struct esk_placed_replica *own = esk_placement_on(&placement, owner->broker->node);
+    const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
+    *spec = (struct esk_partition_spec){.group_id = group_id,
+                                        .machine = offsets_machine(owner, group_id)};
+    if (topic != NULL) {
+        spec->settings = topic->config;
+    }
+    if (own != NULL) {
+        spec->replica = esk_replica_id(own->node, own->serial);
+    }
+    if (own != NULL && placement.is_founding) {
+        spec->founders = eski_placement_configuration(&placement);
+        spec->leads_first = own == &placement.replicas[0];
+    }
+    return own != NULL;
+}
+
+/* --- reviews --- */
+
+static struct review *review_create(struct esk_broker_shard *shard, struct eski_effect *effect) {
+    struct review *review = esk_alloc_zeroed(1, sizeof(*review));
+    review->shard = shard;
+    review->effect = effect;
+    esk_buffer_init(&review->groups);
+    if (effect != NULL) {
+        effect->holds++;
+    }
+    shard->housing->reviews++;
+    eski_operation_begin(shard);
+    return review;
+}
+
+static void review_end(struct review *review) {
+    if (review->effect != NULL) {
+        eski_effect_release(review->effect);
+    }
+    review->shard->housing->reviews--;
+    eski_operation_end(review->shard);
+    esk_buffer_fini(&review->groups);
+    free(review->specs);
+    free(review);
+}
+
+static void add_group(struct review *review, uint64_t group_id) {
+    if (eski_owner(review->shard->broker, group_id) == review->shard) {
+        esk_buffer_u64(&review->groups, group_id);
+    }
+}
+
+static void add_topic(struct review *review, const struct esk_topic_groups *groups) {
+    for (uint32_t p = 0; p < groups->count; p++) {
+        add_group(review, esk_partition_group(groups, p));
+    }
+}
+
+static void review_some(struct esk_mail *mail);
+
+/* A replica with a new id may have waited for this. */
+static void files_gone(struct esk_partition_removal *removal) {
+    struct eviction *eviction = ESK_CONTAINER(removal, struct eviction, removal);
+    struct esk_broker_shard *shard = eviction->shard;
+    struct review *review = review_create(shard, NULL);
+    shard->housing->has_leftovers |= removal->incomplete;
+    for (size_t i = 0; i < removal->count && !removal->incomplete; i++) {
+        uint64_t group_id = eviction->group_ids[i];
+        struct esk_machine *machine = offsets_machine(shard, group_id);
+        esk_u64_map_remove(&shard->housing->going, group_id);
+        if (machine != NULL) {
+            machine->ops->clear(machine);
+        }
+        if (esk_catalogue_has_group(&shard->catalogue, group_id)) {
+            add_group(review, group_id);
+        }
+    }
+    free(eviction);
+    eski_operation_end(shard);
+    eski_post(shard, &review->mail, review_some);
+}
+
+static void review_group(struct review *review, uint64_t group_id, struct eviction *eviction) {
+    struct esk_broker_shard *shard = review->shard;
+    struct esk_partition_spec *spec = &review->specs[review->creation.count];
+    struct esk_partition *partition = esk_shard_find(shard->log, group_id);
+    eski_steward_note(shard, group_id);
+    if (group_id == ESK_CATALOGUE_GROUP || esk_u64_map_get(&shard->housing->going, group_id)) {
+        return;
+    }
+    bool is_wanted = eski_housing_spec(shard, &shard->catalogue, group_id, spec);
+    if (partition == NULL && is_wanted) {
+        review->creation.count++;
+    } else if (is_wanted && esk_partition_replica(partition) == spec->replica) {
+        if (spec->machine == NULL) {
+            esk_partition_configure(partition, &spec->settings);
+        }
+    } else if (partition != NULL || !esk_catalogue_has_group(&shard->catalogue, group_id)) {
+        eviction->group_ids[eviction->removal.count++] = group_id;
+        esk_u64_map_put(&shard->housing->going, group_id, eviction);
+    }
+}
+
+static void replicas_made(struct esk_partition_creation *creation) {
+    struct review *review = ESK_CONTAINER(creation, struct review, creation);
+    eski_post(review->shard, &review->mail, review_some);
+}
+
+static void review_some(struct esk_mail *mail) {
+    struct review *review = ESK_CONTAINER(mail, struct review, mail);
+    struct esk_broker_shard *shard = review->shard;
+    size_t count = (review->groups.size - review->position) / sizeof(uint64_t);
+    if (count == 0) {
+        review_end(review);
+        return;
+    }
+    count = count < GROUPS_PER_TURN ? count : GROUPS_PER_TURN;
+    review->specs = esk_realloc(review->specs, count * sizeof(*review->specs));
+    review->creation =
+        (struct esk_partition_creation){.specs = review->specs, .done = replicas_made};
+    struct eviction *eviction = esk_alloc(sizeof(*eviction));
+    eviction->shard = shard;
+    eviction->removal =
+        (struct esk_partition_removal){.group_ids = eviction->group_ids, .done = files_gone};
+    for (size_t i = 0; i < count; i++, review->position += sizeof(uint64_t)) {
+        review_group(review, esk_load_u64(review->groups.data + review->position), eviction);
+    }
+    if (eviction->removal.count > 0) {
+        eski_operation_begin(shard);
+        esk_shard_remove_partitions(shard->log, &eviction->removal);
+        esk_tenures_review(shard);
+    } else {
+        free(eviction);
+    }
+    if (review->creation.count > 0) {
+        esk_shard_create_partitions(shard->log, &review->creation);
+    } else {
+        replicas_made(&review->creation);
+    }
+}
+
+/* What is to be there, what is there, and tombstones, whose files a crash may have left. */
+static void add_everything(struct review *review) {
+    const struct esk_catalogue *catalogue = &review->shard->catalogue;
+    for (uint64_t id = 0; id < catalogue->first_topic_group; id++) {
+        add_group(review, id);
+    }
+    size_t position = 0;
+    void *topic;
+    while (esk_u64_map_next(&catalogue->by_id, &position, NULL, &topic)) {
+        add_topic(review, &((struct esk_topic *)topic)->groups);
+    }
+    position = 0;
+    for (struct esk_partition *partition;
+         (partition = esk_shard_next_partition(review->shard->log, &position)) != NULL;) {
+        if (!esk_catalogue_has_group(catalogue, esk_partition_group_id(partition))) {
+            add_group(review, esk_partition_group_id(partition));
+        }
+    }
+}
+
+void eski_housing_review_all(struct esk_broker_shard *shard) {
+    struct review *review = review_create(shard, NULL);
+    add_everything(review);
+    review_some(&review->mail);
+}
+
+void eski_housing_follow(struct eski_effect *effect) {
+    struct review *review = review_create(effect->shard, effect);
+    if (effect->is_install) {
+        add_everything(review);
+    } else if (effect->groups.count > 0) {
+        add_topic(review, &effect->groups);
+    } else {
+        struct esk_reader reader = esk_reader(effect->placements);
+        for (struct esk_placement placement; esk_placement_read(&reader, &placement);) {
+            add_group(review, placement.group_id);
+        }
+    }
+    review_some(&review->mail);
+}

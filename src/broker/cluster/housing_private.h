@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A shard has the replicas that its copy of the catalogue places on this node, with their topics'
+ * settings. Whatever happened, groups are compared with that and mended, a bounded number a turn.
+ * The catalogue never goes back, so a group that it does not have was deleted. In the shard's loop.
+ */
+#ifndef ESK_BROKER_CLUSTER_HOUSING_PRIVATE_H
+#define ESK_BROKER_CLUSTER_HOUSING_PRIVATE_H
+
+#include "broker/shards/changes_private.h"
+
+void eski_housing_init(struct esk_broker_shard *shard);
+void eski_housing_fini(struct esk_broker_shard *shard);
+
+/* How the group's replica on this node begins; false: it has none. Also before the loops run. */
+bool eski_housing_spec(struct esk_broker_shard *owner, const struct esk_catalogue *catalogue,
+                       uint64_t group_id, struct esk_partition_spec *spec);
+/* The replicas that stay, in an order that follows from nodes and group alone. */
+struct esk_configuration eski_placement_configuration(const struct esk_placement *placement);
+
+/* Looks at the groups that the effect is about, and holds it until new replicas are durable and old
+ * ones out of reach; their files go behind that. */
+void eski_housing_follow(struct eski_effect *effect);
+void eski_housing_review_all(struct esk_broker_shard *shard);
+
+/* Whether the files of all that it was to remove are gone. */
+bool eski_housing_is_tidy(const struct esk_broker_shard *shard);
+
+#endif

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/cluster/overview.h"
+
+#include "broker/shards/leaders_private.h"
+#include "catalogue/plan.h"
+
+static void list_nodes(const struct esk_broker_shard *shard,
+                       struct esk_cluster_overview *overview) {
+    static char none[] = "";
+    static const struct esk_node single = {
+        ESK_FIRST_NODE, ESK_NODE_ACTIVE, ESK_FEATURE_LEVEL, 0, none, none, none, none, none};
+    const struct esk_nodes *nodes = &shard->catalogue.nodes;
+    overview->level = nodes->count > 0 ? nodes->level : ESK_FEATURE_LEVEL;
+    overview->node_count = nodes->count > 0 ? nodes->count : 1;
+    for (uint32_t i = 0; i < overview->node_count; i++) {
+        struct esk_node_overview *node = &overview->nodes[i];
+        node->member = nodes->count > 0 ? &nodes->all[i] : &single;
+        node->liveness = esk_broker_status(shard, node->member->id).liveness;
+    }
+}
+
+static struct esk_move_overview describe_move(const struct esk_broker_shard *shard,
+                                              uint64_t group_id, const struct esk_place *place) {
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
+    const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
+    struct esk_move_overview move = {.group_id = group_id,
+                                     .adding = place->adding,
+                                     .leaving = place->leaving,
+                                     .partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
+    if (topic != NULL) {
+        move.topic = topic->name;
+        esk_group_partition(&topic->groups, group_id, &move.partition);
+    }
+    if (leadership != NULL) {
+        move.size_bytes = leadership->size_bytes;
+        move.behind_bytes = leadership->behind_bytes;
+    }
+    return move;
+}
+
+static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
+                        struct esk_cluster_overview *overview) {
+    const struct esk_place place = esk_broker_place(shard, group_id);
+    bool lacks_one = false;
+    for (uint32_t i = 0; i < overview->node_count; i++) {
+        struct esk_node_overview *node = &overview->nodes[i];
+        uint32_t id = node->member->id;
+        bool has_it = esk_node_set_has(&place.replicas, id);
+        node->replicas += has_it;
+        node->leaders += place.leader == id;
+        lacks_one |=
+            has_it && !esk_node_set_has(&place.in_sync, id) && !esk_node_set_has(&place.adding, id);
+    }
+    overview->groups++;
+    overview->leaderless += place.leader == 0;
+    overview->displaced += place.leader != 0 && place.leader != place.replicas.nodes[0];
+    overview->under_replicated += lacks_one;
+    if (esk_catalogue_placement(&shard->catalogue, group_id).is_moving &&
+        overview->moving++ < ESK_OVERVIEW_MOVES_MAX) {
+        overview->moves[overview->moving - 1] = describe_move(shard, group_id, &place);
+    }
+}
+
+void esk_broker_overview(const struct esk_broker_shard *shard,
+                         struct esk_cluster_overview *overview) {
+    *overview = (struct esk_cluster_overview){.id = shard->catalogue.uuid_text,
+                                              .node = shard->broker->node};
+    list_nodes(shard, overview);
+    for (uint64_t id = 0; id != ESK_NO_GROUP;
+         id = esk_catalogue_next_group(&shard->catalogue, id)) {
+        count_group(shard, id, overview);
+    }
+}
+
+struct forecast {
+    struct esk_plan plan;
+    uint32_t count;
+};
+
+static bool count_proposal(struct esk_plan *plan, const struct esk_placement *old,
+                           const struct esk_placement *next) {
+    (void)old;
+    (void)next;
+    ESK_CONTAINER(plan, struct forecast, plan)->count++;
+    return true;
+}
+
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
+    struct forecast forecast = {0};
+    esk_plan_init(&forecast.plan, &shard->catalogue);
+    forecast.plan.accept = count_proposal;
+    esk_plan_improve(&forecast.plan);
+    return forecast.count;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The cluster as one shard knows it, without asking anybody. */
+#ifndef ESK_BROKER_CLUSTER_OVERVIEW_H
+#define ESK_BROKER_CLUSTER_OVERVIEW_H
+
+#include "broker/shards/place.h"
+#include "catalogue/nodes.h"
+
+#define ESK_OVERVIEW_MOVES_MAX 100
+
+struct esk_node_overview {
+    const struct esk_node *member;
+    enum esk_liveness liveness;
+    uint32_t replicas, leaders;
+};
+
+struct esk_move_overview {
+    uint64_t group_id;
+    const char *topic; /* NULL: the catalogue, or an offset partition */
+    uint32_t partition;
+    struct esk_node_set adding, leaving;
+    uint64_t size_bytes, behind_bytes; /* roughly */
+};
+
+/* Borrows for this turn of the loop. */
+struct esk_cluster_overview {
+    const char *id;
+    uint32_t node; /* this one */
+    uint32_t level;
+    uint32_t node_count;
+    struct esk_node_overview nodes[ESK_NODES_MAX];
+    uint32_t groups;
+    uint32_t leaderless;
+    uint32_t under_replicated; /* a replica that should keep up does not */
+    uint32_t displaced;        /* led by another node than the preferred one */
+    uint32_t moving;
+    struct esk_move_overview moves[ESK_OVERVIEW_MOVES_MAX]; /* the first of those */
+};
+
+/* Each looks at every group. */
+void esk_broker_overview(const struct esk_broker_shard *shard,
+                         struct esk_cluster_overview *overview);
+/* Groups whose placement would change if all nodes lived and had room. */
+uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard);
+
+#endif

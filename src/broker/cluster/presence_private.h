@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* This node as a member, in shard 0's loop: it keeps its row in the catalogue true, knows its
+ * vitals, and runs the placer while it leads the catalogue. */
+#ifndef ESK_BROKER_CLUSTER_PRESENCE_PRIVATE_H
+#define ESK_BROKER_CLUSTER_PRESENCE_PRIVATE_H
+
+#include "broker/shards/changes.h"
+#include "cluster/cluster.h"
+
+struct eski_presence {
+    struct esk_broker_shard *zero;
+    char *http, *binary, *kafka; /* the starting thread's until has_doors */
+    atomic_bool has_doors;
+    atomic_bool is_leaving; /* it is about to stop */
+    /* For the starting thread; each also when there is no point in waiting. */
+    atomic_bool has_caught_up, is_described;
+
+    struct esk_timer timer;
+    uint64_t leader_seen_ns, plan_ns, space_ns;
+    uint64_t wanted_revision; /* the newest that others had at the start */
+    struct esk_change change; /* under way while it has its `done` */
+    struct esk_mail space_mail;
+    atomic_uint_fast64_t free_bytes;
+};
+
+void eski_presence_start(struct esk_broker_shard *zero);
+void eski_presence_stop(struct esk_broker_shard *zero);
+void eski_presence_destroy(struct eski_presence *presence); /* NULL does nothing */
+/* Nodes, topics or placements have changed. */
+void eski_presence_note(struct esk_broker_shard *zero);
+
+struct esk_node_vitals eski_own_vitals(const struct esk_broker_shard *zero);
+
+#endif

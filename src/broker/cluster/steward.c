@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A look at a group compares what is with what should be, so none can be missed or be too many.
+ * Groups with something open are looked at on each tick, and the others in slow turns, which finds
+ * followers that fell behind. */
+#include "broker/cluster/steward_private.h"
+
+#include "broker/cluster/housing_private.h"
+#include "broker/shards/leaders_private.h"
+#include "broker/shards/tenure.h"
+
+#include <stdlib.h>
+
+#define TICK_MS 100
+#define LOOKS_PER_TURN 512
+#define ROUTINE_LOOKS 128     /* a tick */
+#define TRANSFERS_PER_TICK 64 /* each holds its group's writes for a round of votes */
+#define CALM_MS 300 /* before handing back: a node that stops says so within a heartbeat */
+#define REPORTS_MAX 1024
+#define SIZE_STEP_BYTES (1u << 20)
+
+/* That a placement was reached, or that this node's replica of it is lost. */
+struct report {
+    uint64_t group_id;
+    uint32_t serial;
+    bool is_loss;
+};
+
+struct eski_steward {
+    struct esk_broker_shard *shard;
+    bool is_stopped;
+    struct esk_timer timer;
+    uint64_t tick_ns, calm_ns;
+    struct esk_u64_map open;    /* groups for the next round, */
+    struct esk_u64_map current; /* and those of this one, from `position` on */
+    size_t position, routine_position;
+    struct esk_u64_map lost; /* by group: the id of its replica, as a pointer */
+    unsigned transfers;
+    struct esk_change change; /* under way while it has its `done` */
+    size_t report_count;
+    struct report reports[REPORTS_MAX];
+};
+
+static struct eski_steward *running_steward(const struct esk_broker_shard *shard) {
+    return shard->steward != NULL && !shard->steward->is_stopped ? shard->steward : NULL;
+}
+
+static void look_soon(struct eski_steward *steward) {
+    struct esk_loop *loop = steward->shard->loop;
+    esk_timer_start(loop, &steward->timer, esk_loop_now_ns(loop));
+}
+
+void eski_steward_note(struct esk_broker_shard *shard, uint64_t group_id) {
+    struct eski_steward *steward = running_steward(shard);
+    if (steward != NULL) {
+        esk_u64_map_put(&steward->open, group_id, steward);
+        look_soon(steward);
+    }
+}
+
+void eski_steward_note_all(struct esk_broker_shard *shard) {
+    size_t position = 0;
+    for (struct esk_partition *partition;
+         (partition = esk_shard_next_partition(shard->log, &position)) != NULL;) {
+        if (esk_partition_leader(partition) == shard->broker->node) {
+            eski_steward_note(shard, esk_partition_group_id(partition));
+        }
+    }
+}
+
+/* --- reports --- */
+
+static enum esk_err decide_reports(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct eski_steward *steward = ESK_CONTAINER(change, struct eski_steward, change);
+    (void)entry;
+    (void)error;
+    for (size_t i = 0; i < steward->report_count; i++) {
+        const struct report *report = &steward->reports[i];
+        const struct esk_placement old = esk_catalogue_placement(catalogue, report->group_id);
+        if (old.count > 0 && old.serial == report->serial) {
+            const struct esk_placement next =
+                report->is_loss ? esk_placement_renewed(&old, steward->shard->broker->node)
+                                : esk_placement_settled(&old);
+            esk_placement_write(&next, change->placements);
+        }
+    }
+    return ESK_OK;
+}
+
+/* What it did not bring about is reported again. */
+static void reports_done(struct esk_change *change, enum esk_err err) {
+    (void)err;
+    change->done = NULL;
+    ESK_CONTAINER(change, struct eski_steward, change)->report_count = 0;
+}
+
+static void add_report(struct eski_steward *steward, const struct esk_placement *placement,
+                       bool is_loss) {
+    if (steward->change.done == NULL && steward->report_count < REPORTS_MAX) {
+        steward->reports[steward->report_count++] =
+            (struct report){placement->group_id, placement->serial, is_loss};
+    }
+}
+
+/* --- one group --- */
+
+struct standing {
+    struct eski_leadership leadership;
+    bool is_as_placed;
+    bool is_ahead;      /* it has a member of a later placement than this shard knows */
+    bool has_straggler; /* on a live node */
+    bool awaits_copy;   /* a new replica has not caught up */
+};
+
+static struct standing standing_of(const struct esk_broker_shard *shard,
+                                   const struct esk_partition *partition,
+                                   const struct esk_placement *placement,
+                                   const struct esk_configuration *wanted) {
+    struct esk_replica_progress members[ESK_REPLICAS_MAX];
+    struct esk_partition_figures figures;
+    size_t count = esk_partition_progress(partition, members);
+    esk_partition_figures(partition, &figures);
+    struct standing standing = {.leadership = {.epoch = esk_partition_leader_epoch(partition),
+                                               .size_bytes = figures.size_bytes},
+                                .is_as_placed = count == wanted->count};
+    for (const struct esk_replica_progress *member = members; member < members + count; member++) {
+        const struct esk_placed_replica *placed = esk_placement_on(placement, member->node);
+        standing.is_as_placed &=
+            esk_configuration_find(wanted, member->replica) >= 0 &&
+            esk_configuration_has_voter(wanted, member->replica) == member->votes;
+        standing.is_ahead |= member->replica > esk_replica_id(UINT32_MAX, placement->serial);
+        if (member->is_in_sync || member->node == shard->broker->node) {
+            esk_node_set_add(&standing.leadership.in_sync, member->node);
+        } else if (esk_broker_status(shard, member->node).liveness == ESK_NODE_ALIVE) {
+            bool is_new = placed != NULL && placed->is_adding;
+            uint64_t to_copy =
+                member->copy_bytes == 0 && is_new ? figures.size_bytes : member->copy_bytes;
+            standing.has_straggler = true;
+            standing.awaits_copy |= is_new;
+            standing.leadership.behind_bytes +=
+                to_copy > member->copied_bytes ? to_copy - member->copied_bytes : 0;
+        }
+    }
+    return standing;
+}
+
+static bool is_news(const struct eski_leadership *known, const struct eski_leadership *now) {
+    if (known == NULL || known->epoch != now->epoch) {
+        return known == NULL || known->epoch < now->epoch;
+    }
+    uint64_t step = SIZE_STEP_BYTES + known->size_bytes / 8;
+    return known->has_ended || known->behind_bytes != now->behind_bytes ||
+           memcmp(&known->in_sync, &now->in_sync, sizeof(now->in_sync)) != 0 ||
+           now->size_bytes > known->size_bytes + step || now->size_bytes + step < known->size_bytes;
+}
+
+/* True: something is still open, as of the next two. */
+static bool hand_back(struct eski_steward *steward, struct esk_partition *partition,
+                      uint32_t preferred) {
+    struct esk_broker_shard *shard = steward->shard;
+    if (preferred == shard->broker->node || !esk_broker_status(shard, preferred).is_willing) {
+        return false;
+    }
+    if (steward->transfers < TRANSFERS_PER_TICK &&
+        esk_loop_now_ns(shard->loop) >= steward->calm_ns) {
+        steward->transfers += esk_partition_transfer(partition, preferred);
+    }
+    return true;
+}
+
+static bool look_as_leader(struct eski_steward *steward, struct esk_partition *partition,
+                           const struct esk_placement *placement) {
+    struct esk_broker_shard *shard = steward->shard;
+    const struct esk_configuration wanted = eski_placement_configuration(placement);
+    const struct standing standing = standing_of(shard, partition, placement, &wanted);
+    if (is_news(eski_leadership_of(shard, placement->group_id), &standing.leadership)) {
+        eski_leadership_announce(shard, placement->group_id, standing.leadership);
+    }
+    bool moves = !standing.is_ahead && (placement->is_moving || !standing.is_as_placed);
+    esk_partition_place(partition, moves ? &wanted : NULL);
+    if (moves && placement->is_moving && !placement->is_turning && !standing.awaits_copy &&
+        esk_partition_is_placed(partition)) {
+        add_report(steward, placement, false);
+    }
+    return moves || hand_back(steward, partition, placement->replicas[0].node) ||
+           standing.has_straggler;
+}
+
+static bool look_at_group(struct eski_steward *steward, uint64_t group_id) {
+    struct esk_broker_shard *shard = steward->shard;
+    const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
+    struct esk_partition *partition = esk_shard_find(shard->log, group_id);
+    if (partition != NULL && placement.count > 0 &&
+        esk_partition_leader(partition) == shard->broker->node) {
+        return look_as_leader(steward, partition, &placement);
+    }
+    if (partition != NULL) {
+        esk_partition_place(partition, NULL);
+    }
+    const struct eski_leadership *known = eski_leadership_of(shard, group_id);
+    if (known != NULL && known->node == shard->broker->node && !known->has_ended) {
+        struct eski_leadership ended = *known;
+        ended.has_ended = true;
+        eski_leadership_announce(shard, group_id, ended);
+    }
+    const struct esk_placed_replica *own = esk_placement_on(&placement, shard->broker->node);
+    if (own != NULL && esk_replica_id(own->node, own->serial) ==
+                           (uintptr_t)esk_u64_map_get(&steward->lost, group_id)) {
+        add_report(steward, &placement, true);
+        return true;
+    }
+    esk_u64_map_remove(&steward->lost, group_id);
+    return false;
+}
+
+/* --- rounds --- */
+
+static void begin_tick(struct eski_steward *steward, uint64_t now_ns) {
+    struct esk_broker_shard *shard = steward->shard;
+    steward->tick_ns = now_ns + TICK_MS * ESKI_NS_PER_MS;
+    steward->transfers = 0;
+    for (unsigned i = 0; i < ROUTINE_LOOKS; i++) {
+        struct esk_partition *partition =
+            esk_shard_next_partition(shard->log, &steward->routine_position);
+        if (partition == NULL) {
+            steward->routine_position = 0;
+            break;
+        }
+        if (esk_partition_leader(partition) == shard->broker->node) {
+            esk_u64_map_put(&steward->open, esk_partition_group_id(partition), steward);
+        }
+    }
+}
+
+static void look_at_some(struct esk_timer *timer) {
+    struct eski_steward *steward = ESK_CONTAINER(timer, struct eski_steward, timer);
+    struct esk_broker_shard *shard = steward->shard;
+    uint64_t now_ns = esk_loop_now_ns(shard->loop), group_id;
+    void *value;
+    if (now_ns >= steward->tick_ns) {
+        begin_tick(steward, now_ns);
+    }
+    if (steward->current.count == 0) {
+        steward->current = steward->open;
+        steward->position = 0;
+        esk_u64_map_init(&steward->open);
+    }
+    for (unsigned i = 0; i < LOOKS_PER_TURN && steward->current.count > 0; i++) {
+        if (!esk_u64_map_next(&steward->current, &steward->position, &group_id, &value)) {
+            esk_u64_map_fini(&steward->current);
+        } else if (look_at_group(steward, group_id)) {
+            esk_u64_map_put(&steward->open, group_id, steward);
+        }
+    }
+    if (steward->report_count > 0 && steward->change.done == NULL && !shard->stopping) {
+        steward->change = (struct esk_change){.decide = decide_reports,
+                                              .done = reports_done,
+                                              .frees_room = true,
+                                              .reach = ESK_REACH_THIS_NODE};
+        esk_change_submit(shard, &steward->change);
+    }
+    esk_timer_start(shard->loop, timer,
+                    steward->current.count > 0 ? now_ns + ESKI_NS_PER_MS : steward->tick_ns);
+}
+
+void eski_steward_start(struct esk_broker_shard *shard) {
+    struct eski_steward *steward = esk_alloc_zeroed(1, sizeof(*steward));
+    steward->shard = shard;
+    steward->timer.run = look_at_some;
+    shard->steward = steward;
+    look_soon(steward);
+}
+
+void eski_steward_stop(struct esk_broker_shard *shard) {
+    if (shard->steward != NULL) {
+        shard->steward->is_stopped = true;
+        esk_timer_stop(shard->loop, &shard->steward->timer);
+    }
+}
+
+void eski_steward_fini(struct esk_broker_shard *shard) {
+    if (shard->steward != NULL) {
+        esk_u64_map_fini(&shard->steward->open);
+        esk_u64_map_fini(&shard->steward->current);
+        esk_u64_map_fini(&shard->steward->lost);
+        free(shard->steward);
+    }
+}
+
+/* --- what the partitions say --- */
+
+static bool send_to_replica(void *context, uint32_t node, uint64_t group_id, struct esk_slice head,
+                            const struct esk_frame_part *parts, size_t part_count) {
+    const struct esk_broker_shard *shard = context;
+    return esk_courier_send(shard->courier, node, ESK_DELIVERY_REPLICA, group_id,
+                            &(struct esk_message_body){head, parts, part_count});
+}
+
+static void leadership_changed(void *context, struct esk_partition *partition) {
+    struct esk_broker_shard *shard = context;
+    struct eski_steward *steward = running_steward(shard);
+    uint64_t group_id = esk_partition_group_id(partition);
+    if (steward == NULL) {
+        return;
+    }
+    if (group_id < shard->catalogue.first_topic_group) {
+        esk_tenures_review(shard);
+    }
+    if (esk_partition_leads(partition) &&
+        esk_catalogue_placement(&shard->catalogue, group_id).replicas[0].node !=
+            shard->broker->node) {
+        steward->calm_ns = esk_loop_now_ns(shard->loop) + CALM_MS * ESKI_NS_PER_MS;
+    }
+    if (look_at_group(steward, group_id)) {
+        esk_u64_map_put(&steward->open, group_id, steward);
+    }
+}
+
+static void placement_reached(void *context, struct esk_partition *partition) {
+    eski_steward_note(context, esk_partition_group_id(partition));
+}
+
+static void replica_lost(void *context, struct esk_partition *partition) {
+    struct esk_broker_shard *shard = context;
+    uint64_t group_id = esk_partition_group_id(partition);
+    if (group_id == ESK_CATALOGUE_GROUP) {
+        static const struct esk_error error = {
+            ESK_ERR_CORRUPT,
+            "this folder is older than what its node has confirmed: join anew with "
+            "an empty one, and remove this node"};
+        eski_broker_fail(shard->broker, "catalogue-lost", &error);
+    } else if (running_steward(shard) != NULL) {
+        esk_u64_map_put(&shard->steward->lost, group_id,
+                        (void *)(uintptr_t)esk_partition_replica(partition));
+        eski_steward_note(shard, group_id);
+    }
+}
+
+const struct esk_peer_ops eski_peer_ops = {send_to_replica, leadership_changed, placement_reached,
+                                           replica_lost};

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which cluster a folder belongs to, and as which node. esker.meta says it before any other node
+ * hears of this one. A refounding is marked there first and unmarked last, so that a folder whose
+ * replicas believe themselves alone never meets its old cluster. */
+#include "broker/cluster/join_private.h"
+#include "broker/lifecycle/start_private.h"
+#include "broker/topics/topics_private.h"
+
+enum esk_err eski_belonging_store(const struct esk_broker *broker, struct esk_error *error) {
+    const struct eski_layout layout = {.layout = broker->layout,
+                                       .shard_count = broker->options.shard_count,
+                                       .offset_partitions = broker->options.offset_partitions,
+                                       .node = broker->node,
+                                       .cluster = broker->uuid,
+                                       .catalogue_replica = broker->catalogue_replica,
+                                       .is_refounding = broker->is_refounding};
+    return eski_layout_store(broker->options.platform, broker->data_folder, &layout, error);
+}
+
+static enum esk_err begin_refounding(struct esk_broker *broker, struct eski_layout layout,
+                                     struct esk_error *error) {
+    ESK_ASSERT(broker->options.network == NULL);
+    broker->is_refounding = layout.is_refounding = true;
+    return eski_layout_store(broker->options.platform, broker->data_folder, &layout, error);
+}
+
+enum esk_err eski_belonging_load(struct esk_broker *broker, const struct eski_layout *layout,
+                                 struct esk_error *error) {
+    const struct esk_broker_options *options = &broker->options;
+    bool joins = options->network != NULL && options->join != NULL;
+    broker->node = ESK_FIRST_NODE;
+    if (layout == NULL) {
+        return joins ? eski_join_cluster(broker, error) : ESK_OK;
+    }
+    bool is_of_cluster = !esk_uuid_is_none(layout->cluster.bytes);
+    broker->options.offset_partitions = layout->offset_partitions;
+    broker->uuid = layout->cluster;
+    if (is_of_cluster && options->founds_new_cluster) {
+        return begin_refounding(broker, *layout, error);
+    }
+    if (layout->is_refounding) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "%s: --new-cluster-from did not come to its end; run it again",
+                        broker->data_folder);
+    }
+    if (!is_of_cluster && joins) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "%s has a single broker's data, and only an empty folder can join; without "
+                        "--join it becomes the first node of a cluster",
+                        broker->data_folder);
+    }
+    broker->node = layout->node;
+    broker->catalogue_replica = layout->catalogue_replica;
+    return ESK_OK;
+}
+
+enum esk_err eski_belonging_found(struct esk_broker *broker, struct esk_error *error) {
+    const struct esk_broker_shard *zero = &broker->shards[0];
+    if (broker->options.network == NULL || !esk_uuid_is_none(broker->uuid.bytes)) {
+        return ESK_OK;
+    }
+    broker->uuid =
+        esk_uuid_is_none(zero->catalogue.uuid.bytes) ? eski_uuid_draw(zero) : zero->catalogue.uuid;
+    return eski_belonging_store(broker, error);
+}
+
+enum esk_err eski_belonging_end_refounding(struct esk_broker *broker, struct esk_error *error) {
+    if (broker->shards[0].catalogue.nodes.count > 0) {
+        return esk_fail(error, ESK_ERR_NO_SPACE, "the disk is full: make room and run it again");
+    }
+    broker->is_refounding = false;
+    broker->uuid = (struct esk_uuid){0};
+    ESK_LOG(
+        broker->options.log, ESK_LOG_WARN, "new-cluster",
+        "this folder is a cluster of one now. Lost is what the others acknowledged and this node "
+        "had not stored: the last records and commits, new topics, revocations of keys. What it "
+        "had stored counts, acknowledged or not. The others can join with empty folders",
+        esk_field_text("cluster", broker->shards[0].catalogue.uuid_text));
+    return eski_belonging_store(broker, error);
+}

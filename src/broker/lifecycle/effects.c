@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What follows from the catalogue's revisions, in each shard of each node. */
+#include "base/mutation.h"
+#include "broker/cluster/housing_private.h"
+#include "broker/cluster/presence_private.h"
+#include "broker/groups/coordinator_private.h"
+#include "broker/lifecycle/start_private.h"
+#include "broker/produce/producers_private.h"
+#include "broker/shards/leaders_private.h"
+#include "broker/topics/topics_private.h"
+
+static void begin_effect(struct eski_effect *effect) {
+    struct esk_broker_shard *shard = effect->shard;
+    bool is_about_groups =
+        effect->is_install || effect->groups.count > 0 || effect->placements.size > 0;
+    bool is_about_nodes = effect->entry.kind == ESK_CATALOGUE_NODE_DESCRIBED ||
+                          effect->entry.kind == ESK_CATALOGUE_NODE_REMOVED ||
+                          effect->entry.kind == ESK_CATALOGUE_LEVEL_RAISED;
+    if (is_about_groups) {
+        eski_housing_follow(effect);
+    }
+    if (shard->index != 0) {
+        return;
+    }
+    if ((is_about_groups || is_about_nodes) && !esk_broker_is_alone(shard)) {
+        eski_presence_note(shard);
+    }
+    if (effect->is_install) {
+        eski_topics_bury_all(shard);
+    } else if (effect->entry.kind == ESK_CATALOGUE_TOPIC_DELETED) {
+        eski_topic_bury(shard, effect->groups.first);
+    }
+}
+
+/* Clients see partitions once all shards have made theirs. */
+static void serve_partitions(const struct eski_effect *effect) {
+    struct esk_topic *topic = esk_catalogue_topic(&effect->shard->catalogue, effect->groups.first);
+    if (topic != NULL && topic->partition_count <= effect->groups.count) {
+        topic->serving = true;
+        topic->partition_count = effect->groups.count;
+    }
+}
+
+static void finish_effect(const struct eski_effect *effect) {
+    struct esk_broker_shard *shard = effect->shard;
+    if (effect->is_install) {
+        eski_membership_topic_grew(shard);
+    }
+    switch (effect->entry.kind) {
+    case ESK_CATALOGUE_TOPIC_DEFINED:
+        serve_partitions(effect);
+        break;
+    case ESK_CATALOGUE_PARTITIONS_ADDED:
+        ESK_REACHED(PARTITIONS_ADDED);
+        serve_partitions(effect);
+        eski_membership_topic_grew(shard);
+        break;
+    case ESK_CATALOGUE_TOPIC_DELETED:
+        for (uint32_t p = 0; p < effect->groups.count; p++) {
+            eski_leadership_forget(shard, esk_partition_group(&effect->groups, p));
+        }
+        break;
+    case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
+        if (shard->index == 0 && !effect->is_awaited) {
+            eski_producers_forgotten_elsewhere(shard, effect->entry.producers_forgotten.ids);
+        }
+        break;
+    default:
+        break;
+    }
+}
+
+const struct eski_effects eski_catalogue_effects = {begin_effect, finish_effect};

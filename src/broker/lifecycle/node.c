@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The broker as a node: whom messages and news of other nodes go to, and the steps of a start and a
+ * stop that only a node has. */
+#include "broker/cluster/join_private.h"
+#include "broker/cluster/presence_private.h"
+#include "broker/cluster/steward_private.h"
+#include "broker/lifecycle/start.h"
+#include "broker/lifecycle/start_private.h"
+#include "broker/shards/ask.h"
+#include "broker/shards/leaders_private.h"
+
+#define POLL_MS 2
+#define QUEUE_SHARE 4              /* of a shard's memory for requests, */
+#define QUEUE_BYTES_MIN (8u << 20) /* but enough for the windows of some groups */
+
+static void message_received(void *context, const struct esk_delivery *delivery) {
+    struct esk_broker_shard *shard = context;
+    switch (delivery->kind) {
+    case ESK_DELIVERY_REPLICA:
+        esk_shard_receive(shard->log, delivery->node, delivery->group_id, delivery->body);
+        break;
+    case ESK_DELIVERY_LEADERS:
+        eski_leaders_receive(shard, delivery);
+        break;
+    case ESK_DELIVERY_PROPOSAL:
+        eski_proposal_receive(shard, delivery);
+        break;
+    case ESK_DELIVERY_JOIN:
+        eski_join_receive(shard, delivery);
+        break;
+    case ESK_DELIVERY_ASK:
+        esk_asks_receive(shard, delivery);
+        break;
+    }
+}
+
+static void node_connected(void *shard, uint32_t node) {
+    eski_leaders_tell(shard, node);
+}
+
+static void node_disconnected(void *shard, uint32_t node) {
+    esk_asks_channel_ended(shard, node);
+}
+
+static void node_changed(void *context, uint32_t node) {
+    struct esk_broker_shard *shard = context;
+    const struct esk_node_status status = esk_courier_status(shard->courier, node);
+    esk_shard_note_node(shard->log, node,
+                        (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
+                                                 .is_willing = status.is_willing,
+                                                 .start = status.start});
+    eski_steward_note_all(shard);
+    eski_leader_watches_call(shard);
+    if (shard->index == 0) {
+        shard->broker->presence->plan_ns = 0;
+    }
+}
+
+static struct esk_node_vitals vitals_asked(void *zero) {
+    return eski_own_vitals(zero);
+}
+
+static void node_expelled(void *context) {
+    const struct esk_broker_shard *zero = context;
+    struct esk_error error;
+    esk_fail(&error, ESK_ERR_CONFLICT,
+             "node %u was removed from its cluster; with an empty folder it can join as a new one",
+             zero->broker->node);
+    eski_broker_fail(zero->broker, "node-removed", &error);
+}
+
+void eski_node_create(struct esk_broker *broker) {
+    static const struct esk_cluster_events events = {message_received,  node_connected,
+                                                     node_disconnected, node_changed,
+                                                     vitals_asked,      node_expelled};
+    uint64_t queue_bytes = broker->memory_share / QUEUE_SHARE;
+    broker->presence = esk_alloc_zeroed(1, sizeof(*broker->presence));
+    broker->cluster = esk_cluster_create(&(struct esk_cluster_options){
+        .network = broker->options.network,
+        .loops = broker->options.loops,
+        .shard_count = broker->shard_count,
+        .uuid = broker->uuid,
+        .node = broker->node,
+        .start = broker->start,
+        .address = broker->options.cluster_address,
+        .queue_bytes_max = queue_bytes > QUEUE_BYTES_MIN ? queue_bytes : QUEUE_BYTES_MIN,
+        .events = &events,
+        .log = broker->options.log,
+    });
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        broker->shards[i].courier = esk_cluster_courier(broker->cluster, i);
+    }
+    char uuid[ESK_UUID_TEXT_BYTES];
+    esk_uuid_text(broker->uuid.bytes, uuid);
+    ESK_LOG(broker->options.log, ESK_LOG_INFO, "node", "this broker is a node of a cluster",
+            esk_field_u64("node", broker->node), esk_field_text("cluster", uuid),
+            esk_field_text("address", broker->options.cluster_address));
+}
+
+/* --- start --- */
+
+static bool wait_for_flag(struct esk_broker *broker, const atomic_bool *flag) {
+    while (!atomic_load(flag) && !atomic_load(&broker->failed)) {
+        esk_pause(broker->options.platform, POLL_MS * ESKI_NS_PER_MS);
+    }
+    return !atomic_load(&broker->failed);
+}
+
+/* Shard 0's is the last. */
+static void open_courier(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    if (shard->index != 0) {
+        esk_courier_open(shard->courier, shard);
+    }
+    eski_shard_told(shard);
+}
+
+static void begin_presence(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    if (shard->index == 0) {
+        esk_courier_open(shard->courier, shard);
+        eski_presence_start(shard);
+    }
+    eski_shard_told(shard);
+}
+
+bool eski_node_start(struct esk_broker *broker) {
+    return eski_run_in_shards(broker, open_courier) && eski_run_in_shards(broker, begin_presence) &&
+           wait_for_flag(broker, &broker->presence->has_caught_up);
+}
+
+void esk_broker_advertise(struct esk_broker *broker, const char *http, const char *binary,
+                          const char *kafka) {
+    struct eski_presence *presence = broker->presence;
+    ESK_ASSERT(!atomic_load(&presence->has_doors));
+    presence->http = esk_text_copy(http);
+    presence->binary = esk_text_copy(binary);
+    presence->kafka = esk_text_copy(kafka);
+    atomic_store(&presence->has_doors, true);
+    wait_for_flag(broker, &presence->is_described);
+}
+
+/* --- stop --- */
+
+static void hand_over_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    esk_shard_hand_over(shard->log, eski_shard_told, shard);
+}
+
+void esk_broker_hand_over(struct esk_broker *broker) {
+    if (broker->cluster != NULL && !atomic_exchange(&broker->presence->is_leaving, true)) {
+        eski_run_in_shards(broker, hand_over_run);
+    }
+}
+
+/* What the log applies from here on, the next start finds as state. */
+static void disconnect_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    eski_steward_stop(shard);
+    if (shard->index == 0) {
+        shard->catalogue.revised = NULL;
+        eski_proposals_stop(shard->broker->changes);
+        eski_presence_stop(shard);
+    }
+    esk_courier_close(shard->courier);
+    eski_shard_told(shard);
+}
+
+bool eski_node_disconnect(struct esk_broker *broker) {
+    if (!eski_run_in_shards(broker, disconnect_run)) {
+        return false;
+    }
+    while (!esk_cluster_is_quiet(broker->cluster)) {
+        esk_pause(broker->options.platform, ESKI_NS_PER_MS);
+    }
+    return true;
+}

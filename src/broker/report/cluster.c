@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The cluster's series of /metrics. */
+#include "cluster/cluster.h"
+#include "broker/cluster/overview.h"
+#include "broker/report/scrape_private.h"
+#include "observe/exposition.h"
+
+static void write_series(struct esk_buffer *out, enum esk_metric metric, uint64_t value) {
+    esk_metrics_family(out, metric);
+    esk_metrics_sample(out, metric, esk_slice("", 0), value);
+}
+
+static void write_traffic(const struct esk_broker *broker, struct esk_buffer *out) {
+    uint64_t sent = 0, received = 0, dropped = 0;
+    for (uint32_t i = 0; broker->cluster != NULL && i < broker->shard_count; i++) {
+        const struct esk_courier_metrics *metrics = esk_courier_metrics(broker->shards[i].courier);
+        sent += esk_counter_get(&metrics->sent_bytes);
+        received += esk_counter_get(&metrics->received_bytes);
+        dropped += esk_counter_get(&metrics->dropped_messages);
+    }
+    write_series(out, ESK_METRIC_CLUSTER_SENT_BYTES_TOTAL, sent);
+    write_series(out, ESK_METRIC_CLUSTER_RECEIVED_BYTES_TOTAL, received);
+    write_series(out, ESK_METRIC_CLUSTER_DROPPED_MESSAGES_TOTAL, dropped);
+}
+
+void eski_cluster_metrics_write(const struct esk_broker_shard *shard, struct esk_buffer *out) {
+    struct esk_cluster_overview overview;
+    struct esk_node_overview own = {0};
+    uint64_t down = 0;
+    esk_broker_overview(shard, &overview);
+    for (uint32_t i = 0; i < overview.node_count; i++) {
+        down += overview.nodes[i].liveness != ESK_NODE_ALIVE;
+        own = overview.nodes[i].member->id == overview.node ? overview.nodes[i] : own;
+    }
+    write_series(out, ESK_METRIC_CLUSTER_NODES, overview.node_count);
+    write_series(out, ESK_METRIC_CLUSTER_NODES_DOWN, down);
+    write_series(out, ESK_METRIC_CLUSTER_REPLICAS, own.replicas);
+    write_series(out, ESK_METRIC_CLUSTER_LEADERS, own.leaders);
+    write_series(out, ESK_METRIC_CLUSTER_PARTITIONS_LEADERLESS, overview.leaderless);
+    write_series(out, ESK_METRIC_CLUSTER_PARTITIONS_UNDER_REPLICATED, overview.under_replicated);
+    write_series(out, ESK_METRIC_CLUSTER_PARTITIONS_MOVING, overview.moving);
+    write_traffic(shard->broker, out);
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whether other nodes have a change. A shard serves an ask only when it has finished the asker's
+ * revision, and by then all shards of its node have that in their copies: so the ask is empty. */
+#include "broker/shards/ask.h"
+#include "broker/shards/changes_private.h"
+
+#include <stdlib.h>
+
+#define RETRY_MS 100
+
+struct query {
+    struct esk_ask ask;
+    struct confirmation *confirmation;
+};
+
+/* The change's `missing` are asked in rounds. */
+struct confirmation {
+    struct esk_broker_shard *home;
+    struct esk_change *change;
+    uint64_t deadline_ns;
+    struct esk_timer timer;
+    uint32_t waiting;
+    struct query queries[];
+};
+
+static void serve_query(struct esk_ask *ask, struct esk_partition *partition) {
+    (void)partition;
+    esk_ask_return(ask, ESK_OK);
+}
+
+static const struct esk_ask_kind query_kind = {.number = ESK_ASK_REVISION,
+                                               .size = sizeof(struct query),
+                                               .is_repeatable = true,
+                                               .serve = serve_query};
+
+void eski_confirmations_register(struct esk_broker *broker) {
+    esk_ask_register(broker, &query_kind);
+}
+
+static void query_answered(struct esk_ask *ask, enum esk_err err) {
+    struct confirmation *confirmation = ESK_CONTAINER(ask, struct query, ask)->confirmation;
+    struct esk_broker_shard *home = confirmation->home;
+    struct esk_change *change = confirmation->change;
+    uint64_t now_ns = esk_loop_now_ns(home->loop);
+    if (err != ESK_OK) {
+        esk_node_set_add(&change->missing, ask->node);
+    }
+    if (--confirmation->waiting > 0) {
+        return;
+    }
+    if (change->reach == ESK_REACH_ALL_NODES && change->missing.count > 0 &&
+        now_ns < confirmation->deadline_ns && !home->stopping) {
+        esk_timer_start(home->loop, &confirmation->timer, now_ns + RETRY_MS * ESKI_NS_PER_MS);
+        return;
+    }
+    free(confirmation);
+    eski_operation_end(home);
+    change->done(change, ESK_OK);
+}
+
+static void ask_missing(struct esk_timer *timer) {
+    struct confirmation *confirmation = ESK_CONTAINER(timer, struct confirmation, timer);
+    struct esk_node_set *missing = &confirmation->change->missing;
+    confirmation->waiting = missing->count;
+    for (uint32_t i = 0; i < missing->count; i++) {
+        confirmation->queries[i] = (struct query){
+            {.kind = &query_kind, .node = missing->nodes[i], .done = query_answered}, confirmation};
+        esk_broker_ask(confirmation->home, &confirmation->queries[i].ask);
+    }
+    missing->count = 0;
+}
+
+static bool is_awaited(const struct esk_broker_shard *home, enum esk_change_reach reach,
+                       const struct esk_node *node) {
+    if (node->id == home->broker->node || reach == ESK_REACH_THIS_NODE) {
+        return false;
+    }
+    return reach == ESK_REACH_ALL_NODES ||
+           (node->state != ESK_NODE_JOINING &&
+            esk_broker_status(home, node->id).liveness == ESK_NODE_ALIVE);
+}
+
+void eski_change_confirm(struct esk_broker_shard *home, struct esk_change *change) {
+    const struct esk_nodes *nodes = &home->catalogue.nodes;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (is_awaited(home, change->reach, &nodes->all[i])) {
+            esk_node_set_add(&change->missing, nodes->all[i].id);
+        }
+    }
+    if (change->missing.count == 0) {
+        change->done(change, ESK_OK);
+        return;
+    }
+    struct confirmation *confirmation =
+        esk_alloc(sizeof(*confirmation) + change->missing.count * sizeof(struct query));
+    *confirmation = (struct confirmation){.home = home,
+                                          .change = change,
+                                          .deadline_ns = esk_loop_now_ns(home->loop) +
+                                                         ESKI_CHANGE_PATIENCE_MS * ESKI_NS_PER_MS,
+                                          .timer = {.run = ask_missing}};
+    eski_operation_begin(home);
+    ask_missing(&confirmation->timer);
+}

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "catalogue/plan.h"
+
+#define TOPIC_REPLICAS 3    /* unless it says otherwise */
+#define INTERNAL_REPLICAS 5 /* of the catalogue and the offset partitions */
+
+/* The nodes for one group, voters first. */
+struct choice {
+    struct esk_plan *plan;
+    const struct esk_placement *old; /* without replicas: a new group */
+    uint64_t needed_bytes;
+    uint32_t voter_count, count;
+    struct esk_plan_node *nodes[ESK_NODES_MAX];
+};
+
+struct esk_plan_node *esk_plan_node(struct esk_plan *plan, uint32_t node) {
+    const struct esk_node *member = esk_nodes_find(&plan->catalogue->nodes, node);
+    return member != NULL ? &plan->nodes[member - plan->catalogue->nodes.all] : NULL;
+}
+
+/* --- counts --- */
+
+static void count_placement(struct esk_plan *plan, const struct esk_placement *placement,
+                            int for_topic, int for_all) {
+    for (uint32_t i = 0; i < placement->count; i++) {
+        struct esk_plan_node *node = esk_plan_node(plan, placement->replicas[i].node);
+        if (node == NULL) {
+            continue;
+        }
+        node->held += (uint32_t)for_all;
+        if (!placement->replicas[i].is_leaving) {
+            node->replicas.of_topic += (uint32_t)for_topic;
+            node->replicas.of_all += (uint32_t)for_all;
+        }
+        if (i == 0) {
+            node->leaders.of_topic += (uint32_t)for_topic;
+            node->leaders.of_all += (uint32_t)for_all;
+        }
+    }
+}
+
+static void count_topic(struct esk_plan *plan, const struct esk_topic_groups *groups) {
+    for (uint32_t i = 0; i < plan->count; i++) {
+        plan->nodes[i].replicas.of_topic = plan->nodes[i].leaders.of_topic = 0;
+    }
+    for (uint32_t p = 0; p < groups->count; p++) {
+        const struct esk_placement placement =
+            esk_catalogue_placement(plan->catalogue, esk_partition_group(groups, p));
+        count_placement(plan, &placement, 1, 0);
+    }
+}
+
+void esk_plan_init(struct esk_plan *plan, const struct esk_catalogue *catalogue) {
+    *plan = (struct esk_plan){.catalogue = catalogue, .count = catalogue->nodes.count};
+    for (uint32_t i = 0; i < plan->count; i++) {
+        plan->nodes[i] = (struct esk_plan_node){
+            .member = &catalogue->nodes.all[i], .is_available = true, .free_bytes = UINT64_MAX};
+    }
+    for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
+        const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
+        count_placement(plan, &placement, 0, 1);
+    }
+}
+
+static uint32_t replicas_asked(const struct esk_topic_config *config) {
+    if (config == NULL) {
+        return INTERNAL_REPLICAS;
+    }
+    return config->replicas > 0 ? (uint32_t)config->replicas : TOPIC_REPLICAS;
+}
+
+static uint32_t voters_possible(const struct esk_catalogue *catalogue, uint32_t asked) {
+    uint32_t odd = (esk_nodes_counting(&catalogue->nodes) - 1) | 1;
+    return asked < odd ? asked : odd;
+}
+
+uint32_t esk_plan_voter_count(const struct esk_catalogue *catalogue, uint64_t group_id) {
+    const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
+    return voters_possible(catalogue, replicas_asked(topic != NULL ? &topic->config : NULL));
+}
+
+/* --- choosing nodes --- */
+
+static bool is_chosen(const struct choice *choice, const struct esk_plan_node *node) {
+    for (uint32_t i = 0; i < choice->count; i++) {
+        if (choice->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint32_t chosen_in_rack(const struct choice *choice, const struct esk_plan_node *node) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < choice->count; i++) {
+        count += strcmp(choice->nodes[i]->member->rack, node->member->rack) == 0;
+    }
+    return count;
+}
+
+static bool can_take(const struct choice *choice, const struct esk_plan_node *node) {
+    return node->is_available && node->free_bytes >= choice->needed_bytes;
+}
+
+/* The lower the better; UINT64_MAX: out of the question. A new group may begin with a dead node. */
+static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_node *node) {
+    const struct esk_placed_replica *held = esk_placement_on(choice->old, node->member->id);
+    bool is_new = choice->old->count == 0;
+    bool stays =
+        held != NULL && !held->is_leaving && (held->votes || choice->count >= choice->voter_count);
+    bool can = held != NULL ? node->is_available : can_take(choice, node);
+    if (!esk_node_counts(node->member) || is_chosen(choice, node) || !(stays || can || is_new)) {
+        return UINT64_MAX;
+    }
+    uint64_t cost = is_new && !can;
+    cost = cost << 1 | (node->member->state == ESK_NODE_DRAINING);
+    cost = cost << 4 | (choice->old->is_pinned ? 0 : chosen_in_rack(choice, node));
+    cost = cost << 2 | (stays ? 0 : held != NULL ? 1 : 2);
+    cost = cost << 1 | !node->is_available;
+    cost = cost << 16 | node->replicas.of_topic;
+    return cost << 32 | node->replicas.of_all;
+}
+
+/* False: there are not enough nodes now. Of two nodes the second has a copy without a vote. */
+static bool choose_nodes(struct choice *choice, uint32_t asked) {
+    struct esk_plan *plan = choice->plan;
+    choice->voter_count = voters_possible(plan->catalogue, asked);
+    bool has_copy = asked > 1 && esk_nodes_counting(&plan->catalogue->nodes) == 2;
+    while (choice->count < choice->voter_count + has_copy) {
+        struct esk_plan_node *best = NULL;
+        uint64_t best_cost = UINT64_MAX;
+        for (uint32_t i = 0; i < plan->count; i++) {
+            uint64_t cost = cost_of_node(choice, &plan->nodes[i]);
+            if (cost < best_cost) {
+                best = &plan->nodes[i];
+                best_cost = cost;
+            }
+        }
+        if (best == NULL) {
+            return false;
+        }
+        choice->nodes[choice->count++] = best;
+    }
+    return true;
+}
+
+/* Every node has the catalogue; one that is being removed, until it has nothing else. */
+static void choose_all_others(struct choice *choice) {
+    for (uint32_t i = 0; i < choice->plan->count; i++) {
+        struct esk_plan_node *node = &choice->plan->nodes[i];
+        if (!is_chosen(choice, node) &&
+            (node->member->state != ESK_NODE_REMOVING || node->held > 1)) {
+            choice->nodes[choice->count++] = node;
+        }
+    }
+}
+
+/* Whether one less at `from` and one more at `to` is more even. */
+static bool evens_out(struct esk_plan_load from, struct esk_plan_load to) {
+    return from.of_topic > to.of_topic + 1 ||
+           (from.of_topic > to.of_topic && from.of_all > to.of_all + 1);
+}
+
+static bool is_lighter(struct esk_plan_load a, struct esk_plan_load b) {
+    return a.of_topic != b.of_topic ? a.of_topic < b.of_topic : a.of_all < b.of_all;
+}
+
+static bool is_open(const struct esk_plan_node *node) {
+    return node->is_available && node->member->state == ESK_NODE_ACTIVE;
+}
+
+/* Exchanges one node at most: the fullest that can be relieved, for the emptiest. */
+static void even_replicas(struct choice *choice) {
+    struct esk_plan_node **from = NULL, *to = NULL;
+    for (uint32_t i = 0; i < choice->count; i++) {
+        for (uint32_t n = 0; n < choice->plan->count; n++) {
+            struct esk_plan_node *a = choice->nodes[i], *b = &choice->plan->nodes[n];
+            if (evens_out(a->replicas, b->replicas) && a->is_available && is_open(b) &&
+                can_take(choice, b) && !is_chosen(choice, b) &&
+                (strcmp(a->member->rack, b->member->rack) == 0 ||
+                 chosen_in_rack(choice, b) < chosen_in_rack(choice, a)) &&
+                (from == NULL || is_lighter((*from)->replicas, a->replicas) ||
+                 (*from == a && is_lighter(b->replicas, to->replicas)))) {
+                from = &choice->nodes[i];
+                to = b;
+            }
+        }
+    }
+    if (from != NULL) {
+        *from = to;
+    }
+}
+
+/* Puts first who is to lead. In a new group that may be any, also in the place of the one voter. */
+static void choose_leader(struct choice *choice) {
+    const struct esk_placement *old = choice->old;
+    struct esk_plan_node **best = &choice->nodes[0], **current = NULL;
+    for (uint32_t i = 0; i < (old->count > 0 ? choice->voter_count : choice->count); i++) {
+        struct esk_plan_node **node = &choice->nodes[i];
+        if (is_open(*node) && (!is_open(*best) || is_lighter((*node)->leaders, (*best)->leaders))) {
+            best = node;
+        }
+        if (old->count > 0 && (*node)->member->id == old->replicas[0].node) {
+            current = node;
+        }
+    }
+    if (current != NULL) {
+        bool is_fixed = old->is_pinned || old->group_id == ESK_CATALOGUE_GROUP;
+        bool gives_way = (*current)->member->state != ESK_NODE_ACTIVE ||
+                         (!is_fixed && evens_out((*current)->leaders, (*best)->leaders));
+        best = gives_way && is_open(*best) ? best : current;
+    }
+    struct esk_plan_node *leader = *best;
+    *best = choice->nodes[0];
+    choice->nodes[0] = leader;
+}
+
+static struct esk_placement placement_of_choice(const struct choice *choice) {
+    uint32_t ids[ESK_NODES_MAX];
+    for (uint32_t i = 0; i < choice->count; i++) {
+        ids[i] = choice->nodes[i]->member->id;
+    }
+    return esk_placement_toward(choice->old, ids, choice->count, choice->voter_count);
+}
+
+/* --- the plans --- */
+
+void esk_plan_found(struct esk_plan *plan, const struct esk_topic_groups *groups, uint32_t from,
+                    const struct esk_topic_config *config, struct esk_buffer *placements) {
+    count_topic(plan, groups);
+    for (uint32_t p = from; p < groups->count; p++) {
+        const struct esk_placement none = {.group_id = esk_partition_group(groups, p)};
+        struct choice choice = {.plan = plan, .old = &none};
+        ESK_ASSERT(choose_nodes(&choice, replicas_asked(config)));
+        choose_leader(&choice);
+        const struct esk_placement moving = placement_of_choice(&choice);
+        struct esk_placement placement = esk_placement_settled(&moving);
+        placement.is_founding = true;
+        count_placement(plan, &placement, 1, 1);
+        esk_placement_write(&placement, placements);
+    }
+}
+
+/* A move runs to its end, unless it waits for a node that is being removed. */
+static bool is_left_alone(struct esk_plan *plan, const struct esk_placement *placement) {
+    for (uint32_t i = 0; placement->is_moving && i < placement->count; i++) {
+        const struct esk_placed_replica *replica = &placement->replicas[i];
+        const struct esk_plan_node *node = esk_plan_node(plan, replica->node);
+        if (node != NULL && node->member->state == ESK_NODE_REMOVING && !replica->is_leaving &&
+            (replica->votes || placement->group_id != ESK_CATALOGUE_GROUP || node->held <= 1)) {
+            return false;
+        }
+    }
+    return placement->is_moving;
+}
+
+static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t asked) {
+    const struct esk_placement old = esk_catalogue_placement(plan->catalogue, group_id);
+    uint64_t size = plan->size_bytes != NULL ? plan->size_bytes(plan, group_id) : 0;
+    struct choice choice = {.plan = plan, .old = &old, .needed_bytes = size + size / 5};
+    if (is_left_alone(plan, &old) || !choose_nodes(&choice, asked)) {
+        return;
+    }
+    if (group_id == ESK_CATALOGUE_GROUP) {
+        choose_all_others(&choice);
+    } else if (!old.is_pinned && !placement_of_choice(&choice).is_moving) {
+        even_replicas(&choice);
+    }
+    choose_leader(&choice);
+    const struct esk_placement next = placement_of_choice(&choice);
+    if ((!next.is_moving && next.replicas[0].node == old.replicas[0].node) ||
+        !plan->accept(plan, &old, &next)) {
+        return;
+    }
+    count_placement(plan, &old, -1, -1);
+    count_placement(plan, &next, 1, 1);
+    for (uint32_t i = 0; i < choice.count; i++) {
+        struct esk_plan_node *node = choice.nodes[i];
+        if (esk_placement_on(&old, node->member->id) == NULL) {
+            node->free_bytes -= size < node->free_bytes ? size : node->free_bytes;
+        }
+    }
+}
+
+static void improve_topic(struct esk_plan *plan, const struct esk_topic_groups *groups,
+                          const struct esk_topic_config *config) {
+    count_topic(plan, groups);
+    for (uint32_t p = 0; p < groups->count; p++) {
+        improve_group(plan, esk_partition_group(groups, p), replicas_asked(config));
+    }
+}
+
+void esk_plan_improve(struct esk_plan *plan) {
+    const struct esk_catalogue *catalogue = plan->catalogue;
+    uint32_t count = (uint32_t)catalogue->first_topic_group;
+    improve_topic(plan, &(struct esk_topic_groups){ESK_CATALOGUE_GROUP, 0, count, count}, NULL);
+    size_t position = 0;
+    void *value;
+    while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
+        const struct esk_topic *topic = value;
+        improve_topic(plan, &topic->groups, &topic->config);
+    }
+}

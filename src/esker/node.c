@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "esker/node.h"
+
+#include "model/names.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+static bool is_any_address(const char *address) {
+    return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+}
+
+static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {
+    const char *folder = values[ESK_OPTION_NEW_CLUSTER_FROM].text;
+    if (values[ESK_OPTION_RESTORE].text != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--new-cluster-from is given with --restore, which does that by itself");
+    }
+    char *meta = esk_text_format("%s/esker.meta", folder);
+    bool is_there = access(meta, F_OK) == 0;
+    free(meta);
+    return is_there
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID,
+                          "--new-cluster-from %.300s: no data folder can be read there", folder);
+}
+
+enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error) {
+    static const enum esk_option dependent[] = {ESK_OPTION_JOIN, ESK_OPTION_CLUSTER_KEY,
+                                                ESK_OPTION_CLUSTER_ADVERTISE, ESK_OPTION_RACK};
+    const struct esk_option_value *values = options->values;
+    const char *bind = values[ESK_OPTION_CLUSTER_BIND].text;
+    const char *advertised = values[ESK_OPTION_CLUSTER_ADVERTISE].text;
+    const char *rack = values[ESK_OPTION_RACK].text;
+    if (values[ESK_OPTION_NEW_CLUSTER_FROM].text != NULL) {
+        return check_survivor(values, error);
+    }
+    for (size_t i = 0; bind == NULL && i < sizeof(dependent) / sizeof(*dependent); i++) {
+        if (values[dependent[i]].text != NULL) {
+            return esk_fail(error, ESK_ERR_INVALID, "--%s is given without --cluster-bind",
+                            esk_option_table[dependent[i]].name);
+        }
+    }
+    if (bind != NULL && values[ESK_OPTION_CLUSTER_KEY].text == NULL) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--cluster-bind is given without --cluster-key; esk cluster key makes one");
+    }
+    if (bind != NULL && is_any_address(advertised != NULL ? advertised : bind)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "other nodes cannot connect to %s: name this machine with "
+                        "--cluster-advertise",
+                        advertised != NULL ? advertised : bind);
+    }
+    return rack != NULL ? esk_id_check(esk_slice_text(rack), "--rack", error) : ESK_OK;
+}
+
+static char *with_port_of(const char *address, const char *bound) {
+    return esk_text_format("%.*s%s", (int)(strrchr(address, ':') - address), address,
+                           strrchr(bound, ':'));
+}
+
+char *esk_node_address(const struct esk_options *options, const char *bound) {
+    const char *advertised = options->values[ESK_OPTION_CLUSTER_ADVERTISE].text;
+    return advertised != NULL ? esk_text_copy(advertised)
+                              : with_port_of(options->values[ESK_OPTION_CLUSTER_BIND].text, bound);
+}
+
+char *esk_node_door_address(const char *node_address, const char *given, const char *bound) {
+    return with_port_of(is_any_address(bound) ? node_address : given, bound);
+}

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /cluster, and what operators ask of nodes and partitions. */
+#include "broker/cluster/admin.h"
+#include "broker/cluster/overview.h"
+#include "broker/report/raft.h"
+#include "server/http/calls/calls_private.h"
+
+void eski_write_nodes(struct esk_json_writer *writer, const char *name,
+                      const struct esk_node_set *set) {
+    esk_json_write_key(writer, name);
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; i < set->count; i++) {
+        esk_json_write_uint64(writer, set->nodes[i]);
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_text_or_null(struct esk_json_writer *writer, const char *name, const char *text) {
+    esk_json_write_key(writer, name);
+    if (*text != '\0') {
+        esk_json_write_text(writer, text);
+    } else {
+        esk_json_write_null(writer);
+    }
+}
+
+static void write_node(struct esk_json_writer *writer, const struct esk_node_overview *node) {
+    static const char *const states[] = {"joining", "active", "draining", "removing"};
+    static const char *const healths[] = {"dead", "unknown", "stalled", "alive"};
+    const struct esk_node *member = node->member;
+    esk_json_open_object(writer);
+    eski_write_number(writer, "node", member->id);
+    eski_write_text(writer, "state", states[member->state]);
+    eski_write_text(writer, "health", healths[node->liveness]);
+    write_text_or_null(writer, "rack", member->rack);
+    write_text_or_null(writer, "address", member->address);
+    write_text_or_null(writer, "http", member->http);
+    write_text_or_null(writer, "binary", member->binary);
+    write_text_or_null(writer, "kafka", member->kafka);
+    eski_write_number(writer, "feature_level", member->level);
+    eski_write_number(writer, "replicas", node->replicas);
+    eski_write_number(writer, "leaders", node->leaders);
+    esk_json_close_object(writer);
+}
+
+static void write_move(struct esk_json_writer *writer, const struct esk_move_overview *move) {
+    bool is_catalogue = move->group_id == ESK_CATALOGUE_GROUP;
+    const char *internal = is_catalogue ? "$catalogue" : ESK_OFFSETS_TOPIC;
+    esk_json_open_object(writer);
+    eski_write_text(writer, "topic", move->topic != NULL ? move->topic : internal);
+    eski_write_number(writer, "partition", is_catalogue ? 0 : move->partition);
+    eski_write_nodes(writer, "adding", &move->adding);
+    eski_write_nodes(writer, "leaving", &move->leaving);
+    eski_write_number(writer, "size_bytes", move->size_bytes);
+    eski_write_number(writer, "remaining_bytes", move->behind_bytes);
+    esk_json_close_object(writer);
+}
+
+void eski_cluster_run(struct esk_request *request) {
+    struct esk_cluster_overview overview;
+    esk_broker_overview(request->broker, &overview);
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "cluster_id", overview.id);
+    eski_write_number(&writer, "node", overview.node);
+    eski_write_number(&writer, "feature_level", overview.level);
+    esk_json_write_key(&writer, "nodes");
+    esk_json_open_array(&writer);
+    for (uint32_t i = 0; i < overview.node_count; i++) {
+        write_node(&writer, &overview.nodes[i]);
+    }
+    esk_json_close_array(&writer);
+    esk_json_write_key(&writer, "partitions");
+    esk_json_open_object(&writer);
+    eski_write_number(&writer, "total", overview.groups);
+    eski_write_number(&writer, "leaderless", overview.leaderless);
+    eski_write_number(&writer, "under_replicated", overview.under_replicated);
+    eski_write_number(&writer, "displaced_leaders", overview.displaced);
+    eski_write_number(&writer, "moving", overview.moving);
+    eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker));
+    esk_json_close_object(&writer);
+    esk_json_write_key(&writer, "moves");
+    esk_json_open_array(&writer);
+    for (uint32_t i = 0; i < overview.moving && i < ESK_OVERVIEW_MOVES_MAX; i++) {
+        write_move(&writer, &overview.moves[i]);
+    }
+    esk_json_close_array(&writer);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+/* The wish is stored; replicas move behind the answer. */
+static void respond_accepted(struct esk_request *request, enum esk_err err,
+                             const struct esk_error *error) {
+    if (err != ESK_OK) {
+        esk_respond_error(request, err, error);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_close_object(&writer);
+    esk_respond(request, 202);
+}
+
+/* --- nodes --- */
+
+struct node_call {
+    struct esk_request *request;
+    struct esk_node_change operation;
+};
+
+enum esk_err eski_node_read(struct esk_request *request, const struct esk_json_value *body,
+                            struct esk_error *error) {
+    struct node_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter node = {.name = "node", .low = 1, .high = INT32_MAX};
+    (void)body;
+    enum esk_err err = esk_parameter_read(&node, request->parameters[0], error);
+    call->operation.node = (uint32_t)node.number;
+    return err;
+}
+
+static void node_changed(struct esk_node_change *operation, enum esk_err err) {
+    respond_accepted(ESK_CONTAINER(operation, struct node_call, operation)->request, err,
+                     &operation->change.error);
+}
+
+static void change_node(struct esk_request *request, enum esk_node_state state) {
+    struct node_call *call = esk_request_call(request, sizeof *call);
+    call->operation.state = state;
+    call->operation.done = node_changed;
+    esk_broker_node_change(request->broker, &call->operation);
+}
+
+void eski_node_drain_run(struct esk_request *request) {
+    change_node(request, ESK_NODE_DRAINING);
+}
+
+void eski_node_resume_run(struct esk_request *request) {
+    change_node(request, ESK_NODE_ACTIVE);
+}
+
+void eski_node_remove_run(struct esk_request *request) {
+    change_node(request, ESK_NODE_REMOVING);
+}
+
+/* --- moves --- */
+
+struct move_call {
+    struct esk_request *request;
+    struct esk_move move;
+};
+
+static enum esk_err read_nodes(const struct esk_json_value *array, struct esk_node_set *set,
+                               struct esk_error *error) {
+    if (array->type != ESK_JSON_ARRAY) {
+        return esk_fail(error, ESK_ERR_INVALID, "nodes must be an array of node ids");
+    }
+    struct esk_json_iterator iterator = esk_json_each(array);
+    enum esk_err err = ESK_OK;
+    for (struct esk_json_value value; !err && esk_json_next_element(&iterator, &value);) {
+        int64_t node = 0;
+        if (set->count == ESK_NODES_MAX) {
+            return esk_fail(error, ESK_ERR_INVALID, "nodes has more than %d", ESK_NODES_MAX);
+        }
+        err = esk_body_integer("nodes", &value, 1, INT32_MAX, &node, error);
+        set->nodes[set->count++] = (uint32_t)node;
+    }
+    return err;
+}
+
+enum esk_err eski_move_read(struct esk_request *request, const struct esk_json_value *body,
+                            struct esk_error *error) {
+    static const char *const names[] = {"topic", "partition", "nodes", NULL};
+    struct move_call *call = esk_request_call(request, sizeof *call);
+    struct esk_json_value values[3];
+    int64_t partition = 0;
+    enum esk_err err = esk_body_object(body, error);
+    err = err ? err : esk_body_check("", body, names, error);
+    for (size_t i = 0; !err && names[i] != NULL; i++) {
+        err =
+            esk_json_find(body, names[i], &values[i]) ? ESK_OK : esk_body_missing(names[i], error);
+    }
+    err = err ? err : esk_body_text("topic", &values[0], &call->move.topic, error);
+    err = err ? err : esk_request_keep(request, &call->move.topic, error);
+    err = err ? err : esk_body_integer("partition", &values[1], 0, INT32_MAX, &partition, error);
+    call->move.partition = (uint32_t)partition;
+    return err ? err : read_nodes(&values[2], &call->move.nodes, error);
+}
+
+static void move_begun(struct esk_move *move, enum esk_err err) {
+    respond_accepted(ESK_CONTAINER(move, struct move_call, move)->request, err,
+                     &move->change.error);
+}
+
+void eski_move_run(struct esk_request *request) {
+    struct move_call *call = esk_request_call(request, sizeof *call);
+    request->target = call->move.topic;
+    call->move.done = move_begun;
+    esk_broker_move(request->broker, &call->move);
+}

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brokers become a cluster: joining, replicas that come by themselves, one catalogue for all."""
+import concurrent.futures
+import subprocess
+
+import pytest
+
+from harness.broker import esker_binary
+
+
+def test_a_single_broker_gets_two_nodes_and_is_then_not_needed(make_broker, make_cluster):
+    single = make_broker()
+    client = single.client()
+    client.create_topic("orders", 6)
+    for partition in range(6):
+        client.produce("orders", {"value": f"before {partition}", "partition": partition})
+    cluster_id = client.get("/cluster").json["cluster_id"]
+    assert single.stop() == 0
+
+    cluster = make_cluster(0)
+    cluster.add(data_dir=single.data_dir)
+    cluster.add("--shards", "1")
+    rows = cluster.settle().replicas("orders")
+    assert [(r["node"], r["voter"]) for r in rows[1]["replicas"]] == [(1, True), (2, False)]
+    cluster.add("--shards", "3")
+    view = cluster.settle().get(cluster[3], "/cluster")
+    assert (view["cluster_id"], view["node"], view["feature_level"]) == (cluster_id, 3, 1)
+    assert [node["replicas"] for node in view["nodes"]] == [23, 23, 23]
+    assert [node["kafka"] for node in view["nodes"]] == [b.door("kafka") for b in cluster]
+    assert sorted(cluster.leader("orders", p).node for p in range(6)) == [1, 1, 2, 2, 3, 3]
+
+    cluster[1].kill9()
+    cluster.settle()
+    client = cluster[2].client()
+    for partition in range(6):
+        client.produce("orders", {"value": "after", "partition": partition})
+        assert client.values("orders", partition) == [f"before {partition}", "after"]
+    client.create_topic("meanwhile", 3)
+    metrics = client.get("/metrics").body.decode()
+    assert "esker_cluster_nodes_down 1\n" in metrics
+    assert "esker_cluster_partitions_under_replicated 26\n" in metrics
+
+    cluster[1].start()
+    assert cluster[1].client().get("/topics/meanwhile").status == 200
+    assert len(cluster.settle().replicas("meanwhile")) == 3
+
+
+def test_changes_at_all_nodes_meet_in_one_catalogue(cluster):
+    def create_all(broker):
+        here, there = broker.client(), cluster[broker.node % 3 + 1].client()
+        won = []
+        for number in range(4):
+            answer = here.post("/topics", {"name": f"shared-{number}"})
+            assert answer.status in (201, 409), answer
+            won += [number] * (answer.status == 201)
+            own = f"own-{broker.node}-{number}"
+            here.create_topic(own, 2)
+            there.produce(own, "seen at once")
+            assert there.delete(f"/topics/{own}").status == 200
+            assert here.get(f"/topics/{own}").status == 404
+        return won
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        assert sorted(n for won in pool.map(create_all, cluster) for n in won) == [0, 1, 2, 3]
+    for broker in cluster.settle():
+        assert len(cluster.get(broker, "/raft")["partitions"]) == 17 + 4
+
+
+def test_a_topic_has_the_replicas_that_it_asks_for(cluster):
+    client = cluster[2].client()
+    for replicas, cause in ((2, "1, 3, 5"), (0, "1, 3, 5"), (5, "only 3 nodes")):
+        answer = client.post("/topics", {"name": "cheap", "config": {"replicas": replicas}})
+        assert answer.status == 400 and cause in answer.error
+    assert client.create_topic("cheap", 3, replicas=1)["config"]["replicas"] == 1
+    assert sorted(node for p in range(3) for node in cluster.replicas("cheap", p)) == [1, 2, 3]
+    client.produce("cheap", {"value": "kept", "partition": 0})
+
+    target = cluster.leader("cheap").node % 3 + 1
+    cluster[1].esk("cluster", "move", "cheap", "0", str(target), "--wait")
+    cluster.until(lambda: list(cluster.replicas("cheap")) == [target])
+    for arguments, cause in (("0 1 2", "needs 1 node"), ("0 9", "node 9"), ("7 1", "partition 7")):
+        refused = cluster[1].esk("cluster", "move", "cheap", *arguments.split(), check=False)
+        assert refused.returncode == 1 and cause in refused.stderr
+
+    assert client.put("/topics/cheap/config", {"replicas": None}).status == 200
+    assert len(cluster.settle().replicas("cheap")) == 3
+    assert client.values("cheap") == ["kept"]
+
+
+@pytest.mark.parametrize("options, cause", [
+    ("--join 127.0.0.1:1", "without --cluster-bind"),
+    ("--rack a", "without --cluster-bind"),
+    ("--cluster-bind 127.0.0.1:0", "without --cluster-key"),
+    ("--cluster-bind 0.0.0.0:0 --cluster-key k", "--cluster-advertise"),
+    ("--cluster-bind 127.0.0.1:0 --cluster-key k --join 127.0.0.1:1,second", "not an address"),
+    ("--new-cluster-from nowhere", "no data folder"),
+])
+def test_options_that_do_not_go_together_are_named(data_root, options, cause):
+    result = subprocess.run([esker_binary(), *options.split()], cwd=data_root, text=True,
+                            capture_output=True, timeout=60, check=False)
+    assert result.returncode == 2 and cause in result.stderr
+    assert not list(data_root.iterdir())
