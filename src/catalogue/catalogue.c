@@ -11,6 +11,7 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     eski_cluster_dissolve(catalogue);
     eski_topics_fini(catalogue);
     esk_owners_fini(&catalogue->owners);
+    esk_group_settings_fini(&catalogue->group_settings);
     esk_producers_fini(&catalogue->producers);
     esk_keys_fini(&catalogue->keys);
     esk_schemas_fini(&catalogue->schemas);
@@ -67,6 +68,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
         return esk_owners_apply_owned(&catalogue->owners, &change->group_owned, error);
     case ESK_CATALOGUE_GROUP_RELEASED:
         return esk_owners_apply_released(&catalogue->owners, change->group_released.group, error);
+    case ESK_CATALOGUE_GROUP_SETTINGS:
+        return esk_group_settings_apply(&catalogue->group_settings, &change->group_settings, error);
     case ESK_CATALOGUE_PRODUCER_BLOCK:
     case ESK_CATALOGUE_PRODUCER_IDS:
     case ESK_CATALOGUE_PRODUCER_CREATED:
@@ -168,6 +171,7 @@ static void machine_snapshot(struct esk_machine *machine,
     eski_topics_snapshot(catalogue, emit, context);
     eski_cluster_snapshot(catalogue, emit, context);
     esk_owners_snapshot(&catalogue->owners, emit, context);
+    esk_group_settings_snapshot(&catalogue->group_settings, emit, context);
     esk_producers_snapshot(&catalogue->producers, emit, context);
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_schemas_snapshot(&catalogue->schemas, emit, context);

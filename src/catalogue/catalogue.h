@@ -7,6 +7,7 @@
 #define ESK_CATALOGUE_CATALOGUE_H
 
 #include "base/map.h"
+#include "catalogue/group_settings.h"
 #include "catalogue/keys.h"
 #include "catalogue/nodes.h"
 #include "catalogue/owners.h"
@@ -76,6 +77,7 @@ struct esk_catalogue {
     struct esk_uuid uuid;                /* of the cluster */
     char uuid_text[ESK_UUID_TEXT_BYTES]; /* empty while it has none */
     struct esk_owners owners;
+    struct esk_group_settings group_settings;
     struct esk_producers producers;
     struct esk_keys keys;
     struct esk_schemas schemas;

@@ -15,6 +15,14 @@ enum esk_group_kind {
     ESK_GROUP_SERVED,  /* the broker does */
 };
 
+/* As Kafka's tools tell groups apart; a group without members has that of its last ones. */
+enum esk_group_type {
+    ESK_GROUP_TYPE_CLASSIC,
+    ESK_GROUP_TYPE_CONSUMER,
+    ESK_GROUP_TYPE_STREAMS,
+    ESK_GROUP_TYPE_SHARE,
+};
+
 struct esk_offset_view {
     const char *topic;
     uint32_t partition;
@@ -38,6 +46,7 @@ struct esk_member_view {
 struct esk_group_view {
     const char *name;
     enum esk_group_kind kind;
+    enum esk_group_type type;
     enum esk_group_phase phase;
     uint64_t generation;
     struct esk_slice protocol_type; /* empty: it never had members */

@@ -8,7 +8,6 @@
 #include <strings.h>
 
 #define UNKNOWN_GROUP_VERSION 6 /* of DescribeGroups; before, it is Dead without an error */
-#define GROUP_TYPE "classic"
 #define OPERATIONS_NOT_ASKED INT32_MIN
 /* By Kafka's numbers: read, delete, describe, describe configs, alter configs. Its owner may all.
  */
@@ -19,6 +18,13 @@ static const char *const state_names[] = {
     [ESK_GROUP_JOINING] = "PreparingRebalance",
     [ESK_GROUP_SYNCING] = "CompletingRebalance",
     [ESK_GROUP_STABLE] = "Stable",
+};
+
+static const char *const type_names[] = {
+    [ESK_GROUP_TYPE_CLASSIC] = "classic",
+    [ESK_GROUP_TYPE_CONSUMER] = "consumer",
+    [ESK_GROUP_TYPE_STREAMS] = "streams",
+    [ESK_GROUP_TYPE_SHARE] = "share",
 };
 
 /* --- DescribeGroups --- */
@@ -136,9 +142,12 @@ static void listed(struct esk_group_listing *done, enum esk_err err) {
     bool is_wanted[ESK_GROUP_STABLE + 1];
     for (size_t phase = 0; phase <= ESK_GROUP_STABLE; phase++) {
         is_wanted[phase] =
-            passes(state_names[phase], request->states_filter.items,
-                   request->states_filter.count) &&
-            passes(GROUP_TYPE, request->types_filter.items, request->types_filter.count);
+            passes(state_names[phase], request->states_filter.items, request->states_filter.count);
+    }
+    bool is_type_wanted[ESK_GROUP_TYPE_SHARE + 1];
+    for (size_t type = 0; type <= ESK_GROUP_TYPE_SHARE; type++) {
+        is_type_wanted[type] =
+            passes(type_names[type], request->types_filter.items, request->types_filter.count);
     }
     struct esk_kafka_list_groups_response response = {
         .error_code = eski_kafka_group_code(call, err, &listing.error)};
@@ -146,12 +155,12 @@ static void listed(struct esk_group_listing *done, enum esk_err err) {
     response.groups.items = ESK_KAFKA_NEW(call, groups, listing.count);
     for (size_t i = 0; i < listing.count; i++) {
         const struct esk_group_view *view = &listing.groups[i];
-        if (is_wanted[view->phase]) {
+        if (is_wanted[view->phase] && is_type_wanted[view->type]) {
             groups[response.groups.count++] = (struct esk_kafka_list_groups_response_listed_group){
                 .group_id = esk_slice_text(view->name),
                 .protocol_type = eski_never_null(view->protocol_type),
                 .group_state = esk_slice_text(state_names[view->phase]),
-                .group_type = esk_slice_text(GROUP_TYPE),
+                .group_type = esk_slice_text(type_names[view->type]),
             };
         }
     }

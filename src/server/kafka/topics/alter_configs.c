@@ -3,13 +3,31 @@
  * them. The edits of one topic are made together or not at all. */
 #include "server/kafka/topics/configs_private.h"
 
+#include "base/list.h"
+
+static bool is_about_group(const struct eski_topic_series *series) {
+    return series->ops->subject_of(series->call, series->index).kind == ESKI_CONFIG_OF_GROUP;
+}
+
+static void configure_resource(struct esk_broker_shard *shard,
+                               struct esk_topic_operation *operation) {
+    struct eski_topic_series *series =
+        ESK_CONTAINER(operation, struct eski_topic_series, operation);
+    if (is_about_group(series)) {
+        eski_group_edits_submit(series, series->change.reset != 0); /* by a replacement alone */
+    } else {
+        esk_broker_topic_configure(shard, operation);
+    }
+}
+
 static struct eski_outcome begin_resource(struct eski_topic_series *series, bool is_dry_run) {
     const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
-    if (resource.kind == ESKI_CONFIG_OF_TOPIC) {
+    if (resource.kind == ESKI_CONFIG_OF_TOPIC || resource.kind == ESKI_CONFIG_OF_GROUP) {
         series->operation.name = resource.name;
         series->operation.is_dry_run = is_dry_run;
     }
-    return eski_require_resource(series->call, resource, ESK_ACTION_ADMIN);
+    struct eski_outcome outcome = eski_require_resource(series->call, resource, ESK_ACTION_ADMIN);
+    return outcome.code == 0 && is_about_group(series) ? eski_group_edits_begin(series) : outcome;
 }
 
 static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk_slice name,
@@ -24,12 +42,15 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
     if (edit != ESKI_CONFIG_DELETE && value.data == NULL) {
         return eski_outcome_refused(call, invalid, "a config's value cannot be null");
     }
+    if (is_about_group(series)) {
+        return eski_group_edits_add(series, name, edit, value);
+    }
     if (series->operation.name.data == NULL) { /* nothing is set there, so deleting succeeds */
         return edit == ESKI_CONFIG_DELETE
                    ? ESKI_ACCEPTED
                    : eski_outcome_refused(
                          call, invalid,
-                         "only the configs of topics can be changed; the broker's are its options");
+                         "these configs cannot be changed; the broker's are its options");
     }
     if (eski_config_find(name, &id) &&
         ((change->values.given | change->reset) & ESK_SETTING_BIT(id))) {
@@ -80,7 +101,7 @@ void esk_kafka_alter_configs(struct esk_kafka_call *call) {
     static const struct eski_topic_series_ops ops = {
         .subject_of = replaced_subject,
         .prepare = prepare_replacement,
-        .operate = esk_broker_topic_configure,
+        .operate = configure_resource,
         .invalid_code = ESK_KAFKA_ERR_INVALID_CONFIG,
         .record = record_replacement,
         .result_bytes = sizeof(replaced_result),
@@ -130,7 +151,7 @@ void esk_kafka_incremental_alter_configs(struct esk_kafka_call *call) {
     static const struct eski_topic_series_ops ops = {
         .subject_of = edited_subject,
         .prepare = prepare_edits,
-        .operate = esk_broker_topic_configure,
+        .operate = configure_resource,
         .invalid_code = ESK_KAFKA_ERR_INVALID_CONFIG,
         .record = record_edits,
         .result_bytes = sizeof(edited_result),

@@ -6,7 +6,7 @@
 
 #define SHOWN_BYTES_MAX 100 /* of a client's text in a message */
 
-static int shown_size(struct esk_slice text) {
+int eski_shown_size(struct esk_slice text) {
     return text.size < SHOWN_BYTES_MAX ? (int)text.size : SHOWN_BYTES_MAX;
 }
 
@@ -80,15 +80,15 @@ struct eski_outcome eski_require_resource(struct esk_kafka_call *call, struct es
                                &error, ESK_KAFKA_ERR_INVALID_REQUEST);
     }
     if (resource.kind == ESKI_CONFIG_OF_GROUP) {
-        return eski_require_admin(call, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
+        return eski_require_group(call, resource.name);
     }
     uint32_t node = esk_broker_node(call->broker);
     bool names_node = resource.kind == ESKI_CONFIG_OF_LOGGER ||
                       (resource.kind == ESKI_CONFIG_OF_BROKER && resource.name.size > 0);
     if (names_node && !esk_slice_equal(resource.name, esk_kafka_format(call, "%u", node))) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                    "this is node %u, not '%.*s'", node, shown_size(resource.name),
-                                    (const char *)resource.name.data);
+        return eski_outcome_refused(
+            call, ESK_KAFKA_ERR_INVALID_REQUEST, "this is node %u, not '%.*s'", node,
+            eski_shown_size(resource.name), (const char *)resource.name.data);
     }
     return eski_require_admin(call, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED);
 }
@@ -105,7 +105,7 @@ bool eski_config_find(struct esk_slice name, enum esk_setting_id *id) {
     return false;
 }
 
-static struct esk_slice trimmed(struct esk_slice text) {
+struct esk_slice eski_trimmed(struct esk_slice text) {
     while (text.size > 0 && text.data[0] <= ' ') {
         text = esk_slice(text.data + 1, text.size - 1);
     }
@@ -122,7 +122,7 @@ static struct esk_slice normalized(struct esk_kafka_call *call, struct esk_slice
     size_t size = 0;
     struct esk_slice item;
     while (esk_setting_split(&text, ',', &item)) {
-        item = trimmed(item);
+        item = eski_trimmed(item);
         for (size_t i = 0; i < item.size; i++) {
             plain[size++] = is_flag ? (uint8_t)tolower(item.data[i]) : item.data[i];
         }
@@ -141,7 +141,7 @@ struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_sli
         return edit == ESKI_CONFIG_DELETE
                    ? ESKI_ACCEPTED
                    : eski_outcome_refused(call, invalid, "a topic has no config '%.*s'",
-                                          shown_size(name), (const char *)name.data);
+                                          eski_shown_size(name), (const char *)name.data);
     }
     const struct esk_setting *setting = &esk_topic_settings[id];
     if (edit == ESKI_CONFIG_DELETE) {
@@ -159,7 +159,8 @@ struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_sli
     if (!esk_setting_parse(id, normalized(call, text, setting->type == ESK_SETTING_TYPE_FLAG),
                            &change->values.of[id])) {
         return eski_outcome_refused(call, invalid, "%s must be %s, not '%.*s'", setting->kafka_name,
-                                    setting->allowed, shown_size(text), (const char *)text.data);
+                                    setting->allowed, eski_shown_size(text),
+                                    (const char *)text.data);
     }
     change->values.given |= ESK_SETTING_BIT(id);
     change->added |= edit == ESKI_CONFIG_APPEND ? ESK_SETTING_BIT(id) : 0;

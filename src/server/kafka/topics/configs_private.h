@@ -18,7 +18,12 @@ enum eski_config_edit {
     ESKI_CONFIG_APPEND,
     ESKI_CONFIG_SUBTRACT
 };
-enum eski_config_source { ESKI_SOURCE_TOPIC = 1, ESKI_SOURCE_OPTION = 4, ESKI_SOURCE_DEFAULT = 5 };
+enum eski_config_source {
+    ESKI_SOURCE_TOPIC = 1,
+    ESKI_SOURCE_OPTION = 4,
+    ESKI_SOURCE_DEFAULT = 5,
+    ESKI_SOURCE_GROUP = 8,
+};
 enum eski_config_type {
     ESKI_CONFIG_BOOLEAN = 1,
     ESKI_CONFIG_STRING = 2,
@@ -54,5 +59,19 @@ struct eski_outcome eski_require_resource(struct esk_kafka_call *call, struct es
 struct eski_outcome eski_config_edit(struct esk_kafka_call *call, struct esk_slice name,
                                      int8_t edit, struct esk_slice text,
                                      struct esk_topic_config_change *change);
+/* How much of a client's text a message shows. */
+int eski_shown_size(struct esk_slice text);
+struct esk_slice eski_trimmed(struct esk_slice text);
+
+/* --- group_configs.c --- */
+
+struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group);
+/* Refuses another key's group. */
+struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_slice group);
+/* The edits of the group that the series' operation names; they end as that operation would. */
+struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series);
+struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struct esk_slice name,
+                                         int8_t edit, struct esk_slice text);
+void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others);
 
 #endif

@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* DescribeConfigs and ListConfigResources. Topics and this broker have configs; loggers, groups and
+/* DescribeConfigs and ListConfigResources. Topics, groups and this broker have configs; loggers and
  * client metrics have none. */
 #include "server/kafka/topics/configs_private.h"
 
+#include "broker/groups/settings.h"
 #include "model/names.h"
+
+#include <stdlib.h>
+
+#define DESCRIBED_GROUPS_MAX 2000 /* in one request: any name has configs */
 
 typedef struct esk_kafka_describe_configs_request_describe_configs_resource asked_resource;
 typedef struct esk_kafka_describe_configs_response_describe_configs_result told_resource;
@@ -24,6 +29,14 @@ static struct eski_outcome find_configs(struct esk_kafka_call *call, struct eski
     struct eski_outcome outcome = eski_require_resource(call, resource, ESK_ACTION_READ);
     if (outcome.code == 0 && resource.kind == ESKI_CONFIG_OF_BROKER && resource.name.size > 0) {
         *configs = eski_broker_configs(call);
+    }
+    if (outcome.code == 0 && resource.kind == ESKI_CONFIG_OF_GROUP) {
+        const struct esk_kafka_describe_configs_request *request = call->request;
+        if (request->resources.count > DESCRIBED_GROUPS_MAX) {
+            return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                        "ask for at most %d groups at once", DESCRIBED_GROUPS_MAX);
+        }
+        *configs = eski_group_configs(call, resource.name);
     }
     if (outcome.code != 0 || resource.kind != ESKI_CONFIG_OF_TOPIC) {
         return outcome;
@@ -91,7 +104,7 @@ static told_resource describe_resource(struct esk_kafka_call *call, int32_t inde
     for (int32_t i = 0; i < configs.count; i++) {
         if (is_config_asked(&request->resources.items[index], configs.items[i].name)) {
             told[count++] =
-                tell_config(call, &configs.items[i], resource.kind != ESKI_CONFIG_OF_TOPIC);
+                tell_config(call, &configs.items[i], resource.kind == ESKI_CONFIG_OF_BROKER);
         }
     }
     return (told_resource){
@@ -138,8 +151,16 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     const struct eski_topic_listing *topics =
         types & ESKI_CONFIG_OF_TOPIC ? eski_listing_of_all(call) : eski_listing_create(call, 0);
     bool lists_broker = types & ESKI_CONFIG_OF_BROKER;
+    const struct esk_group_settings *settings = esk_broker_group_settings(call->broker);
+    int32_t group_count = types & ESKI_CONFIG_OF_GROUP ? (int32_t)settings->groups.count : 0;
     listed_resource *listed =
-        ESKI_ITEMS(call, response.config_resources, topics->count + lists_broker);
+        ESKI_ITEMS(call, response.config_resources, topics->count + group_count + lists_broker);
+    struct esk_slice *groups = esk_group_settings_names(settings);
+    for (int32_t g = 0; g < group_count; g++) {
+        *listed++ =
+            (listed_resource){.resource_name = groups[g], .resource_type = ESKI_CONFIG_OF_GROUP};
+    }
+    free(groups);
     if (lists_broker) {
         *listed++ = (listed_resource){
             .resource_name = esk_kafka_format(call, "%u", esk_broker_node(call->broker)),

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The settings of groups, which Kafka calls group configs: the part of the catalogue that the entry
+ * group_settings makes. They go by name, so they may be set before a group exists, and outlive it.
+ * One owner per copy, as the catalogue. */
+#ifndef ESK_CATALOGUE_GROUP_SETTINGS_H
+#define ESK_CATALOGUE_GROUP_SETTINGS_H
+
+#include "base/map.h"
+#include "base/memory.h"
+#include "model/entries.h"
+
+#define ESK_CONFIGURED_GROUPS_MAX 10000
+#define ESK_GROUP_SETTING_BYTES_MAX 255 /* of a value */
+#define ESK_GROUP_START_LATEST (-1)
+#define ESK_GROUP_START_EARLIEST (-2)
+
+enum esk_group_setting_id {
+    ESK_GROUP_CONSUMER_SESSION_TIMEOUT_MS,
+    ESK_GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS,
+    ESK_GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS,
+    ESK_GROUP_CONSUMER_ASSIGNOR_OFFLOAD_ENABLE,
+    ESK_GROUP_SHARE_SESSION_TIMEOUT_MS,
+    ESK_GROUP_SHARE_HEARTBEAT_INTERVAL_MS,
+    ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS,
+    ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT,
+    ESK_GROUP_SHARE_PARTITION_MAX_RECORD_LOCKS,
+    ESK_GROUP_SHARE_AUTO_OFFSET_RESET,
+    ESK_GROUP_SHARE_ISOLATION_LEVEL,
+    ESK_GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE,
+    ESK_GROUP_SHARE_ASSIGNMENT_INTERVAL_MS,
+    ESK_GROUP_SHARE_ASSIGNOR_OFFLOAD_ENABLE,
+    ESK_GROUP_STREAMS_SESSION_TIMEOUT_MS,
+    ESK_GROUP_STREAMS_HEARTBEAT_INTERVAL_MS,
+    ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS,
+    ESK_GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS,
+    ESK_GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS,
+    ESK_GROUP_STREAMS_RACK_AWARE_ASSIGNMENT_TAGS,
+    ESK_GROUP_STREAMS_ASSIGNOR_OFFLOAD_ENABLE,
+    ESK_GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS,
+    ESK_GROUP_STREAMS_NUM_WARMUP_REPLICAS,
+    ESK_GROUP_STREAMS_ACCEPTABLE_RECOVERY_LAG,
+    ESK_GROUP_STREAMS_ASSIGNOR_NAME,
+    ESK_GROUP_ERRORS_DEADLETTERQUEUE_TOPIC_NAME,
+    ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE,
+    ESK_GROUP_SETTING_COUNT,
+};
+
+/* With the number that a value stands for. */
+enum esk_group_setting_type {
+    ESK_GROUP_SETTING_INT,
+    ESK_GROUP_SETTING_LONG,
+    ESK_GROUP_SETTING_FLAG,      /* 1: true */
+    ESK_GROUP_SETTING_ISOLATION, /* 1: read_committed */
+    ESK_GROUP_SETTING_START,     /* ESK_GROUP_START_..., or the milliseconds of by_duration:PT1H */
+    ESK_GROUP_SETTING_TEXT,
+    ESK_GROUP_SETTING_LIST,
+};
+
+struct esk_group_setting_row {
+    const char *name;
+    enum esk_group_setting_type type;
+    const char *preset;
+    int64_t min, max; /* of numbers */
+    const char *about;
+};
+extern const struct esk_group_setting_row esk_group_setting_rows[ESK_GROUP_SETTING_COUNT];
+
+/* ESK_GROUP_SETTING_COUNT: there is none of that name. */
+enum esk_group_setting_id esk_group_setting_find(struct esk_slice name);
+/* ESK_ERR_INVALID, with what is allowed. */
+enum esk_err esk_group_setting_parse(enum esk_group_setting_id id, struct esk_slice text,
+                                     int64_t *number, struct esk_error *error);
+
+/* All zero: none. */
+struct esk_group_settings {
+    struct esk_map groups; /* blocks of lines name=value */
+};
+void esk_group_settings_fini(struct esk_group_settings *settings);
+
+/* As it was set, else its default. */
+int64_t esk_group_setting(const struct esk_group_settings *settings, struct esk_slice group,
+                          enum esk_group_setting_id id);
+/* Data NULL: it was not set. Borrowed until the next entry. */
+struct esk_slice esk_group_setting_text(const struct esk_group_settings *settings,
+                                        struct esk_slice group, enum esk_group_setting_id id);
+/* The groups that have settings, in order: groups.count of them. Owned, free(). */
+struct esk_slice *esk_group_settings_names(const struct esk_group_settings *settings);
+
+/* ESK_ERR_CORRUPT: no group's name. Lines that make no sense are kept, and count as not set. */
+enum esk_err esk_group_settings_apply(struct esk_group_settings *settings,
+                                      const struct esk_catalogue_group_settings *entry,
+                                      struct esk_error *error);
+void esk_group_settings_snapshot(const struct esk_group_settings *settings,
+                                 void (*emit)(void *context, struct esk_slice payload),
+                                 void *context);
+
+#endif

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A group's settings as Kafka's group configs. */
+#include "server/kafka/topics/configs_private.h"
+
+#include "base/list.h"
+#include "broker/groups/settings.h"
+
+struct eski_group_edits {
+    struct esk_group_configuration configuration;
+    struct esk_topic_operation *operation; /* of the series, which is told the outcome */
+};
+
+struct eski_configs eski_group_configs(struct esk_kafka_call *call, struct esk_slice group) {
+    static const enum eski_config_type types[] = {
+        [ESK_GROUP_SETTING_INT] = ESKI_CONFIG_INT,
+        [ESK_GROUP_SETTING_LONG] = ESKI_CONFIG_LONG,
+        [ESK_GROUP_SETTING_FLAG] = ESKI_CONFIG_BOOLEAN,
+        [ESK_GROUP_SETTING_ISOLATION] = ESKI_CONFIG_STRING,
+        [ESK_GROUP_SETTING_START] = ESKI_CONFIG_STRING,
+        [ESK_GROUP_SETTING_TEXT] = ESKI_CONFIG_STRING,
+        [ESK_GROUP_SETTING_LIST] = ESKI_CONFIG_LIST,
+    };
+    struct eski_configs configs = {.count = ESK_GROUP_SETTING_COUNT};
+    ESK_KAFKA_NEW(call, configs.items, configs.count);
+    for (enum esk_group_setting_id id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
+        const struct esk_group_setting_row *row = &esk_group_setting_rows[id];
+        struct esk_slice text =
+            esk_group_setting_text(esk_broker_group_settings(call->broker), group, id);
+        configs.items[id] = (struct eski_config){
+            .name = row->name,
+            .type = types[row->type],
+            .value = text.data != NULL ? text : esk_slice_text(row->preset),
+            .about = row->about,
+            .source = text.data != NULL ? ESKI_SOURCE_GROUP : ESKI_SOURCE_DEFAULT,
+        };
+    }
+    return configs;
+}
+
+struct eski_outcome eski_require_group(struct esk_kafka_call *call, struct esk_slice group) {
+    const struct esk_group_request request = {
+        .group = group, .owner = call->caller->owner, .admin = call->caller->admin};
+    if (group.size == 0) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST, "the group has no name");
+    }
+    return esk_broker_group_is_foreign(call->broker, &request)
+               ? eski_require_admin(call, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED)
+               : ESKI_ACCEPTED;
+}
+
+static void group_configured(struct esk_group_request *request, enum esk_err err) {
+    struct esk_topic_operation *operation =
+        ESK_CONTAINER(request, struct eski_group_edits, configuration.request)->operation;
+    operation->error = request->error;
+    operation->done(operation, err);
+}
+
+struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series) {
+    struct esk_kafka_call *call = series->call;
+    if (series->group_edits == NULL) {
+        ESK_KAFKA_NEW(call, series->group_edits, 1);
+    }
+    *series->group_edits = (struct eski_group_edits){
+        .configuration.request = {series->operation.name, call->caller->owner, call->caller->admin,
+                                  .done = group_configured},
+        .configuration.is_dry_run = series->operation.is_dry_run,
+        .operation = &series->operation,
+    };
+    return esk_broker_group_owner(call->broker, series->operation.name) == call->caller->owner
+               ? ESKI_ACCEPTED
+               : eski_require_admin(call, ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED);
+}
+
+struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struct esk_slice name,
+                                         int8_t edit, struct esk_slice text) {
+    struct esk_group_configuration *configuration = &series->group_edits->configuration;
+    enum esk_group_setting_id id = esk_group_setting_find(name);
+    if (id == ESK_GROUP_SETTING_COUNT) {
+        return edit == ESKI_CONFIG_DELETE
+                   ? ESKI_ACCEPTED
+                   : eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_CONFIG,
+                                          "a group has no config '%.*s'", eski_shown_size(name),
+                                          (const char *)name.data);
+    }
+    if (configuration->is_named[id]) {
+        return eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                    "%s is named more than once", esk_group_setting_rows[id].name);
+    }
+    if (edit != ESKI_CONFIG_SET && edit != ESKI_CONFIG_DELETE) {
+        return eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_CONFIG,
+                                    "%s can only be set or deleted",
+                                    esk_group_setting_rows[id].name);
+    }
+    configuration->is_named[id] = true;
+    configuration->values[id] = edit == ESKI_CONFIG_SET ? eski_trimmed(text) : esk_slice(NULL, 0);
+    return ESKI_ACCEPTED;
+}
+
+void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others) {
+    struct esk_group_configuration *configuration = &series->group_edits->configuration;
+    for (size_t id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
+        configuration->is_named[id] |= resets_others;
+    }
+    esk_broker_group_configure(series->call->broker, configuration);
+}
