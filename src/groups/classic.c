@@ -41,7 +41,7 @@ static enum esk_err identify_current(const struct esk_classic *group,
 /* --- join --- */
 
 /* As Kafka's, which tools show and some clients take apart: a prefix, a dash and a UUID. */
-static struct esk_slice make_id(struct esk_classic_call *call) {
+struct esk_slice esk_classic_make_id(struct esk_classic_call *call) {
     struct esk_slice prefix =
         call->member.instance_id.data != NULL ? call->member.instance_id : call->join.client_id;
     prefix.size = prefix.size < ID_PREFIX_BYTES_MAX ? prefix.size : ID_PREFIX_BYTES_MAX;
@@ -94,7 +94,7 @@ static enum esk_err take_join(struct esk_classic *group, struct esk_classic_call
         return ESK_ERR_GROUP_FULL;
     }
     struct esk_roster_member about = {
-        .id = call->member.id.size > 0 ? call->member.id : make_id(call),
+        .id = call->member.id.size > 0 ? call->member.id : esk_classic_make_id(call),
         .instance_id = old != NULL ? old->about.instance_id : call->member.instance_id,
         .client_id = join->client_id,
         .host = join->host,
@@ -138,7 +138,7 @@ static void join_next_generation(struct esk_classic *group, struct esk_classic_m
         eski_classic_set_text(&group->protocol_type, call->protocol_type);
     }
     wait_with(group, member, call);
-    eski_classic_rebalance(group);
+    esk_classic_rebalance(group);
     member->has_reported = true;
     if (is_new) {
         eski_classic_gather(group);
@@ -264,7 +264,7 @@ static enum esk_err step_sync(struct esk_classic *group, struct esk_classic_call
         err = take_assignments(group, call);
     }
     if (err != ESK_OK) {
-        eski_classic_rebalance(group); /* the others would wait in vain */
+        esk_classic_rebalance(group); /* the others would wait in vain */
         return err;
     }
     wait_with(group, member, call);

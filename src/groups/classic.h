@@ -19,8 +19,10 @@
 
 enum esk_group_phase {
     ESK_GROUP_EMPTY,
-    ESK_GROUP_JOINING, /* waits for its members to join again */
-    ESK_GROUP_SYNCING, /* waits for the leader's assignment, then for the disk */
+    ESK_GROUP_JOINING,     /* waits for its members to join again */
+    ESK_GROUP_SYNCING,     /* waits for the leader's assignment, then for the disk */
+    ESK_GROUP_RECONCILING, /* of served groups only: partitions are on their way to other members */
+    ESK_GROUP_NOT_READY,   /* of streams groups only: there are no tasks for want of topics */
     ESK_GROUP_STABLE,
 };
 
@@ -141,6 +143,13 @@ void esk_classic_end_waits(struct esk_classic *group, const struct esk_classic_c
 /* Whether this member may commit now; if so, that is a sign of life. */
 enum esk_err esk_classic_admit_commit(struct esk_classic *group,
                                       const struct esk_member_identity *identity, uint64_t now_ms);
+
+/* Makes the phase JOINING, unless it is. */
+void esk_classic_rebalance(struct esk_classic *group);
+/* An id for the new member of a join; in its answer's arena. */
+struct esk_slice esk_classic_make_id(struct esk_classic_call *call);
+/* Appends the members as they are, in whatever phase. */
+void esk_classic_write_roster(const struct esk_classic *group, struct esk_buffer *roster);
 
 static inline bool esk_classic_wants_store(const struct esk_classic *group) {
     return group->is_dirty && !group->is_storing;

@@ -42,7 +42,7 @@ static void release_last_leave(struct esk_classic *group, enum esk_err err) {
 
 /* --- JOINING --- */
 
-void eski_classic_rebalance(struct esk_classic *group) {
+void esk_classic_rebalance(struct esk_classic *group) {
     if (group->phase == ESK_GROUP_JOINING) {
         return;
     }
@@ -74,7 +74,7 @@ void eski_classic_expel(struct esk_classic *group, struct esk_classic_member *me
     eski_classic_release(group, member, ESK_ERR_UNKNOWN_MEMBER);
     eski_classic_remove(group, member);
     if (was_member) {
-        eski_classic_rebalance(group);
+        esk_classic_rebalance(group);
     }
 }
 
@@ -167,7 +167,7 @@ static void phase_timed_out(struct esk_classic *group) {
     } else if (group->phase == ESK_GROUP_JOINING) {
         end_joining(group);
     } else if (remove_unreported(group, false) > 0) {
-        eski_classic_rebalance(group);
+        esk_classic_rebalance(group);
     }
 }
 
@@ -202,6 +202,10 @@ void esk_classic_store_begin(struct esk_classic *group, struct esk_buffer *roste
     ESK_ASSERT(esk_classic_wants_store(group));
     group->is_dirty = false;
     group->is_storing = true;
+    esk_classic_write_roster(group, roster);
+}
+
+void esk_classic_write_roster(const struct esk_classic *group, struct esk_buffer *roster) {
     const struct esk_roster_head head = {esk_buffer_slice(&group->protocol_type),
                                          esk_buffer_slice(&group->protocol), group->member_count};
     esk_roster_write_head(roster, &head);
@@ -225,7 +229,7 @@ void esk_classic_store_end(struct esk_classic *group, enum esk_err err, uint64_t
         release_all(group, ESK_OK);
     } else {
         release_all(group, err);
-        eski_classic_rebalance(group);
+        esk_classic_rebalance(group);
     }
 }
 

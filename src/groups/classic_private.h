@@ -40,8 +40,6 @@ static inline void eski_classic_set_text(struct esk_buffer *buffer, struct esk_s
 
 /* --- classic_phases.c --- */
 
-/* Makes the phase JOINING, unless it is. */
-void eski_classic_rebalance(struct esk_classic *group);
 /* A new member puts the end of the first rebalance off. */
 void eski_classic_gather(struct esk_classic *group);
 /* Removes a member, and begins the rebalance that this takes. */

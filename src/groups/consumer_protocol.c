@@ -2,15 +2,14 @@
 /* Layouts: definitions/kafka/data/ConsumerProtocol*.json. */
 #include "groups/consumer_protocol.h"
 
-#include <stdlib.h>
-
 #define TOPIC_COUNT_POSITION 2  /* behind the version */
 #define NO_USER_DATA UINT32_MAX /* the length -1 */
 
 struct esk_consumer_topics esk_consumer_subscription(struct esk_slice protocol_type,
                                                      struct esk_slice bytes) {
     struct esk_consumer_topics topics = {.reader = esk_reader(bytes)};
-    if (esk_slice_equal(protocol_type, esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE)) &&
+    if ((esk_slice_equal(protocol_type, esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE)) ||
+         esk_slice_equal(protocol_type, esk_slice_text(ESK_STREAMS_PROTOCOL_TYPE))) &&
         esk_read_i16(&topics.reader) >= 0) {
         topics.left = esk_read_i32(&topics.reader);
     }
@@ -38,63 +37,61 @@ bool esk_consumer_topics_next(struct esk_consumer_topics *topics) {
     return !reader->failed;
 }
 
-static void begin(struct esk_buffer *out) {
+/* Passes the topics and the assignor's data behind them; returns the size of that. */
+static size_t skip_common_part(struct esk_consumer_topics *topics) {
+    while (esk_consumer_topics_next(topics)) {
+    }
+    int32_t size = esk_read_i32(&topics->reader);
+    return esk_read_bytes(&topics->reader, size > 0 ? (uint64_t)size : 0).size;
+}
+
+struct esk_consumer_topics esk_consumer_owned(struct esk_slice subscription) {
+    struct esk_consumer_topics topics =
+        esk_consumer_subscription(esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE), subscription);
+    skip_common_part(&topics);
+    topics.has_partitions = true;
+    topics.left = !topics.reader.failed && esk_load_u16(subscription.data) > 0
+                      ? esk_read_i32(&topics.reader)
+                      : 0;
+    return topics;
+}
+
+bool esk_consumer_subscription_is_valid(struct esk_slice bytes) {
+    struct esk_consumer_topics topics =
+        esk_consumer_subscription(esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE), bytes);
+    skip_common_part(&topics);
+    return !topics.reader.failed;
+}
+
+bool esk_consumer_assignment_is_plain(struct esk_slice bytes) {
+    struct esk_consumer_topics topics =
+        esk_consumer_assignment(esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE), bytes);
+    return bytes.size == 0 || (skip_common_part(&topics) == 0 && !topics.reader.failed);
+}
+
+void esk_consumer_bytes_begin(struct esk_buffer *out) {
     esk_buffer_u16(out, 0);
     esk_buffer_u32(out, 0);
 }
 
-static void count_one_more(struct esk_buffer *out, size_t position) {
-    esk_store_u32(out->data + position, esk_load_u32(out->data + position) + 1);
-}
-
-static void add_topic(struct esk_buffer *out, struct esk_slice name) {
-    count_one_more(out, TOPIC_COUNT_POSITION);
+void esk_consumer_subscription_add(struct esk_buffer *out, struct esk_slice name) {
+    uint8_t *count = out->data + TOPIC_COUNT_POSITION;
+    esk_store_u32(count, esk_load_u32(count) + 1);
     esk_buffer_u16(out, (uint16_t)name.size);
     esk_buffer_append(out, name.data, name.size);
 }
 
-/* One pass over the partitions, each added to its owner's bytes. */
-static void write_partitions(const struct esk_membership *membership, const struct esk_slice *names,
-                             struct esk_consumer_bytes *out) {
-    struct open_topic {
-        const struct esk_group_topic *topic;
-        size_t count_position;
-    } *last = esk_alloc_zeroed(membership->member_count, sizeof(*last));
-    for (uint32_t t = 0; t < membership->topic_count; t++) {
-        const struct esk_group_topic *topic = &membership->topics[t];
-        for (uint32_t p = 0; p < topic->partition_count && names[t].size > 0; p++) {
-            uint16_t owner = topic->owners[p];
-            if (owner == ESK_NOBODY) {
-                continue;
-            }
-            struct esk_buffer *bytes = &out[owner].assignment;
-            if (last[owner].topic != topic) {
-                add_topic(bytes, names[t]);
-                last[owner] = (struct open_topic){topic, bytes->size};
-                esk_buffer_u32(bytes, 0);
-            }
-            count_one_more(bytes, last[owner].count_position);
-            esk_buffer_u32(bytes, p);
-        }
+void esk_consumer_assignment_add(struct esk_buffer *out, struct esk_slice name,
+                                 struct esk_place_cursor at) {
+    uint32_t count = esk_places_run(at);
+    esk_consumer_subscription_add(out, name);
+    esk_buffer_u32(out, count);
+    for (; count > 0; count--, esk_places_advance(&at)) {
+        esk_buffer_u32(out, esk_place_partition(at.place));
     }
-    free(last);
 }
 
-void esk_consumer_bytes_write(const struct esk_membership *membership,
-                              const struct esk_slice *names, struct esk_consumer_bytes *out) {
-    for (uint32_t m = 0; m < membership->member_count; m++) {
-        const struct esk_group_member *member = &membership->members[m];
-        begin(&out[m].subscription);
-        begin(&out[m].assignment);
-        for (uint32_t i = 0; i < member->topic_count; i++) {
-            if (names[member->topics[i]].size > 0) {
-                add_topic(&out[m].subscription, names[member->topics[i]]);
-            }
-        }
-    }
-    write_partitions(membership, names, out);
-    for (uint32_t m = 0; m < membership->member_count; m++) {
-        esk_buffer_u32(&out[m].subscription, NO_USER_DATA);
-        esk_buffer_u32(&out[m].assignment, NO_USER_DATA);
-    }
+struct esk_slice esk_consumer_bytes_end(struct esk_buffer *out, struct esk_arena *arena) {
+    esk_buffer_u32(out, NO_USER_DATA);
+    return esk_buffer_settle(out, arena);
 }

@@ -246,8 +246,20 @@ static bool same_assignment(const struct esk_membership *a, const struct esk_mem
     return same;
 }
 
+static void assign_evenly(void *context, struct esk_membership *made) {
+    (void)context;
+    esk_membership_assign(made);
+}
+
 bool esk_membership_edit(const struct esk_membership *old, struct esk_group_edit *edits,
                          size_t count, struct esk_membership *made) {
+    return esk_membership_edit_with(old, edits, count, assign_evenly, NULL, made);
+}
+
+bool esk_membership_edit_with(const struct esk_membership *old, struct esk_group_edit *edits,
+                              size_t count,
+                              void (*assign)(void *context, struct esk_membership *made),
+                              void *context, struct esk_membership *made) {
     struct drafts drafts;
     *made = (struct esk_membership){0};
     draft_members(&drafts, old, edits, count);
@@ -263,12 +275,12 @@ bool esk_membership_edit(const struct esk_membership *old, struct esk_group_edit
     if (joins) { /* once more, without them */
         free(drafts.items);
         esk_membership_fini(made);
-        return esk_membership_edit(old, edits, count, made);
+        return esk_membership_edit_with(old, edits, count, assign, context, made);
     }
     list_members(&drafts, made);
     carry_owners(&drafts, made);
     free(drafts.items);
-    esk_membership_assign(made);
+    assign(context, made);
     if (same_members(old, made) && same_assignment(old, made)) {
         esk_membership_fini(made);
         return false;
@@ -278,10 +290,16 @@ bool esk_membership_edit(const struct esk_membership *old, struct esk_group_edit
 
 struct esk_membership esk_membership_copy(const struct esk_membership *membership) {
     struct esk_membership copy = *membership;
+    if (copy.charter != NULL) {
+        esk_block_retain(copy.charter);
+    }
     copy.members = esk_alloc((copy.member_count + 1) * sizeof(copy.members[0]));
     copy.topics = esk_alloc((copy.topic_count + 1) * sizeof(copy.topics[0]));
     for (uint32_t i = 0; i < copy.member_count; i++) {
         copy.members[i] = membership->members[i];
+        if (copy.charter != NULL) {
+            esk_block_retain(copy.members[i].seat);
+        }
         size_t size = copy.members[i].topic_count * sizeof(copy.members[i].topics[0]);
         copy.members[i].topics = esk_alloc(size + 1);
         memcpy(copy.members[i].topics, membership->members[i].topics, size);

@@ -30,6 +30,11 @@ static inline bool esk_group_member_fits(uint64_t member_owner, uint64_t owner) 
  * empty. */
 bool esk_membership_edit(const struct esk_membership *old, struct esk_group_edit *edits,
                          size_t count, struct esk_membership *made);
+/* Likewise with another assignor than esk_membership_assign, which is called once. */
+bool esk_membership_edit_with(const struct esk_membership *old, struct esk_group_edit *edits,
+                              size_t count,
+                              void (*assign)(void *context, struct esk_membership *made),
+                              void *context, struct esk_membership *made);
 
 /* Owned, to be handed to esk_membership_fini. */
 struct esk_membership esk_membership_copy(const struct esk_membership *membership);

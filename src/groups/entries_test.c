@@ -172,6 +172,8 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check("offsets.offsets_marked");
     check("offsets.topic_dropped");
     check("catalogue.group_owned");
+    check("catalogue.group_settings");
+    check("offsets.served_changed");
     check("catalogue.group_released");
     check("catalogue.schema_registered");
     check("offsets.group_assigned");

@@ -15,10 +15,12 @@
 void esk_membership_fini(struct esk_membership *membership) {
     for (uint32_t i = 0; i < membership->member_count; i++) {
         free(membership->members[i].topics);
+        esk_block_release(membership->members[i].seat);
     }
     for (uint32_t i = 0; i < membership->topic_count; i++) {
         free(membership->topics[i].owners);
     }
+    esk_block_release(membership->charter);
     free(membership->members);
     free(membership->topics);
     *membership = (struct esk_membership){0};

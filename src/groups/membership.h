@@ -14,10 +14,11 @@
 #define ESK_NOBODY UINT16_MAX /* a partition without an owner: nobody reads the topic */
 
 struct esk_group_member {
-    uint64_t id;          /* random, never 0; shown as m_ and 16 hexadecimal digits */
-    uint64_t owner;       /* the key that made it; 0: the anonymous owner */
-    uint16_t *topics;     /* positions in the membership's topics, ascending; owned */
-    uint32_t topic_count; /* 0: all of them were deleted */
+    uint64_t id;            /* random, never 0; shown as m_ and 16 hexadecimal digits */
+    uint64_t owner;         /* the key that made it; 0: the anonymous owner */
+    uint16_t *topics;       /* positions in the membership's topics, ascending; owned */
+    uint32_t topic_count;   /* 0: all of them were deleted */
+    struct esk_block *seat; /* where there is a charter; a reference */
 };
 
 struct esk_group_topic {
@@ -31,6 +32,9 @@ struct esk_membership {
     uint32_t member_count;
     struct esk_group_topic *topics; /* by id, ascending */
     uint32_t topic_count;
+    /* See seat.h; NULL: all members speak HTTP. Neither it nor seats are in the bytes, or survive
+     * an edit. */
+    struct esk_block *charter;
 };
 
 /* All zero is a membership of nobody. */

@@ -5,7 +5,9 @@
 
 #include "base/list.h"
 #include "base/mutation.h"
+#include "groups/edit.h"
 #include "groups/roster.h"
+#include "groups/seat.h"
 #include "model/names.h"
 #include "model/partitioner.h"
 
@@ -21,14 +23,15 @@ static size_t bytes_of(const struct esk_consumer_group *group) {
            group->commits.metadata_bytes;
 }
 
-static void forget_members(struct esk_consumer_group *group) {
+static void forget_members(struct esk_offsets *offsets, struct esk_consumer_group *group) {
+    offsets->seat_bytes -= esk_seats_bytes(&group->membership);
     esk_membership_fini(&group->membership);
     esk_block_release(group->roster);
     group->roster = NULL;
 }
 
-static void group_destroy(struct esk_consumer_group *group) {
-    forget_members(group);
+static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group *group) {
+    forget_members(offsets, group);
     esk_commits_fini(&group->commits);
     free(group);
 }
@@ -37,7 +40,7 @@ static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
     struct esk_consumer_group *group = esk_map_remove(&offsets->groups, name);
     if (group != NULL) {
         offsets->bytes -= bytes_of(group);
-        group_destroy(group);
+        group_destroy(offsets, group);
     }
 }
 
@@ -141,10 +144,44 @@ static enum esk_err apply_assigned(struct esk_offsets *offsets,
         return err;
     }
     struct esk_consumer_group *group = find_or_add(offsets, change->group);
-    forget_members(group);
+    forget_members(offsets, group);
     group->membership = membership;
     group->generation =
         change->generation > group->generation ? change->generation : group->generation + 1;
+    return ESK_OK;
+}
+
+static enum esk_err apply_served(struct esk_offsets *offsets,
+                                 const struct esk_offsets_served_changed *change,
+                                 struct esk_error *error) {
+    static const struct esk_membership nobody;
+    const struct esk_consumer_group *known = esk_offsets_group(offsets, change->group);
+    const struct esk_membership *before = known != NULL ? &known->membership : &nobody;
+    bool has_target = change->membership.size > 0;
+    if (esk_id_check(change->group, "group", NULL) != ESK_OK ||
+        change->generation > GENERATION_MAX || change->time_ms < 0 ||
+        (!has_target && before->charter == NULL)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "seats have no valid group, generation or time");
+    }
+    struct esk_membership membership = has_target ? nobody : esk_membership_copy(before);
+    enum esk_err err =
+        has_target ? esk_membership_decode(change->membership, &membership, error) : ESK_OK;
+    if (err == ESK_OK) {
+        err = esk_seats_decode(change->seats, change->charter, before, &membership, error);
+    }
+    if (err != ESK_OK) {
+        esk_membership_fini(&membership);
+        return err;
+    }
+    struct esk_consumer_group *group = find_or_add(offsets, change->group);
+    forget_members(offsets, group);
+    offsets->seat_bytes += esk_seats_bytes(&membership);
+    group->membership = membership;
+    group->roster_ms = change->time_ms;
+    if (has_target) {
+        group->generation =
+            change->generation > group->generation ? change->generation : group->generation + 1;
+    }
     return ESK_OK;
 }
 
@@ -160,7 +197,7 @@ static enum esk_err apply_roster(struct esk_offsets *offsets,
         return err;
     }
     struct esk_consumer_group *group = find_or_add(offsets, change->group);
-    forget_members(group);
+    forget_members(offsets, group);
     group->roster = esk_block_copy(change->roster);
     group->roster_ms = change->time_ms;
     group->generation = change->generation;
@@ -219,6 +256,8 @@ static enum esk_err machine_apply(struct esk_machine *machine, const struct esk_
     case ESK_OFFSETS_OFFSETS_MARKED:
         esk_staged_end(&offsets->staged, &change.offsets_marked, commit_stage);
         return ESK_OK;
+    case ESK_OFFSETS_SERVED_CHANGED:
+        return apply_served(offsets, &change.served_changed, error);
     case ESK_OFFSETS_TOPIC_DROPPED:
         esk_staged_drop_topic(&offsets->staged, change.topic_dropped.topic);
         apply_drop(offsets, change.topic_dropped.topic);
@@ -262,6 +301,11 @@ static void emit_group(const struct esk_consumer_group *group,
     if (group->roster != NULL && !ESK_MUTATED(ROSTER_NOT_IN_SNAPSHOT)) {
         emit_block(esk_offsets_roster_payload(name, (uint32_t)group->generation, group->roster_ms,
                                               esk_consumer_group_roster(group)),
+                   emit, context);
+    } else if (group->membership.charter != NULL) {
+        emit_block(esk_offsets_served_payload(name, group->generation, group->roster_ms,
+                                              &group->membership, &(struct esk_membership){0},
+                                              true),
                    emit, context);
     } else if (group->generation > 0) {
         emit_block(esk_offsets_assign_payload(name, group->generation, &group->membership), emit,
@@ -315,7 +359,7 @@ void esk_offsets_fini(struct esk_offsets *offsets) {
     size_t position = 0;
     void *group;
     while (esk_map_next(&offsets->groups, &position, NULL, &group)) {
-        group_destroy(group);
+        group_destroy(offsets, group);
     }
     esk_map_fini(&offsets->groups);
     esk_register_fini(&offsets->transactions);
@@ -394,6 +438,29 @@ struct esk_block *esk_offsets_assign_payload(struct esk_slice group, uint64_t ge
         .group_assigned = {generation, group, esk_buffer_slice(&bytes)},
     });
     esk_buffer_fini(&bytes);
+    return block;
+}
+
+struct esk_block *esk_offsets_served_payload(struct esk_slice group, uint64_t generation,
+                                             int64_t time_ms,
+                                             const struct esk_membership *membership,
+                                             const struct esk_membership *before,
+                                             bool is_new_generation) {
+    const struct esk_block *charter = membership->charter;
+    struct esk_buffer target = {0};
+    struct esk_buffer seats = {0};
+    if (is_new_generation) {
+        esk_membership_encode(membership, &target);
+    }
+    esk_seats_encode(membership, before, &seats);
+    struct esk_block *block = payload_of(&(struct esk_offsets_change){
+        .kind = ESK_OFFSETS_SERVED_CHANGED,
+        .served_changed = {generation, time_ms, group, esk_buffer_slice(&target),
+                           esk_slice(charter->data, charter == before->charter ? 0 : charter->size),
+                           esk_buffer_slice(&seats)},
+    });
+    esk_buffer_fini(&target);
+    esk_buffer_fini(&seats);
     return block;
 }
 

@@ -20,7 +20,7 @@ struct esk_consumer_group {
     uint64_t generation;              /* of its members, of either kind; 0: it never had members */
     struct esk_membership membership; /* of a served group */
     struct esk_block *roster;         /* of a classic one (roster.h); else NULL */
-    int64_t roster_ms;                /* when that was made */
+    int64_t roster_ms;                /* when that, or a seat, was made */
     struct esk_commits commits;
     size_t name_size;
     uint8_t name[];
@@ -32,6 +32,7 @@ struct esk_offsets {
     struct esk_register transactions;
     struct esk_staged staged;
     size_t bytes; /* of the groups and their commits, without members */
+    size_t seat_bytes;
 };
 
 void esk_offsets_init(struct esk_offsets *offsets);
@@ -74,6 +75,12 @@ struct esk_block *esk_offsets_drop_payload(uint64_t topic);
  * it meanwhile. Any thread. */
 struct esk_block *esk_offsets_assign_payload(struct esk_slice group, uint64_t generation,
                                              const struct esk_membership *membership);
+/* Of a membership with a charter: what it does not share with `before`. Any thread. */
+struct esk_block *esk_offsets_served_payload(struct esk_slice group, uint64_t generation,
+                                             int64_t time_ms,
+                                             const struct esk_membership *membership,
+                                             const struct esk_membership *before,
+                                             bool is_new_generation);
 struct esk_block *esk_offsets_delete_payload(struct esk_slice group);
 struct esk_block *esk_offsets_reset_payload(uint64_t topic, const uint64_t *starts, uint32_t count);
 

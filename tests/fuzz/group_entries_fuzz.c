@@ -22,8 +22,10 @@ static void restore(void *offsets, struct esk_slice payload) {
 static bool is_absurd(struct esk_slice payload) {
     struct esk_offsets_change change;
     return esk_offsets_decode(payload, &change, NULL) == ESK_OK &&
-           change.kind == ESK_OFFSETS_GROUP_ASSIGNED &&
-           change.group_assigned.generation > UINT64_C(1) << 61;
+           ((change.kind == ESK_OFFSETS_GROUP_ASSIGNED &&
+             change.group_assigned.generation > UINT64_C(1) << 61) ||
+            (change.kind == ESK_OFFSETS_SERVED_CHANGED &&
+             change.served_changed.generation > UINT64_C(1) << 61));
 }
 
 static void collect(void *bytes, struct esk_slice payload) {

@@ -105,17 +105,16 @@ def test_both_doors_have_the_same_commits(broker, client):
     assert committed(kafka, "g") == {}
 
 
-def test_members_of_one_kind_keep_the_other_out_until_they_are_gone(broker, client):
+def test_a_group_keeps_its_generations_from_one_kind_to_the_other(broker, client):
     kafka = broker.kafka()
     [one] = settle(Member(kafka, "g"))
     assert client.get("/groups").json["groups"] == \
         [{"group": "g", "members": 1, "generation": 1, "topics": ["orders"]}]
     assert b'esker_group_rebalances_total{group="g"} 1\n' in client.get("/metrics").body
-    for answer in (http_join(client, "g"), http_commit(client, "g", 0, 1),
-                   client.delete("/groups/g")):
+    for answer in http_commit(client, "g", 0, 1), client.delete("/groups/g"):
         assert answer.status == 409 and "Kafka" in answer.error
     one.leave()
-    expected = Member(kafka, "g")
+    expected = Member(kafka, "g", ProtocolType="connect")
     assert expected.join(9)["ErrorCode"] == 79
     served = http_join(client, "g").json
     assert served["generation"] == 3

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs classic groups in their coordinator: gives each its timer and stores its rosters. A group
- * has its machine from the first join, or the start, until it is empty and that is durable. It
- * never has one while served members or a deletion are at work, so neither needs to know of the
- * other. */
+ * has its machine from the first join, or the start, until it is empty and that is durable. It has
+ * none while a deletion is at work, or while it is a served group: then calls go to its rounds. */
 #include "broker/groups/classic.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
-#include "broker/groups/errand_private.h"
+#include "broker/groups/served_private.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,6 +21,7 @@ struct driver {
 
 struct classic_job {
     struct eski_errand errand;
+    struct esk_served_call served;
     struct esk_mail cancel_mail;
     bool is_cancelled; /* the coordinator's */
 };
@@ -77,7 +77,7 @@ static void store(struct driver *driver) {
 static void attend(struct driver *driver) {
     const struct esk_classic *machine = &driver->machine;
     struct eski_group *group = driver->group;
-    if (!eski_group_is_ours(group)) {
+    if (!eski_group_is_ours(group) || group->is_adopting) {
         return;
     }
     if (esk_classic_wants_store(machine)) {
@@ -124,6 +124,13 @@ void eski_classic_stop(struct eski_group *group) {
     esk_classic_end_waits(&driver->machine, NULL, eski_now_ms(driver->shard));
 }
 
+void eski_classic_resume(struct eski_group *group, bool reassigns) {
+    if (reassigns) {
+        esk_classic_rebalance(group->classic);
+    }
+    attend(driver_of(group));
+}
+
 void eski_classic_destroy(struct eski_group *group) {
     esk_classic_fini(group->classic);
     free(driver_of(group));
@@ -150,6 +157,26 @@ void eski_classic_retire(struct eski_group *group) {
 
 /* --- calls --- */
 
+static bool is_served(const struct eski_errand *errand) {
+    const struct esk_consumer_group *state = eski_errand_state(errand);
+    return state != NULL && state->membership.member_count > 0;
+}
+
+static void call_served_group(struct eski_errand *errand) {
+    struct esk_classic_operation *operation =
+        ESK_CONTAINER(errand->request, struct esk_classic_operation, request);
+    struct esk_served_call *served = &ESK_CONTAINER(errand, struct classic_job, errand)->served;
+    *served = (struct esk_served_call){
+        .dialect = ESK_DIALECT_CLASSIC,
+        .classic = &operation->call,
+        .name = operation->call.member.id,
+        .traits[ESK_TRAIT_READABLE] = operation->readable,
+    };
+    if (!esk_served_call_joins(served) || eski_errand_secure(errand)) {
+        eski_served_take(errand, served);
+    }
+}
+
 static enum esk_err check_join(const struct eski_errand *errand, const struct eski_group *group) {
     const struct esk_broker_options *options = &errand->coordinator->broker->options;
     const struct esk_consumer_group *state = eski_errand_state(errand);
@@ -161,11 +188,7 @@ static enum esk_err check_join(const struct eski_errand *errand, const struct es
                         "the session time-out must be %" PRIu64 " to %" PRIu64 " ms",
                         options->session_timeout_ms_min, options->session_timeout_ms_max);
     }
-    if (state != NULL && state->membership.member_count > 0) {
-        return esk_fail(error, ESK_ERR_GROUP_PROTOCOL,
-                        "the group has members that joined over HTTP");
-    }
-    if (group != NULL && group->busy && !eski_has_classic_members(group)) {
+    if (group != NULL && group->busy && !eski_has_classic_members(group) && !is_served(errand)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed");
     }
     if (state == NULL && group == NULL && !eski_groups_have_room(errand->coordinator, 0)) {
@@ -202,6 +225,10 @@ static void run_call(struct eski_errand *errand) {
     enum esk_err err = is_join ? check_join(errand, group) : ESK_OK;
     if (shard->stopping || ESK_CONTAINER(errand, struct classic_job, errand)->is_cancelled) {
         err = ESK_ERR_UNAVAILABLE;
+    }
+    if (err == ESK_OK && is_served(errand)) {
+        call_served_group(errand);
+        return;
     }
     if (err != ESK_OK || (!is_join && !has_machine)) {
         eski_errand_return(errand, err != ESK_OK ? err : answer_without_members(call));

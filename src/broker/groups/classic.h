@@ -9,11 +9,12 @@
 struct esk_classic_operation {
     struct esk_group_request request;
     struct esk_classic_call call; /* call.answer.arena is to be freed after `done` */
+    struct esk_slice readable;    /* of a join, as ESK_TRAIT_READABLE */
     void *internal;
 };
 
 /* A join or sync may wait as long as a rebalance takes. Beside the group's own answers:
- * ESK_ERR_SESSION_TIMEOUT; ESK_ERR_GROUP_PROTOCOL where its members are served ones;
+ * ESK_ERR_SESSION_TIMEOUT; those of a served group, which takes consumers;
  * ESK_ERR_UNAVAILABLE and the errors of a full disk, after which a client tries again. */
 void esk_broker_classic_call(struct esk_broker_shard *shard,
                              struct esk_classic_operation *operation);

@@ -4,8 +4,8 @@
 #include "broker/groups/commit_batch.h"
 
 #include "base/mutation.h"
-#include "broker/groups/errand_private.h"
 #include "broker/groups/passing_private.h"
+#include "broker/groups/served_private.h"
 #include "groups/consumer_protocol.h"
 
 #include <stdlib.h>
@@ -51,9 +51,10 @@ static enum esk_err check_member(const struct plan *plan) {
                    ? ESK_OK
                    : eski_unknown_group(plan->batch->request.group, &plan->batch->request.error);
     }
-    return member->generation < 0 && plan->state->membership.member_count == 0
-               ? ESK_OK
-               : ESK_ERR_UNKNOWN_MEMBER;
+    if (plan->group != NULL && plan->state->membership.member_count > 0) {
+        return eski_served_check_commit(plan->group, plan->batch);
+    }
+    return member->generation < 0 ? ESK_OK : ESK_ERR_UNKNOWN_MEMBER;
 }
 
 /* A producer does not hear of rebalances, and an old one names no member. */

@@ -15,7 +15,10 @@ struct eski_watch {
     struct esk_deadline deadline;
     struct eski_group *group;
     uint64_t member_id;
-    bool expired; /* its job is in line; a heartbeat revives it */
+    bool expired;           /* its job is in line; a heartbeat revives it */
+    uint64_t debt;          /* tells apart what it was asked to give up; 0: nothing */
+    uint64_t debt_due_ms;   /* no sign of life keeps it beyond */
+    uint64_t idle_revision; /* of the group, when a round last had nothing more for it */
 };
 
 /* A group that has members, or changes in line. */
@@ -29,7 +32,11 @@ struct eski_group {
     struct esk_classic *classic; /* NULL: no classic members, and none expected */
     unsigned commits_out;        /* entries on their way */
     bool deleting;
-    struct esk_mail *waiting; /* errands that wait for the deletion, newest first */
+    bool is_adopting;                       /* a round takes its classic members over */
+    const struct esk_membership *submitted; /* by a round, and not applied yet */
+    uint64_t revision;                      /* counts looks at a changed state */
+    uint64_t topics_fingerprint;            /* of the directory that its target follows */
+    struct esk_mail *waiting; /* errands that wait for deletion or adoption, newest first */
     uint64_t generation;      /* as of the last look */
     uint64_t rebalances;      /* since the start */
     size_t name_size;
@@ -45,6 +52,8 @@ struct eski_coordinator {
     struct esk_classic_host classic_host;
     struct esk_timer expiry_timer;
     uint32_t expiry_turns;
+    struct esk_directory *directory; /* NULL: nobody has needed it */
+    uint64_t directory_ms;
 };
 
 /* coordinator.c: before the loops run; in the loop once the shard serves; in the loop,
@@ -105,17 +114,12 @@ void eski_group_delete_idle(struct eski_group *group);
 /* Whether this shard's groups and commits may grow by so much. */
 bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes);
 
-/* A mail from the client's shard. */
-void eski_member_arrive(struct esk_mail *mail);
-/* Watches exactly the members that there are. */
-void eski_group_sync(struct eski_group *group);
+/* Posts again what eski_membership_hold has held. */
+void eski_group_release_errands(struct eski_group *group);
+/* A change of the coordinator's own. */
+void eski_group_queue_own(struct eski_group *group, enum eski_member_act act, uint64_t member_id);
 /* Queues a rebalance if one of its topics has more partitions than are assigned. */
 void eski_group_follow_growth(struct eski_group *group);
-void eski_group_refresh(struct eski_group *group, uint64_t member_id, uint64_t in_ms);
-/* The job is a sign of life of its member, if that is the caller's. */
-void eski_group_hear(struct eski_group *group, const struct eski_member_job *job);
-/* Fills in what a member has; false: there is no such member. */
-bool eski_group_collect(const struct eski_group *group, struct eski_member_job *job);
 void eski_group_queue(struct eski_group *group, struct eski_member_job *job);
 /* The change on its way is done: the next one, or nothing is left of the group. */
 void eski_group_next(struct eski_group *group);
@@ -132,6 +136,8 @@ void eski_classic_revive(struct eski_group *group);
 void eski_classic_stop(struct eski_group *group);
 void eski_classic_destroy(struct eski_group *group);
 void eski_classic_retire(struct eski_group *group);
+/* Undoes a stop; or with `reassigns`, has the members of a new machine join again. */
+void eski_classic_resume(struct eski_group *group, bool reassigns);
 
 /* The tenure is over: who waits is answered, and the machine goes once no roster is on its way. */
 void eski_classic_abandon(struct eski_group *group);

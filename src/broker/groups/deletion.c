@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The deletion of a group is two entries, the group's and its owner's row; errands wait in between,
  * so that nothing is written that belongs to nobody. */
-#include "broker/groups/coordinator_private.h"
+#include "broker/groups/served_private.h"
 
 #include <stdlib.h>
 
@@ -15,22 +15,9 @@ struct deletion {
 static void deletion_end(struct deletion *deletion, enum esk_err err) {
     struct eski_group *group = deletion->group;
     struct eski_member_job *job = deletion->job;
-    struct esk_mail *waiting = group->waiting;
-    struct esk_mail *in_order = NULL;
     free(deletion);
     group->deleting = false;
-    group->waiting = NULL;
-    while (waiting != NULL) {
-        struct esk_mail *next = waiting->next;
-        waiting->next = in_order;
-        in_order = waiting;
-        waiting = next;
-    }
-    while (in_order != NULL) {
-        struct esk_mail *next = in_order->next;
-        esk_post(&group->coordinator->shard->loop->executor, in_order);
-        in_order = next;
-    }
+    eski_group_release_errands(group);
     eski_group_sync(group);
     eski_member_answer(job, err);
     eski_group_next(group);

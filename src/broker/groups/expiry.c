@@ -66,9 +66,10 @@ static void sweep_group(void *context, const struct esk_consumer_group *state) {
     struct sweep *sweep = context;
     struct esk_slice name = esk_consumer_group_name(state);
     const struct eski_group *group = eski_coordinated_group(sweep->shard, name);
-    bool was_served_last = state->generation > 0 && state->roster == NULL;
-    if (was_served_last || (group != NULL && !eski_group_is_idle(group)) ||
-        sweep->acted == GROUPS_PER_TURN) {
+    bool was_http_last =
+        state->generation > 0 && state->roster == NULL && state->membership.charter == NULL;
+    if (was_http_last || state->membership.member_count > 0 ||
+        (group != NULL && !eski_group_is_idle(group)) || sweep->acted == GROUPS_PER_TURN) {
         return;
     }
     struct esk_buffer changes;

@@ -2,8 +2,8 @@
 /* Members' calls in the client's shard: what is asked is checked against its copy of the catalogue,
  * the group becomes the caller's if it is nobody's, and what the coordinator answered is given
  * names. */
-#include "broker/groups/coordinator_private.h"
 #include "broker/groups/passing_private.h"
+#include "broker/groups/served_private.h"
 
 #include "model/limits.h"
 #include "model/names.h"
@@ -109,6 +109,10 @@ static void answer_at_home(struct eski_member_job *job, enum esk_err err) {
 static void back_run(struct esk_mail *mail);
 
 void eski_member_answer(struct eski_member_job *job, enum esk_err err) {
+    if (job->errand != NULL) {
+        job->errand->request->error = job->error;
+        eski_served_answer(job->errand, job->call, err);
+    }
     if (job->operation == NULL) {
         free(job);
         return;

@@ -7,8 +7,7 @@
 #include "broker/groups/membership.h"
 #include "broker/shards/broker_private.h"
 #include "broker/shards/changes.h"
-#include "groups/classic.h"
-#include "groups/edit.h"
+#include "groups/served/round.h"
 
 /* --- ownership --- */
 
@@ -47,6 +46,7 @@ enum eski_member_act {
     ESKI_GROUP_DELETE,
     ESKI_EXPIRE, /* the coordinator's own from here on: a silent member goes */
     ESKI_TIDY,   /* topics went: make the assignment even again */
+    ESKI_CALL,   /* of one of Kafka's members, which an errand brought */
 };
 
 struct eski_held {
@@ -71,6 +71,9 @@ struct eski_member_job {
     bool admin;
     struct esk_group_topic *topics; /* join: by id */
     uint32_t topic_count;
+    struct eski_errand *errand;
+    struct esk_served_call *call; /* what it is in a round; NULL: an edit */
+    struct esk_served_call http_call;
     /* out */
     enum esk_err err;
     struct esk_error error;

@@ -53,6 +53,7 @@ static void carry_view(struct esk_parcel *parcel, const struct esk_view_scope *s
                        struct esk_group_view *view) {
     esk_carry_text(parcel, &view->name);
     ESK_CARRY(parcel, view->kind);
+    ESK_CARRY(parcel, view->type);
     ESK_CARRY(parcel, view->phase);
     ESK_CARRY(parcel, view->generation);
     esk_carry_bytes(parcel, &view->protocol_type);

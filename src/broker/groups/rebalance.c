@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A rebalance: all changes that wait in a group's line become one entry. The coordinator copies the
- * membership, a helper makes the next one and its payload, and the entry is submitted unless a
- * topic went meanwhile: then once more. A topic's deletion reaches this shard's catalogue before
- * its entry reaches this partition, so an entry that is submitted with all its topics alive comes
- * before the one that drops them. */
-#include "broker/groups/coordinator_private.h"
+ * membership, a helper runs a round on it (groups/served/round.h), and the entry is submitted
+ * unless a topic went meanwhile: then once more. A topic's deletion reaches this shard's catalogue
+ * before its entry reaches this partition, so an entry that is submitted with all its topics alive
+ * comes before the one that drops them. */
+#include "broker/groups/served_private.h"
 
 #include "base/mutation.h"
 #include "model/limits.h"
@@ -18,13 +18,10 @@ struct rebalance {
     struct esk_mail mail;
     struct eski_group *group;
     struct esk_link jobs;
-    struct esk_group_edit *edits; /* of the jobs, in order */
-    size_t edit_count;
+    struct esk_round round; /* its edits and calls are those of the jobs, in order */
     struct esk_membership old;
-    struct esk_membership made;
-    bool changed;
-    uint64_t generation;
-    struct esk_block *payload;
+    struct esk_buffer roster;
+    struct esk_directory *directory;
     struct esk_submit submit;
     /* the answers */
     enum esk_err err;
@@ -37,10 +34,27 @@ static struct eski_member_job *job_at(struct esk_link *link) {
 
 static bool is_alive(const struct esk_broker_shard *shard, uint64_t topic_id) {
     const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, topic_id);
-    return topic != NULL && !topic->deleted;
+    return (topic_id & ESK_TOPIC_OF_TASKS) || (topic != NULL && !topic->deleted);
 }
 
 /* --- before --- */
+
+static bool is_join(const struct eski_member_job *job) {
+    return job->call != NULL ? esk_served_call_joins(job->call) : job->act == ESKI_JOIN;
+}
+
+static enum esk_err check_adoption(const struct esk_classic *classic, struct eski_member_job *job) {
+    if (classic->is_storing || classic->member_count == 0) {
+        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group is being changed");
+    }
+    if ((job->call != NULL && job->call->dialect == ESK_DIALECT_STREAMS) ||
+        !esk_served_can_adopt(classic)) {
+        return esk_fail(&job->error, job->call != NULL ? ESK_ERR_GROUP_PROTOCOL : ESK_ERR_CONFLICT,
+                        "the group has classic members of Kafka's protocol; only consumers whose "
+                        "assignor has no data of its own can share one");
+    }
+    return ESK_OK;
+}
 
 static enum esk_err check_join(const struct eski_group *group, struct eski_member_job *job) {
     const struct esk_broker_shard *shard = group->coordinator->shard;
@@ -48,11 +62,14 @@ static enum esk_err check_join(const struct eski_group *group, struct eski_membe
     if (ownership == ESKI_FOREIGN) {
         return eski_foreign_group(job->group, &job->error);
     }
-    if (eski_has_classic_members(group)) {
-        return eski_classic_conflict(&job->error);
+    if (eski_has_classic_members(group) && check_adoption(group->classic, job) != ESK_OK) {
+        return job->error.code;
     }
     if (eski_group_state(group) == NULL && eski_check_new_name(job->group, &job->error) != ESK_OK) {
         return ESK_ERR_GROUP_NAME;
+    }
+    if (ownership == ESKI_UNOWNED && job->errand != NULL) {
+        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group was deleted meanwhile");
     }
     job->claim_again = ownership == ESKI_UNOWNED;
     for (uint32_t i = 0; i < job->topic_count; i++) {
@@ -66,6 +83,8 @@ static enum esk_err check_join(const struct eski_group *group, struct eski_membe
 /* Sends jobs away that there is nothing to do for. */
 static void check_jobs(struct rebalance *rebalance) {
     struct eski_group *group = rebalance->group;
+    const struct esk_consumer_group *state = eski_group_state(group);
+    bool is_served = state != NULL && state->membership.member_count > 0;
     struct esk_link *next;
     for (struct esk_link *link = rebalance->jobs.next; link != &rebalance->jobs; link = next) {
         struct eski_member_job *job = job_at(link);
@@ -74,7 +93,9 @@ static void check_jobs(struct rebalance *rebalance) {
         bool pass = false;
         if (!eski_group_is_ours(group)) {
             err = ESK_ERR_NOT_LEADER;
-        } else if (job->act == ESKI_JOIN) {
+        } else if (!is_served && job->call != NULL && job->call->dialect == ESK_DIALECT_CLASSIC) {
+            err = ESK_ERR_UNAVAILABLE; /* it comes again, to a classic group */
+        } else if (is_join(job)) {
             err = check_join(group, job);
             pass = job->claim_again;
             eski_group_hear(group, job);
@@ -96,12 +117,18 @@ static void list_edits(struct rebalance *rebalance) {
          link = link->next) {
         count++;
     }
-    rebalance->edits = esk_alloc_zeroed(count + 1, sizeof(*rebalance->edits));
-    rebalance->edit_count = count;
-    struct esk_group_edit *edit = rebalance->edits;
+    struct esk_round *round = &rebalance->round;
+    round->edits = esk_alloc(count * sizeof(*round->edits));
+    round->calls = esk_alloc(count * sizeof(struct esk_served_call *));
     for (struct esk_link *link = rebalance->jobs.next; link != &rebalance->jobs;
-         link = link->next, edit++) {
+         link = link->next) {
         const struct eski_member_job *job = job_at(link);
+        rebalance->group->is_adopting |= is_join(job) && eski_has_classic_members(rebalance->group);
+        if (job->call != NULL) {
+            round->calls[round->call_count++] = job->call;
+            continue;
+        }
+        struct esk_group_edit *edit = &round->edits[round->edit_count++];
         *edit = (struct esk_group_edit){
             .join = job->act == ESKI_JOIN,
             .forced = job->act == ESKI_EXPIRE,
@@ -131,29 +158,74 @@ static void widen_topic(const struct esk_broker_shard *shard, struct esk_group_t
 static void copy_state(struct rebalance *rebalance) {
     const struct esk_consumer_group *state = eski_group_state(rebalance->group);
     const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
-    rebalance->generation = 1;
     rebalance->old = (struct esk_membership){0};
     if (state == NULL) {
         return;
     }
-    rebalance->generation = state->generation + 1;
+    rebalance->round.generation = state->generation;
     rebalance->old = esk_membership_copy(&state->membership);
     for (uint32_t i = rebalance->old.topic_count; i-- > 0;) {
         if (!is_alive(shard, rebalance->old.topics[i].id)) {
             esk_membership_drop_topic(&rebalance->old, rebalance->old.topics[i].id);
-        } else {
+        } else if (!(rebalance->old.topics[i].id & ESK_TOPIC_OF_TASKS)) {
             widen_topic(shard, &rebalance->old.topics[i]);
         }
     }
 }
 
+/* Seats have as much memory in a shard as classic members. */
+static size_t seat_bytes_max(const struct rebalance *rebalance) {
+    const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
+    size_t most = shard->coordinator->classic_host.bytes_max + esk_seats_bytes(&rebalance->old);
+    for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
+        size_t used = shard->offsets[i] == NULL ? 0 : shard->offsets[i]->seat_bytes;
+        most -= used < most ? used : most;
+    }
+    return most < ESK_SERVED_BYTES_MAX ? most : ESK_SERVED_BYTES_MAX;
+}
+
+static void prepare_round(struct rebalance *rebalance) {
+    struct eski_group *group = rebalance->group;
+    struct esk_round *round = &rebalance->round;
+    if (group->is_adopting) { /* the machine stands still, and calls to it wait */
+        eski_classic_stop(group);
+        esk_classic_write_roster(group->classic, &rebalance->roster);
+        round->roster = esk_buffer_slice(&rebalance->roster);
+        round->generation = (uint64_t)group->classic->generation;
+    }
+    round->group = eski_group_name(group);
+    round->old = &rebalance->old;
+    round->directory = rebalance->directory =
+        esk_directory_retain(eski_directory_now(group->coordinator));
+    round->have_topics_changed = round->directory->fingerprint != group->topics_fingerprint;
+    round->now_ms = esk_tenure_time_ms(group->coordinator->shard, group->partition);
+    round->bytes_max = seat_bytes_max(rebalance);
+    round->standby_count =
+        (uint32_t)eski_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS);
+    round->initial_delay_ms =
+        eski_group_setting(group, ESK_GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS);
+}
+
 static void clear(struct rebalance *rebalance) {
     esk_membership_fini(&rebalance->old);
-    esk_membership_fini(&rebalance->made);
-    free(rebalance->edits);
-    rebalance->edits = NULL;
-    esk_block_release(rebalance->payload);
-    rebalance->payload = NULL;
+    esk_membership_fini(&rebalance->round.made);
+    esk_buffer_fini(&rebalance->roster);
+    esk_directory_release(rebalance->directory);
+    free(rebalance->round.edits);
+    free(rebalance->round.calls);
+    esk_block_release(rebalance->round.payload);
+    rebalance->round = (struct esk_round){0};
+}
+
+/* Where the classic members were not taken over, their machine goes on. */
+static void end_adoption(struct eski_group *group) {
+    if (group->is_adopting) {
+        group->is_adopting = false;
+        if (group->classic != NULL) {
+            eski_classic_resume(group, false);
+        }
+        eski_group_release_errands(group);
+    }
 }
 
 /* --- after --- */
@@ -170,7 +242,28 @@ static enum esk_err explain_edit(const struct esk_group_edit *edit, struct eski_
                         "the group is full: at most %d members and %d partitions",
                         ESK_GROUP_MEMBERS_MAX, ESK_GROUP_PARTITIONS_MAX);
     }
+    if (edit->err == ESK_ERR_GROUP_PROTOCOL) {
+        return esk_fail(&job->error, ESK_ERR_CONFLICT,
+                        "the group is that of a running Kafka Streams application");
+    }
     return edit->err;
+}
+
+static enum esk_err conclude_call(struct eski_group *group, struct eski_member_job *job) {
+    const struct esk_served_call *call = job->call;
+    const struct esk_group_member *member =
+        eski_member_with_id(eski_group_state(group), call->member_id);
+    struct eski_watch *watch = esk_u64_map_get(&group->watches, call->member_id);
+    if (member != NULL && watch != NULL && call->err == ESK_OK) {
+        bool is_up_to_date =
+            call->dialect != ESK_DIALECT_CLASSIC || call->classic->act == ESK_CLASSIC_HEARTBEAT;
+        watch->idle_revision = is_up_to_date ? group->revision : 0;
+        eski_group_hear_member(group, member);
+    }
+    if (call->dialect == ESK_DIALECT_HTTP) {
+        return eski_member_report(group, job);
+    }
+    return call->reason != NULL ? esk_fail(&job->error, call->err, "%s", call->reason) : call->err;
 }
 
 static void answer_job(struct eski_group *group, struct eski_member_job *job,
@@ -185,11 +278,8 @@ static void answer_job(struct eski_group *group, struct eski_member_job *job,
     }
     if (err == ESK_OK && job->act == ESKI_JOIN) {
         job->member_id = edit->member_id;
-        eski_group_refresh(group, job->member_id,
-                           group->coordinator->shard->broker->options.member_timeout_ms);
-        if (!eski_group_collect(group, job)) {
-            err = esk_fail(&job->error, ESK_ERR_CONFLICT, "member_id: the member left meanwhile");
-        }
+        eski_group_hear(group, job);
+        err = eski_member_report(group, job);
     }
     eski_member_answer(job, err);
 }
@@ -204,7 +294,15 @@ static void finish_run(struct esk_mail *mail) {
             break;
         }
         esk_list_remove(link);
-        answer_job(group, job_at(link), rebalance->next_edit++, rebalance->err);
+        struct eski_member_job *job = job_at(link);
+        enum esk_err err = rebalance->err == ESK_OK && !eski_group_is_ours(group)
+                               ? ESK_ERR_OUTCOME_UNKNOWN
+                               : rebalance->err;
+        if (job->call != NULL) {
+            eski_member_answer(job, err == ESK_OK ? conclude_call(group, job) : err);
+        } else {
+            answer_job(group, job, rebalance->next_edit++, err);
+        }
     }
     if (link != NULL) {
         eski_post(group->coordinator->shard, mail, finish_run);
@@ -217,16 +315,30 @@ static void finish_run(struct esk_mail *mail) {
 
 static void finish_rebalance(struct rebalance *rebalance, enum esk_err err) {
     rebalance->err = err;
-    rebalance->next_edit = rebalance->edits;
+    rebalance->next_edit = rebalance->round.edits;
+    if (err == ESK_OK && !rebalance->round.was_frugal) {
+        rebalance->group->topics_fingerprint = rebalance->directory->fingerprint;
+    }
+    end_adoption(rebalance->group);
     finish_run(&rebalance->mail);
 }
 
 static void applied(struct esk_submit *submit, enum esk_err err) {
     struct rebalance *rebalance = ESK_CONTAINER(submit, struct rebalance, submit);
-    if (err == ESK_OK) {
-        rebalance->group->rebalances++;
-        eski_group_sync(rebalance->group);
-        eski_group_follow_growth(rebalance->group); /* since a join counted them */
+    struct eski_group *group = rebalance->group;
+    group->submitted = NULL;
+    if (err == ESK_OK && eski_group_is_ours(group)) {
+        const struct esk_consumer_group *state = eski_group_state(group);
+        group->rebalances += state->generation != rebalance->round.generation;
+        if (group->classic != NULL) {
+            eski_classic_destroy(group); /* adopted */
+        }
+        eski_group_sync(group);
+        eski_group_follow_growth(group); /* since a join counted them */
+        if (state->roster != NULL) {     /* from now on one of the members assigns */
+            eski_classic_revive(group);
+            eski_classic_resume(group, true);
+        }
     }
     finish_rebalance(rebalance, err);
 }
@@ -249,37 +361,36 @@ static void start_computing(struct rebalance *rebalance);
 static void computed(struct esk_mail *mail) {
     struct rebalance *rebalance = ESK_CONTAINER(mail, struct rebalance, mail);
     struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
-    for (uint32_t i = 0; i < rebalance->made.topic_count; i++) {
-        if (!is_alive(shard, rebalance->made.topics[i].id)) {
+    for (uint32_t i = 0; i < rebalance->round.made.topic_count; i++) {
+        if (!is_alive(shard, rebalance->round.made.topics[i].id)) {
             clear(rebalance);
+            end_adoption(rebalance->group);
             start_computing(rebalance);
             return;
         }
     }
-    if (!rebalance->changed) {
+    if (rebalance->round.payload == NULL || !eski_group_is_ours(rebalance->group)) {
         finish_rebalance(rebalance, ESK_OK);
         return;
     }
-    eski_classic_retire(rebalance->group); /* whom it expected finds served members */
+    if (!rebalance->group->is_adopting) {
+        eski_classic_retire(rebalance->group); /* whom it expected finds a served group */
+    }
+    rebalance->group->submitted = &rebalance->round.made;
     rebalance->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = !ESK_MUTATED(ASSIGNMENT_BEFORE_DURABLE),
-        .block = rebalance->payload,
+        .block = rebalance->round.payload,
         .done = applied,
         .late = late,
     };
-    rebalance->payload = NULL;
+    rebalance->round.payload = NULL;
     esk_tenure_submit(shard, rebalance->group->partition, &rebalance->submit);
 }
 
 static void compute(struct esk_mail *mail) {
     struct rebalance *rebalance = ESK_CONTAINER(mail, struct rebalance, mail);
-    rebalance->changed = esk_membership_edit(&rebalance->old, rebalance->edits,
-                                             rebalance->edit_count, &rebalance->made);
-    if (rebalance->changed) {
-        rebalance->payload = esk_offsets_assign_payload(eski_group_name(rebalance->group),
-                                                        rebalance->generation, &rebalance->made);
-    }
+    esk_round_run(&rebalance->round);
     eski_post(rebalance->group->coordinator->shard, mail, computed);
 }
 
@@ -293,6 +404,7 @@ static void start_computing(struct rebalance *rebalance) {
     }
     list_edits(rebalance);
     copy_state(rebalance);
+    prepare_round(rebalance);
     rebalance->mail.run = compute;
     esk_post(group->coordinator->shard->broker->helpers, &rebalance->mail);
 }

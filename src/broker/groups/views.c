@@ -4,18 +4,14 @@
 #include "broker/groups/views.h"
 
 #include "broker/access/caller.h"
-#include "broker/groups/errand_private.h"
 #include "broker/groups/passing_private.h"
+#include "broker/groups/served_private.h"
 #include "broker/shards/visits_private.h"
 #include "groups/consumer_protocol.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define SERVED_PROTOCOL                                                                            \
-    "uniform" /* Kafka's name for an even and sticky assignment by the broker                      \
-               */
 
 struct viewing {
     const struct esk_broker_shard *shard;
@@ -76,50 +72,70 @@ static void view_classic(const struct viewing *viewing) {
     }
 }
 
-static void view_served_members(const struct viewing *viewing) {
-    const struct esk_membership *membership = &viewing->state->membership;
-    struct esk_group_view *view = viewing->view;
-    struct esk_slice *names = esk_alloc(membership->topic_count * sizeof(*names));
-    struct esk_consumer_bytes *bytes = esk_alloc_zeroed(view->member_count, sizeof(*bytes));
-    for (uint32_t t = 0; t < membership->topic_count; t++) {
-        names[t] = name_of(living_topic(viewing->shard, membership->topics[t].id));
+static struct esk_slice subscription_of(const struct viewing *viewing,
+                                        const struct esk_group_member *member) {
+    struct esk_buffer bytes = {0};
+    esk_consumer_bytes_begin(&bytes);
+    for (uint32_t i = 0; i < member->topic_count; i++) {
+        const struct esk_topic *topic =
+            living_topic(viewing->shard, viewing->state->membership.topics[member->topics[i]].id);
+        if (topic != NULL) {
+            esk_consumer_subscription_add(&bytes, name_of(topic));
+        }
     }
-    esk_consumer_bytes_write(membership, names, bytes);
+    return esk_consumer_bytes_end(&bytes, viewing->arena);
+}
+
+static void view_served_members(const struct viewing *viewing, const struct esk_charter *charter) {
+    const struct esk_membership *membership = &viewing->state->membership;
+    const struct esk_directory *directory = eski_directory_lately(viewing->shard->coordinator);
+    struct esk_group_view *view = viewing->view;
+    struct esk_arena scratch = {0};
+    const struct esk_slice *shares =
+        membership->charter == NULL ? esk_membership_shares(membership, &scratch) : NULL;
     view->members =
         esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
     for (uint32_t m = 0; m < view->member_count; m++) {
+        const struct esk_seat seat = esk_seat_of(&membership->members[m]);
+        struct esk_slice held = shares != NULL ? shares[m] : seat.assigned;
+        if (charter->is_streams) {
+            held = esk_topology_inputs(charter->layout, held, 0, directory, &scratch);
+        }
         char id[ESK_MEMBER_ID_BYTES + 1];
         snprintf(id, sizeof(id), "m_%016" PRIx64, membership->members[m].id);
         view->members[m] = (struct esk_member_view){
-            .id = keep_bytes(viewing, esk_slice_text(id)),
-            .metadata = keep_bytes(viewing, esk_buffer_slice(&bytes[m].subscription)),
-            .assignment = keep_bytes(viewing, esk_buffer_slice(&bytes[m].assignment)),
+            .id = keep_bytes(viewing, seat.name.size > 0 ? seat.name : esk_slice_text(id)),
+            .instance_id = keep_bytes(viewing, seat.traits[ESK_TRAIT_INSTANCE]),
+            .client_id = keep_bytes(viewing, seat.traits[ESK_TRAIT_CLIENT]),
+            .host = keep_bytes(viewing, seat.traits[ESK_TRAIT_HOST]),
+            .metadata = subscription_of(viewing, &membership->members[m]),
+            .assignment = esk_directory_assignment(directory, held, viewing->arena),
         };
-        esk_buffer_fini(&bytes[m].subscription);
-        esk_buffer_fini(&bytes[m].assignment);
     }
-    free(bytes);
-    free(names);
+    esk_arena_fini(&scratch);
 }
 
 static void view_stored(const struct viewing *viewing) {
     const struct esk_consumer_group *state = viewing->state;
     struct esk_group_view *view = viewing->view;
+    const struct esk_charter charter = esk_charter_of(&state->membership);
     view->generation = state->generation;
     view->member_count = state->membership.member_count;
     if (state->roster != NULL) {
         struct esk_reader reader = esk_reader(esk_consumer_group_roster(state));
         view->protocol_type = keep_bytes(viewing, esk_roster_read_head(&reader).protocol_type);
     } else if (state->generation > 0) {
-        view->protocol_type = esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE);
+        view->type = charter.is_streams ? ESK_GROUP_TYPE_STREAMS : ESK_GROUP_TYPE_CONSUMER;
+        view->protocol_type = esk_slice_text(charter.is_streams ? ESK_STREAMS_PROTOCOL_TYPE
+                                                                : ESK_CONSUMER_PROTOCOL_TYPE);
     }
     if (view->member_count > 0) {
         view->kind = ESK_GROUP_SERVED;
-        view->phase = ESK_GROUP_STABLE;
-        view->protocol = esk_slice_text(SERVED_PROTOCOL);
+        view->phase = eski_served_phase(state);
+        view->protocol = esk_slice_text(esk_charter_assignor(&charter));
     }
     if (view->member_count > 0 && viewing->scope->members) {
-        view_served_members(viewing);
+        view_served_members(viewing, &charter);
     }
 }
 
@@ -136,6 +152,14 @@ void eski_group_read_topics(const struct esk_broker_shard *shard,
                             struct esk_u64_map *topics) {
     for (uint32_t t = 0; state != NULL && t < state->membership.topic_count; t++) {
         add_topic(topics, living_topic(shard, state->membership.topics[t].id));
+    }
+    if (state != NULL && state->membership.member_count > 0) {
+        struct esk_topology_row row;
+        for (struct esk_slice rows = esk_charter_of(&state->membership).layout;
+             esk_topology_next(&rows, &row);) {
+            add_topic(topics,
+                      esk_role_is_input(row.role) ? eski_serving_topic(shard, row.topic) : NULL);
+        }
     }
     if (!eski_has_classic_members(group)) {
         return;
@@ -255,8 +279,14 @@ static void run_description(struct eski_errand *errand) {
         eski_errand_return(errand, eski_unknown_group(request->group, &request->error));
         return;
     }
-    view_group(&viewing, request->group);
-    eski_errand_return(errand, ESK_OK);
+    bool is_fenced = description->member.generation > 0 && viewing.state != NULL &&
+                     viewing.state->membership.charter != NULL && !eski_has_classic_members(group);
+    enum esk_err err =
+        is_fenced ? eski_served_check_epoch(viewing.state, &description->member) : ESK_OK;
+    if (err == ESK_OK) {
+        view_group(&viewing, request->group);
+    }
+    eski_errand_return(errand, err);
 }
 
 void esk_broker_group_describe(struct esk_broker_shard *shard,

@@ -74,8 +74,9 @@ struct esk_view_scope {
 struct esk_group_description {
     struct esk_group_request request;
     struct esk_view_scope scope;
-    struct esk_group_view view; /* out; all zero after an error */
-    struct esk_arena arena;     /* the caller's, without a limit: the view is added to it */
+    struct esk_member_identity member; /* with an epoch above 0: a served group checks it */
+    struct esk_group_view view;        /* out; all zero after an error */
+    struct esk_arena arena;            /* the caller's, without a limit: the view is added to it */
 };
 /* ESK_ERR_NOT_FOUND. */
 void esk_broker_group_describe(struct esk_broker_shard *shard,

@@ -391,7 +391,7 @@ static void add_group(void *context, const struct esk_consumer_group *state) {
     size_t next = 0;
     for (uint32_t t = 0; t < state->membership.topic_count; t++) {
         const struct esk_group_topic *topic = &state->membership.topics[t];
-        for (uint32_t p = 0; p < topic->partition_count; p++) {
+        for (uint32_t p = 0; !(topic->id & ESK_TOPIC_OF_TASKS) && p < topic->partition_count; p++) {
             struct esk_committed read = {.topic = topic->id, .partition = p};
             while (next < state->commits.count && is_before(&state->commits.items[next], &read)) {
                 add_commit(job, group, state->commits.items[next++], false);

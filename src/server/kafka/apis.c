@@ -6,6 +6,7 @@
 #include "server/kafka/groups/handlers.h"
 #include "server/kafka/offsets/handlers.h"
 #include "server/kafka/records/handlers.h"
+#include "server/kafka/served/handlers.h"
 #include "server/kafka/topics/handlers.h"
 #include "server/kafka/transactions/handlers.h"
 
@@ -57,6 +58,12 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"DescribeTransactions", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_transactions},
     {"ListTransactions", 0, 1, ESK_KAFKA_KEY, esk_kafka_list_transactions},
     {"WriteTxnMarkers", 0, 2, ESK_KAFKA_KEY, esk_kafka_write_txn_markers},
+
+    /* served */
+    {"ConsumerGroupHeartbeat", 0, 1, ESK_KAFKA_KEY, esk_kafka_consumer_group_heartbeat},
+    {"ConsumerGroupDescribe", 0, 1, ESK_KAFKA_KEY, esk_kafka_consumer_group_describe},
+    {"StreamsGroupHeartbeat", 0, 1, ESK_KAFKA_KEY, esk_kafka_streams_group_heartbeat},
+    {"StreamsGroupDescribe", 0, 1, ESK_KAFKA_KEY, esk_kafka_streams_group_describe},
 
     /* topics */
     {"Metadata", 0, 13, ESK_KAFKA_KEY, esk_kafka_metadata},

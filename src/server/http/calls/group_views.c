@@ -48,10 +48,9 @@ static void write_standing(struct esk_json_writer *writer, const struct esk_grou
         [ESK_GROUP_SERVED] = "served",
     };
     static const char *const phases[] = {
-        [ESK_GROUP_EMPTY] = "empty",
-        [ESK_GROUP_JOINING] = "joining",
-        [ESK_GROUP_SYNCING] = "syncing",
-        [ESK_GROUP_STABLE] = "stable",
+        [ESK_GROUP_EMPTY] = "empty",         [ESK_GROUP_JOINING] = "joining",
+        [ESK_GROUP_SYNCING] = "syncing",     [ESK_GROUP_RECONCILING] = "reconciling",
+        [ESK_GROUP_NOT_READY] = "not_ready", [ESK_GROUP_STABLE] = "stable",
     };
     write_label(writer, "kind", null_if_empty(esk_slice_text(kinds[view->kind])));
     write_label(writer, "state", esk_slice_text(phases[view->phase]));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* DescribeGroups, ListGroups and DeleteGroups. Groups of HTTP members look like classic ones, since
- * tools would ask about the other type with an API that is not served. */
+/* DescribeGroups, ListGroups and DeleteGroups. DescribeGroups shows served groups of consumers too,
+ * for tools that know no other API. */
 #include "broker/groups/membership.h"
 #include "broker/groups/views.h"
 #include "server/kafka/groups/terms_private.h"
@@ -8,15 +8,12 @@
 #include <strings.h>
 
 #define UNKNOWN_GROUP_VERSION 6 /* of DescribeGroups; before, it is Dead without an error */
-#define OPERATIONS_NOT_ASKED INT32_MIN
-/* By Kafka's numbers: read, delete, describe, describe configs, alter configs. Its owner may all.
- */
-#define OPERATIONS_OF_GROUPS (1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11)
-
-static const char *const state_names[] = {
+const char *const eski_group_state_names[] = {
     [ESK_GROUP_EMPTY] = "Empty",
     [ESK_GROUP_JOINING] = "PreparingRebalance",
     [ESK_GROUP_SYNCING] = "CompletingRebalance",
+    [ESK_GROUP_RECONCILING] = "Reconciling",
+    [ESK_GROUP_NOT_READY] = "NotReady",
     [ESK_GROUP_STABLE] = "Stable",
 };
 
@@ -40,7 +37,9 @@ struct describe_call {
 static void show_group(struct esk_kafka_call *call, const struct esk_group_view *view,
                        struct esk_kafka_describe_groups_response_described_group *group) {
     struct esk_kafka_describe_groups_response_described_group_member *members;
-    group->group_state = esk_slice_text(state_names[view->phase]);
+    group->group_state = esk_slice_text(
+        eski_group_state_names[view->phase == ESK_GROUP_RECONCILING ? ESK_GROUP_SYNCING
+                                                                    : view->phase]);
     group->protocol_type = eski_never_null(view->protocol_type);
     group->protocol_data = eski_never_null(view->protocol);
     group->members.items = ESK_KAFKA_NEW(call, members, view->member_count);
@@ -64,6 +63,10 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     const struct esk_kafka_describe_groups_request *asked = call->request;
     struct esk_kafka_describe_groups_response_described_group *group = &own->groups[own->next++];
     struct esk_arena *arena = &own->description.arena;
+    if (err == ESK_OK && own->description.view.type > ESK_GROUP_TYPE_CONSUMER) {
+        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND, "the group is a %s group",
+                       type_names[own->description.view.type]);
+    }
     if (err == ESK_OK) {
         show_group(call, &own->description.view, group);
     } else if (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_GROUP_NAME) {
@@ -74,7 +77,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     if (err != ESK_OK) {
         group->error_message = esk_arena_copy(arena, esk_slice_text(request->error.text));
     } else if (asked->include_authorized_operations) {
-        group->authorized_operations = OPERATIONS_OF_GROUPS;
+        group->authorized_operations = ESKI_OPERATIONS_OF_GROUPS;
     }
     esk_kafka_charge(call, arena->bytes - own->charged_bytes);
     own->charged_bytes = arena->bytes;
@@ -109,7 +112,7 @@ void esk_kafka_describe_groups(struct esk_kafka_call *call) {
             .group_state = empty,
             .protocol_type = empty,
             .protocol_data = empty,
-            .authorized_operations = OPERATIONS_NOT_ASKED,
+            .authorized_operations = ESKI_OPERATIONS_NOT_ASKED,
         };
     }
     own->call = call;
@@ -141,8 +144,8 @@ static void listed(struct esk_group_listing *done, enum esk_err err) {
     struct esk_group_listing listing = *done; /* outlives the call */
     bool is_wanted[ESK_GROUP_STABLE + 1];
     for (size_t phase = 0; phase <= ESK_GROUP_STABLE; phase++) {
-        is_wanted[phase] =
-            passes(state_names[phase], request->states_filter.items, request->states_filter.count);
+        is_wanted[phase] = passes(eski_group_state_names[phase], request->states_filter.items,
+                                  request->states_filter.count);
     }
     bool is_type_wanted[ESK_GROUP_TYPE_SHARE + 1];
     for (size_t type = 0; type <= ESK_GROUP_TYPE_SHARE; type++) {
@@ -159,7 +162,7 @@ static void listed(struct esk_group_listing *done, enum esk_err err) {
             groups[response.groups.count++] = (struct esk_kafka_list_groups_response_listed_group){
                 .group_id = esk_slice_text(view->name),
                 .protocol_type = eski_never_null(view->protocol_type),
-                .group_state = esk_slice_text(state_names[view->phase]),
+                .group_state = esk_slice_text(eski_group_state_names[view->phase]),
                 .group_type = esk_slice_text(type_names[view->type]),
             };
         }

@@ -39,6 +39,9 @@ static void new_member_call(struct esk_kafka_call *call, struct esk_slice group,
     own->respond = respond;
     own->operation.request = eski_kafka_group_request(call, group, answered);
     own->operation.call = *classic;
+    if (classic->act == ESK_CLASSIC_JOIN) {
+        own->operation.readable = eski_kafka_readable(call);
+    }
     call->state = &own->operation;
     call->hurry =
         classic->act == ESK_CLASSIC_JOIN || classic->act == ESK_CLASSIC_SYNC ? hurry : NULL;

@@ -182,6 +182,9 @@ static void fetch_next(struct fetch_call *own) {
     if (own->next < own->count) {
         own->description.request =
             eski_kafka_group_request(call, own->asked[own->next].group_id, fetched);
+        own->description.member =
+            (struct esk_member_identity){.id = own->asked[own->next].member_id,
+                                         .generation = own->asked[own->next].member_epoch};
         esk_broker_group_describe(call->broker, &own->description);
     } else if (call->version < MANY_GROUPS_VERSION) {
         answer_one(call, own->found);

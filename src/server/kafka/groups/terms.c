@@ -3,6 +3,7 @@
 #include "server/kafka/groups/terms_private.h"
 
 #include "broker/topics/topics.h"
+#include "groups/seat.h"
 
 struct esk_group_request
 eski_kafka_group_request(const struct esk_kafka_call *call, struct esk_slice group,
@@ -56,4 +57,16 @@ int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_ka
     struct esk_error error;
     enum esk_err err = esk_caller_check(call->caller, ESK_ACTION_READ, *name, &error);
     return esk_kafka_fail(call, err, err == ESK_OK ? NULL : error.text);
+}
+
+struct esk_slice eski_kafka_readable(struct esk_kafka_call *call) {
+    const struct esk_key *key = call->caller->key;
+    struct esk_buffer prefixes = {0};
+    if (key == NULL) { /* auth is off */
+        esk_texts_add(&prefixes, esk_slice_text("*"));
+    }
+    for (uint32_t i = 0; key != NULL && i < key->about.grant_count; i++) {
+        esk_texts_add(&prefixes, key->about.grants[i].prefix); /* every action includes reading */
+    }
+    return esk_buffer_settle(&prefixes, &call->arena);
 }

@@ -28,4 +28,14 @@ int16_t eski_kafka_group_code(struct esk_kafka_call *call, enum esk_err err,
 int16_t eski_kafka_commit_topic(struct esk_kafka_call *call, const struct esk_kafka_uuid *id,
                                 struct esk_slice *name);
 
+#define ESKI_OPERATIONS_NOT_ASKED INT32_MIN
+/* By Kafka's numbers: read, delete, describe, describe configs, alter configs. Its owner may all.
+ */
+#define ESKI_OPERATIONS_OF_GROUPS (1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11)
+
+extern const char *const eski_group_state_names[]; /* by enum esk_group_phase */
+
+/* What the caller may read, as ESK_TRAIT_READABLE; in the call's arena. */
+struct esk_slice eski_kafka_readable(struct esk_kafka_call *call);
+
 #endif

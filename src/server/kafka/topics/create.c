@@ -90,11 +90,15 @@ static struct eski_outcome count_partitions(struct esk_kafka_call *call, const n
 }
 
 static struct eski_outcome prepare_creation(struct eski_topic_series *series) {
-    struct esk_kafka_call *call = series->call;
-    const struct esk_kafka_create_topics_request *request = call->request;
-    const new_topic *topic = &request->topics.items[series->index];
-    series->operation.name = topic->name;
+    const struct esk_kafka_create_topics_request *request = series->call->request;
     series->operation.is_dry_run = request->validate_only;
+    return eski_prepare_creation(series, &request->topics.items[series->index]);
+}
+
+struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
+                                          const new_topic *topic) {
+    struct esk_kafka_call *call = series->call;
+    series->operation.name = topic->name;
     esk_setting_give(&series->change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
     struct eski_outcome outcome =
         eski_require_admin(call, ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED);

@@ -90,6 +90,11 @@ struct eski_topic_series {
 void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_series_ops *ops,
                            int32_t count);
 
+/* create.c: checks a new topic and fills the operation that makes it. */
+struct eski_outcome
+eski_prepare_creation(struct eski_topic_series *series,
+                      const struct esk_kafka_create_topics_request_creatable_topic *topic);
+
 /* --- listing.c: topics with the figures of their partitions --- */
 
 struct eski_listed_topic {

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Members that speak HTTP or ES01, in their coordinator. Among themselves they have what the
+ * membership says; beside Kafka's members they have seats, and what those say. */
+#include "broker/groups/served_private.h"
+
+#include <stdlib.h>
+
+static const struct esk_group_member *http_member(const struct eski_group *group, uint64_t id) {
+    const struct esk_group_member *member =
+        group == NULL ? NULL : eski_member_with_id(eski_group_state(group), id);
+    return member != NULL && esk_seat_of(member).dialect == ESK_DIALECT_HTTP ? member : NULL;
+}
+
+void eski_group_hear(struct eski_group *group, const struct eski_member_job *job) {
+    const struct esk_group_member *member = http_member(group, job->member_id);
+    if (member != NULL && esk_group_member_fits(member->owner, job->owner)) {
+        eski_group_hear_member(group, member);
+    }
+}
+
+static void list_held(const struct esk_membership *membership,
+                      const struct esk_group_member *member, struct eski_member_job *job) {
+    struct esk_arena arena = {0};
+    struct esk_slice places =
+        member->seat != NULL
+            ? esk_seat_of(member).assigned
+            : esk_membership_share(membership, (uint32_t)(member - membership->members), &arena);
+    free(job->held);
+    job->held = esk_alloc(places.size * sizeof(*job->held)); /* each takes a byte or more */
+    job->held_count = 0;
+    ESK_PLACES_EACH(at, places) {
+        job->held[job->held_count++] =
+            (struct eski_held){esk_place_topic(at.place), esk_place_partition(at.place)};
+    }
+    esk_arena_fini(&arena);
+}
+
+enum esk_err eski_member_report(const struct eski_group *group, struct eski_member_job *job) {
+    const struct esk_group_member *member = http_member(group, job->member_id);
+    if (member == NULL && job->act == ESKI_HEARTBEAT) {
+        job->status = ESK_MEMBER_UNKNOWN;
+        return ESK_OK;
+    }
+    if (member == NULL) {
+        return job->act == ESKI_JOIN
+                   ? esk_fail(&job->error, ESK_ERR_CONFLICT, "member_id: the member left meanwhile")
+                   : esk_fail(&job->error, ESK_ERR_NOT_FOUND,
+                              "member_id: no such member of the group");
+    }
+    if (!esk_group_member_fits(member->owner, job->owner)) {
+        return esk_fail(&job->error, ESK_ERR_FORBIDDEN, "member_id: the member is of another key");
+    }
+    const struct esk_consumer_group *state = eski_group_state(group);
+    job->generation = state->generation;
+    if (job->act == ESKI_HEARTBEAT) {
+        bool has_fetched =
+            member->seat == NULL || esk_seat_of(member).epoch == esk_epoch_of(state->generation);
+        job->status = has_fetched && job->operation->known_generation == state->generation
+                          ? ESK_MEMBER_OK
+                          : ESK_MEMBER_REBALANCE_REQUIRED;
+    } else {
+        list_held(&state->membership, member, job);
+    }
+    return ESK_OK;
+}
+
+/* A heartbeat may find partitions freed, and the question for an assignment frees some. */
+static bool needs_round(struct eski_group *group, const struct eski_member_job *job) {
+    const struct esk_group_member *member = http_member(group, job->member_id);
+    if (member == NULL || member->seat == NULL ||
+        !esk_group_member_fits(member->owner, job->owner)) {
+        return false;
+    }
+    bool is_behind = esk_seat_of(member).epoch != esk_epoch_of(eski_group_state(group)->generation);
+    return is_behind ? job->act == ESKI_ASSIGNMENT : eski_member_needs_round(group, member);
+}
+
+void eski_member_arrive(struct esk_mail *mail) {
+    struct eski_member_job *job = ESK_CONTAINER(mail, struct eski_member_job, mail);
+    struct esk_broker_shard *shard = job->coordinator;
+    struct eski_group *group = eski_coordinated_group(shard, job->group);
+    if (!esk_tenure_holds(shard, job->partition)) {
+        eski_member_answer(job, ESK_ERR_NOT_LEADER);
+        return;
+    }
+    if (job->act != ESKI_HEARTBEAT && job->act != ESKI_ASSIGNMENT) {
+        eski_group_queue(eski_group_make(shard, job->group, job->partition), job);
+        return;
+    }
+    if (job->act == ESKI_HEARTBEAT && group != NULL) {
+        eski_group_hear(group, job);
+        if (!group->busy) {
+            eski_group_follow_growth(group); /* a full disk may have refused that before */
+        }
+    }
+    if (needs_round(group, job)) {
+        job->http_call = (struct esk_served_call){.member_id = job->member_id,
+                                                  .fetches = job->act == ESKI_ASSIGNMENT};
+        job->call = &job->http_call;
+        eski_group_queue(group, job);
+    } else {
+        eski_member_answer(job, eski_member_report(group, job));
+    }
+}

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Calls of members that have seats, in their coordinator. Most are heartbeats that change nothing,
+ * and are answered from the state as it is; the others join the group's line for its next round. */
+#include "broker/groups/served.h"
+
+#include "broker/groups/served_private.h"
+
+#include <stdlib.h>
+
+#define DIRECTORY_AGE_MS_MAX 50 /* a look at all topics takes 10 ns for each */
+
+struct esk_directory *eski_directory_now(struct eski_coordinator *coordinator) {
+    esk_directory_refresh(&coordinator->directory, &coordinator->shard->catalogue);
+    coordinator->directory_ms = eski_now_ms(coordinator->shard);
+    return coordinator->directory;
+}
+
+struct esk_directory *eski_directory_lately(struct eski_coordinator *coordinator) {
+    bool is_recent =
+        coordinator->directory != NULL &&
+        eski_now_ms(coordinator->shard) - coordinator->directory_ms < DIRECTORY_AGE_MS_MAX &&
+        coordinator->directory->by_name.count == coordinator->shard->catalogue.by_name.count;
+    return is_recent ? coordinator->directory : eski_directory_now(coordinator);
+}
+
+bool eski_member_needs_round(struct eski_group *group, const struct esk_group_member *member) {
+    const struct esk_consumer_group *state = eski_group_state(group);
+    const struct esk_charter charter = esk_charter_of(&state->membership);
+    const struct esk_seat seat = esk_seat_of(member);
+    const struct eski_watch *watch = esk_u64_map_get(&group->watches, member->id);
+    if (group->topics_fingerprint != eski_directory_lately(group->coordinator)->fingerprint ||
+        charter.obstacle == ESK_OBSTACLE_DELAY ||
+        (charter.is_streams &&
+         charter.standby_count !=
+             eski_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS))) {
+        return true;
+    }
+    bool waits_in_vain = watch != NULL && watch->idle_revision == group->revision &&
+                         group->generation == state->generation;
+    return !esk_seat_is_at_rest(&seat, state->generation) && !waits_in_vain;
+}
+
+/* --- heartbeats, and calls of classic members --- */
+
+static void copy_outcome(const struct eski_errand *errand, struct esk_served_operation *operation,
+                         bool is_whole) {
+    const struct esk_consumer_group *state = eski_errand_state(errand);
+    operation->generation = state->generation;
+    operation->directory =
+        esk_directory_retain(eski_directory_lately(errand->coordinator->coordinator));
+    if (is_whole) {
+        operation->membership = esk_membership_copy(&state->membership);
+    } else {
+        operation->membership.charter = esk_block_retain(state->membership.charter);
+    }
+}
+
+void eski_served_answer(struct eski_errand *errand, struct esk_served_call *call,
+                        enum esk_err err) {
+    if (err == ESK_OK && call->dialect != ESK_DIALECT_CLASSIC && call->member_id != 0) {
+        struct esk_served_operation *operation =
+            ESK_CONTAINER(call, struct esk_served_operation, call);
+        const struct esk_membership *membership = &eski_errand_state(errand)->membership;
+        const struct esk_charter charter = esk_charter_of(membership);
+        operation->member.seat = esk_block_retain(
+            membership->members[esk_membership_find(membership, call->member_id)].seat);
+        copy_outcome(errand, operation,
+                     charter.is_streams && (charter.endpoints_epoch != operation->endpoints_epoch ||
+                                            call->epoch == ESK_EPOCH_JOIN));
+    }
+    eski_errand_return(errand, err);
+}
+
+void eski_served_take(struct eski_errand *errand, struct esk_served_call *call) {
+    struct esk_group_request *request = errand->request;
+    struct eski_group *group =
+        eski_group_make(errand->coordinator, request->group, errand->partition);
+    const struct esk_group_member *member =
+        eski_member_named(eski_errand_state(errand), call->name);
+    if (member != NULL) {
+        const struct esk_seat seat = esk_seat_of(member);
+        eski_group_hear_member(group, member);
+        if (esk_served_is_routine(&seat, call) && !eski_member_needs_round(group, member)) {
+            call->member_id = member->id;
+            eski_served_answer(errand, call, ESK_OK);
+            return;
+        }
+    }
+    struct eski_member_job *job = esk_alloc(sizeof(*job));
+    *job = (struct eski_member_job){
+        .act = ESKI_CALL,
+        .errand = errand,
+        .call = call,
+        .group = request->group,
+        .owner = request->owner,
+        .admin = request->admin,
+    };
+    eski_group_queue(group, job);
+}
+
+static void run_heartbeat(struct eski_errand *errand) {
+    struct esk_group_request *request = errand->request;
+    struct esk_served_call *call =
+        &ESK_CONTAINER(request, struct esk_served_operation, request)->call;
+    bool is_new = eski_errand_state(errand) == NULL;
+    if (is_new && !esk_served_call_joins(call)) {
+        eski_errand_return(errand, eski_unknown_group(request->group, &request->error));
+    } else if (is_new && !eski_groups_have_room(errand->coordinator, 0)) {
+        eski_errand_return(errand, esk_fail(&request->error, ESK_ERR_UNAVAILABLE,
+                                            "groups and commits fill their part of --memory"));
+    } else if (!esk_served_call_joins(call) || eski_errand_secure(errand)) {
+        eski_served_take(errand, call);
+    }
+}
+
+static void send_operation(struct esk_broker_shard *shard, struct esk_served_operation *operation,
+                           void (*run)(struct eski_errand *errand)) {
+    struct eski_errand *errand = esk_alloc_zeroed(1, sizeof(*errand));
+    errand->request = &operation->request;
+    errand->run = run;
+    eski_errand_send(shard, errand);
+}
+
+void esk_broker_served_heartbeat(struct esk_broker_shard *shard,
+                                 struct esk_served_operation *operation) {
+    if (operation->call.name.size == 0) {
+        uint8_t random[ESK_UUID_BYTES];
+        esk_random_bytes(shard->broker->options.platform, random, sizeof(random));
+        esk_uuid_text(random, operation->made_name);
+        operation->call.name = esk_slice_text(operation->made_name);
+    }
+    send_operation(shard, operation, run_heartbeat);
+}
+
+/* --- descriptions --- */
+
+enum esk_group_phase eski_served_phase(const struct esk_consumer_group *state) {
+    const struct esk_membership *membership = &state->membership;
+    if (membership->member_count == 0) {
+        return ESK_GROUP_EMPTY;
+    }
+    if (esk_charter_of(membership).obstacle != ESK_OBSTACLE_NONE) {
+        return ESK_GROUP_NOT_READY;
+    }
+    for (uint32_t m = 0; membership->charter != NULL && m < membership->member_count; m++) {
+        const struct esk_seat seat = esk_seat_of(&membership->members[m]);
+        if (seat.is_away || !esk_seat_is_at_rest(&seat, state->generation)) {
+            return ESK_GROUP_RECONCILING;
+        }
+    }
+    return ESK_GROUP_STABLE;
+}
+
+static void run_description(struct eski_errand *errand) {
+    struct esk_group_request *request = errand->request;
+    struct esk_served_operation *operation =
+        ESK_CONTAINER(request, struct esk_served_operation, request);
+    const struct esk_consumer_group *state = eski_errand_state(errand);
+    bool is_classic =
+        eski_has_classic_members(eski_coordinated_group(errand->coordinator, request->group));
+    enum esk_err err = ESK_OK;
+    if (state == NULL && !is_classic) {
+        err = eski_unknown_group(request->group, &request->error);
+    } else if (is_classic || state->generation == 0 || state->roster != NULL) {
+        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND, "the group is of another type");
+    } else {
+        operation->phase = eski_served_phase(state);
+        copy_outcome(errand, operation, true);
+    }
+    eski_errand_return(errand, err);
+}
+
+void esk_broker_served_describe(struct esk_broker_shard *shard,
+                                struct esk_served_operation *operation) {
+    send_operation(shard, operation, run_description);
+}
+
+void esk_served_operation_fini(struct esk_served_operation *operation) {
+    esk_block_release(operation->member.seat);
+    esk_membership_fini(&operation->membership);
+    esk_directory_release(operation->directory);
+}

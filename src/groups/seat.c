@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The codecs of seats and charters, and look-ups in a membership that has them. */
+#include "groups/seat.h"
+
+#include "base/hash.h"
+#include "base/parcel.h"
+
+#include <stdlib.h>
+
+#define SEAT_OVERHEAD_BYTES 256 /* its member, its deadline, their rows in maps */
+
+static void carry_seat(struct esk_parcel *parcel, struct esk_seat *seat) {
+    esk_carry_view(parcel, &seat->name);
+    ESK_CARRY(parcel, seat->dialect);
+    ESK_CARRY(parcel, seat->epoch);
+    ESK_CARRY(parcel, seat->known_epoch);
+    ESK_CARRY(parcel, seat->loss_epoch);
+    ESK_CARRY(parcel, seat->trusted_epoch);
+    ESK_CARRY(parcel, seat->is_settled);
+    ESK_CARRY(parcel, seat->is_away);
+    ESK_CARRY(parcel, seat->session_timeout_ms);
+    ESK_CARRY(parcel, seat->rebalance_timeout_ms);
+    esk_carry_view(parcel, &seat->assigned);
+    esk_carry_view(parcel, &seat->revoking);
+    esk_carry_view(parcel, &seat->standby_target);
+    for (size_t i = 0; i < ESK_TRAIT_COUNT; i++) {
+        esk_carry_view(parcel, &seat->traits[i]);
+    }
+    esk_parcel_require(parcel, seat->dialect <= ESK_DIALECT_STREAMS);
+}
+
+static void carry_charter(struct esk_parcel *parcel, struct esk_charter *charter) {
+    ESK_CARRY(parcel, charter->is_streams);
+    ESK_CARRY(parcel, charter->assigns_ranges);
+    ESK_CARRY(parcel, charter->topology_epoch);
+    ESK_CARRY(parcel, charter->obstacle);
+    ESK_CARRY(parcel, charter->founded_ms);
+    ESK_CARRY(parcel, charter->standby_count);
+    ESK_CARRY(parcel, charter->endpoints_epoch);
+    ESK_CARRY(parcel, charter->is_shutting_down);
+    esk_carry_view(parcel, &charter->topology);
+    esk_carry_view(parcel, &charter->layout);
+    esk_carry_view(parcel, &charter->obstacle_text);
+}
+
+static struct esk_slice block_bytes(const struct esk_block *block) {
+    return block == NULL ? esk_slice("", 0) : esk_slice(block->data, block->size);
+}
+
+/* Frees the buffer. */
+static struct esk_block *block_of(struct esk_buffer *bytes, struct esk_block *old) {
+    struct esk_block *block = esk_slice_equal(esk_buffer_slice(bytes), block_bytes(old))
+                                  ? esk_block_retain(old)
+                                  : esk_block_copy(esk_buffer_slice(bytes));
+    esk_buffer_fini(bytes);
+    return block;
+}
+
+struct esk_block *esk_seat_pack(const struct esk_seat *seat, struct esk_block *old) {
+    struct esk_buffer bytes = {0};
+    struct esk_seat carried = *seat;
+    carry_seat(&(struct esk_parcel){.out = &bytes}, &carried);
+    return block_of(&bytes, old);
+}
+
+struct esk_block *esk_charter_pack(const struct esk_charter *charter, struct esk_block *old) {
+    struct esk_buffer bytes = {0};
+    struct esk_charter carried = *charter;
+    carry_charter(&(struct esk_parcel){.out = &bytes}, &carried);
+    return block_of(&bytes, old);
+}
+
+struct esk_seat esk_seat_of(const struct esk_group_member *member) {
+    struct esk_seat seat = {0};
+    if (member->seat != NULL) {
+        carry_seat(&(struct esk_parcel){.in = esk_reader(block_bytes(member->seat))}, &seat);
+    }
+    return seat;
+}
+
+struct esk_charter esk_charter_of(const struct esk_membership *membership) {
+    struct esk_charter charter = {0};
+    if (membership->charter != NULL) {
+        carry_charter(&(struct esk_parcel){.in = esk_reader(block_bytes(membership->charter))},
+                      &charter);
+    }
+    return charter;
+}
+
+/* --- look-ups --- */
+
+uint64_t esk_seat_preferred_id(struct esk_slice name) {
+    return esk_hash64(name.data, name.size) | 1;
+}
+
+static bool has_name(const struct esk_group_member *member, struct esk_slice name) {
+    struct esk_slice own;
+    esk_carry_view(&(struct esk_parcel){.in = esk_reader(block_bytes(member->seat))}, &own);
+    return own.size > 0 && esk_slice_equal(own, name);
+}
+
+uint32_t esk_seat_find(const struct esk_membership *membership, struct esk_slice name) {
+    uint32_t at = esk_membership_find(membership, esk_seat_preferred_id(name));
+    if (at < membership->member_count && has_name(&membership->members[at], name)) {
+        return at;
+    }
+    at = 0; /* a static member's successor has the id of its predecessor */
+    while (at < membership->member_count && !has_name(&membership->members[at], name)) {
+        at++;
+    }
+    return at;
+}
+
+struct esk_slice esk_membership_share(const struct esk_membership *membership, uint32_t position,
+                                      struct esk_arena *arena) {
+    const struct esk_group_member *member = &membership->members[position];
+    struct esk_buffer heap = {0};
+    for (uint32_t i = 0; i < member->topic_count; i++) {
+        const struct esk_group_topic *topic = &membership->topics[member->topics[i]];
+        for (uint32_t p = 0; p < topic->partition_count; p++) {
+            if (topic->owners[p] == position) {
+                esk_places_add(&heap, topic->id, p);
+            }
+        }
+    }
+    return esk_places_seal(&heap, arena);
+}
+
+struct esk_slice *esk_membership_shares(const struct esk_membership *membership,
+                                        struct esk_arena *arena) {
+    struct esk_slice *shares =
+        esk_arena_alloc_array(arena, membership->member_count, sizeof(*shares));
+    struct esk_buffer *heaps = esk_alloc_zeroed(membership->member_count, sizeof(*heaps));
+    for (uint32_t t = 0; t < membership->topic_count; t++) {
+        const struct esk_group_topic *topic = &membership->topics[t];
+        for (uint32_t p = 0; p < topic->partition_count; p++) {
+            if (topic->owners[p] != ESK_NOBODY) {
+                esk_places_add(&heaps[topic->owners[p]], topic->id, p);
+            }
+        }
+    }
+    for (uint32_t m = 0; m < membership->member_count; m++) {
+        shares[m] = esk_places_seal(&heaps[m], arena);
+    }
+    free(heaps);
+    return shares;
+}
+
+uint16_t *esk_membership_owner(const struct esk_membership *membership, uint64_t place) {
+    uint32_t at = esk_membership_topic(membership, esk_place_topic(place));
+    return at < membership->topic_count &&
+                   esk_place_partition(place) < membership->topics[at].partition_count
+               ? &membership->topics[at].owners[esk_place_partition(place)]
+               : NULL;
+}
+
+size_t esk_seats_bytes(const struct esk_membership *membership) {
+    size_t bytes = block_bytes(membership->charter).size;
+    for (uint32_t m = 0; membership->charter != NULL && m < membership->member_count; m++) {
+        const struct esk_group_member *member = &membership->members[m];
+        bytes += SEAT_OVERHEAD_BYTES + block_bytes(member->seat).size;
+    }
+    return bytes;
+}
+
+/* --- in entries --- */
+
+static struct esk_block *seat_with_id(const struct esk_membership *membership, uint64_t id) {
+    uint32_t at = esk_membership_find(membership, id);
+    return at < membership->member_count ? membership->members[at].seat : NULL;
+}
+
+void esk_seats_encode(const struct esk_membership *membership, const struct esk_membership *before,
+                      struct esk_buffer *out) {
+    for (uint32_t m = 0; m < membership->member_count; m++) {
+        const struct esk_group_member *member = &membership->members[m];
+        if (member->seat != seat_with_id(before, member->id)) {
+            esk_buffer_u64(out, member->id);
+            esk_texts_add(out, block_bytes(member->seat));
+        }
+    }
+}
+
+/* With the given bytes, or without any with the block from before. false: there is neither. */
+static bool replace_block(struct esk_block **block, struct esk_slice given,
+                          struct esk_block *before) {
+    esk_block_release(*block);
+    *block = given.size > 0   ? esk_block_copy(given)
+             : before != NULL ? esk_block_retain(before)
+                              : NULL;
+    return *block != NULL;
+}
+
+enum esk_err esk_seats_decode(struct esk_slice seats, struct esk_slice charter,
+                              const struct esk_membership *before,
+                              struct esk_membership *membership, struct esk_error *error) {
+    struct esk_reader reader = esk_reader(seats);
+    bool is_sound = replace_block(&membership->charter, charter, before->charter);
+    struct esk_parcel parcel = {.in = esk_reader(block_bytes(membership->charter))};
+    carry_charter(&parcel, &(struct esk_charter){0});
+    for (uint32_t m = 0; m < membership->member_count && is_sound && !parcel.in.failed; m++) {
+        struct esk_group_member *member = &membership->members[m];
+        struct esk_reader ahead = reader;
+        struct esk_slice given = {0};
+        if (esk_read_u64(&ahead) == member->id) {
+            given = esk_read_bytes(&ahead, esk_read_uvarint(&ahead));
+            reader = ahead;
+            parcel.in = esk_reader(given);
+            carry_seat(&parcel, &(struct esk_seat){0});
+        }
+        is_sound = replace_block(&member->seat, given, seat_with_id(before, member->id));
+    }
+    if (!is_sound || parcel.in.failed || esk_reader_left(&reader) > 0) {
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "a group's seats are cut short or do not fit its members");
+    }
+    return ESK_OK;
+}
+
+/* --- lists --- */
+
+void esk_texts_add(struct esk_buffer *list, struct esk_slice text) {
+    esk_buffer_uvarint(list, text.size);
+    esk_buffer_append(list, text.data, text.size);
+}
+
+bool esk_texts_next(struct esk_slice *list, struct esk_slice *text) {
+    struct esk_reader reader = esk_reader(*list);
+    *text = esk_read_bytes(&reader, esk_read_uvarint(&reader));
+    *list = esk_read_bytes(&reader, esk_reader_left(&reader));
+    return !reader.failed;
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the heartbeats of consumers and of streams applications have in common. */
+#include "server/kafka/served/served_private.h"
+
+#include "broker/groups/settings.h"
+
+#define HURRIED_INTERVAL_MS 100 /* while a member waits for what another has to give up */
+#define BEATS_PER_SESSION_MIN 3
+#define TRAITS_BYTES_MAX (1u << 20)
+
+struct eski_outcome eski_group_outcome(struct esk_kafka_call *call, enum esk_err err,
+                                       const struct esk_error *error) {
+    if (err == ESK_OK) {
+        return ESKI_ACCEPTED;
+    }
+    bool is_other_type = err == ESK_ERR_GROUP_PROTOCOL || err == ESK_ERR_CONFLICT;
+    return (struct eski_outcome){
+        eski_kafka_group_code(call, is_other_type ? ESK_ERR_NOT_FOUND : err, error),
+        esk_kafka_format(call, "%s", error->text), err};
+}
+
+struct eski_outcome eski_require_readable(struct esk_kafka_call *call, struct esk_slice topic) {
+    struct esk_error error;
+    return eski_outcome_of(call, esk_caller_check(call->caller, ESK_ACTION_READ, topic, &error),
+                           &error, ESK_KAFKA_ERR_INVALID_REQUEST);
+}
+
+static void heartbeat_done(struct esk_group_request *request, enum esk_err err) {
+    struct eski_heartbeat *heartbeat =
+        ESK_CONTAINER(request, struct eski_heartbeat, operation.request);
+    heartbeat->respond(heartbeat, eski_group_outcome(heartbeat->call, err, &request->error));
+}
+
+struct eski_heartbeat *eski_heartbeat_create(struct esk_kafka_call *call, struct esk_slice group,
+                                             const struct esk_served_call *served) {
+    struct eski_heartbeat *heartbeat;
+    ESK_KAFKA_NEW(call, heartbeat, 1);
+    heartbeat->call = call;
+    heartbeat->operation.request = eski_kafka_group_request(call, group, heartbeat_done);
+    heartbeat->operation.call = *served;
+    heartbeat->operation.call.traits[ESK_TRAIT_CLIENT] = call->client_id;
+    heartbeat->operation.call.traits[ESK_TRAIT_HOST] = esk_slice_text(call->session->client_host);
+    return heartbeat;
+}
+
+static bool is_given_empty(struct esk_slice text) {
+    return text.data != NULL && text.size == 0;
+}
+
+struct eski_outcome eski_heartbeat_check(const struct eski_heartbeat *heartbeat, bool needs_name) {
+    const struct esk_served_call *served = &heartbeat->operation.call;
+    bool joins = served->epoch == ESK_EPOCH_JOIN;
+    const struct {
+        bool is_broken;
+        const char *text;
+    } rules[] = {
+        {heartbeat->operation.request.group.size == 0, "GroupId is empty"},
+        {served->name.size == 0 && (needs_name || !joins), "MemberId is empty"},
+        {is_given_empty(served->traits[ESK_TRAIT_INSTANCE]), "InstanceId is empty"},
+        {is_given_empty(served->traits[ESK_TRAIT_RACK]), "RackId is empty"},
+        {served->epoch < ESK_EPOCH_AWAY, "MemberEpoch is below -2"},
+        {served->epoch == ESK_EPOCH_AWAY && served->traits[ESK_TRAIT_INSTANCE].data == NULL,
+         "only a member with an InstanceId can leave for a while"},
+        {joins && served->rebalance_timeout_ms < 0, "a join needs RebalanceTimeoutMs"},
+        {joins && !is_given_empty(served->owned), "a join must say that it owns nothing"},
+        {served->traits[ESK_TRAIT_TOPICS].size + served->traits[ESK_TRAIT_TAGS].size >
+             TRAITS_BYTES_MAX,
+         "its topics or tags take more than 1 MiB"},
+    };
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (rules[i].is_broken) {
+            return eski_outcome_refused(heartbeat->call, ESK_KAFKA_ERR_INVALID_REQUEST, "%s",
+                                        rules[i].text);
+        }
+    }
+    return ESKI_ACCEPTED;
+}
+
+void eski_heartbeat_send(struct eski_heartbeat *heartbeat, struct eski_outcome outcome) {
+    if (outcome.code == 0) {
+        esk_broker_served_heartbeat(heartbeat->call->broker, &heartbeat->operation);
+    } else {
+        heartbeat->respond(heartbeat, outcome);
+    }
+}
+
+int32_t eski_heartbeat_interval_ms(const struct eski_heartbeat *heartbeat,
+                                   const struct esk_seat *seat) {
+    const struct esk_group_settings *settings = esk_broker_group_settings(heartbeat->call->broker);
+    struct esk_slice group = heartbeat->operation.request.group;
+    bool is_streams = seat->dialect == ESK_DIALECT_STREAMS;
+    int64_t interval_ms = esk_group_setting(settings, group,
+                                            is_streams ? ESK_GROUP_STREAMS_HEARTBEAT_INTERVAL_MS
+                                                       : ESK_GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS);
+    int64_t most_ms = esk_group_setting(settings, group,
+                                        is_streams ? ESK_GROUP_STREAMS_SESSION_TIMEOUT_MS
+                                                   : ESK_GROUP_CONSUMER_SESSION_TIMEOUT_MS) /
+                      BEATS_PER_SESSION_MIN;
+    if (!seat->is_settled && most_ms > HURRIED_INTERVAL_MS) {
+        most_ms = HURRIED_INTERVAL_MS;
+    }
+    return (int32_t)(interval_ms < most_ms ? interval_ms : most_ms);
+}
+
+/* After an answer that was lost, clients say again what they own. */
+bool eski_heartbeat_tells_assignment(const struct eski_heartbeat *heartbeat,
+                                     const struct esk_seat *seat) {
+    const struct esk_served_call *served = &heartbeat->operation.call;
+    return served->has_news ||
+           (served->owned.data != NULL &&
+            (served->rebalance_timeout_ms >= 0 || !esk_slice_equal(served->owned, seat->assigned)));
+}
+
+void eski_heartbeat_answer(struct eski_heartbeat *heartbeat, const void *response) {
+    struct esk_served_operation operation = heartbeat->operation; /* outlives the call */
+    esk_kafka_answer(heartbeat->call, response);
+    esk_served_operation_fini(&operation);
+}

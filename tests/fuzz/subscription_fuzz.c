@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What consumers subscribe with: the bytes as a pattern, all of whose jumps must stay in it, and as
+ * a classic member's metadata. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "groups/consumer_protocol.h"
+#include "groups/served/pattern_private.h"
+
+#include <stdlib.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const struct esk_slice bytes = esk_slice(data, size);
+    struct esk_pattern *pattern;
+    if (esk_pattern_compile(bytes, &pattern, NULL) == ESK_OK) {
+        for (int at = 0; at < pattern->count; at++) {
+            ESK_ASSERT(at + pattern->steps[at].distance >= 0);
+            ESK_ASSERT(at + pattern->steps[at].distance <= pattern->count);
+        }
+        (void)esk_pattern_matches(pattern, esk_slice_text("orders.eu-1"));
+        (void)esk_pattern_matches(pattern, esk_slice(data, size % 64));
+        free(pattern);
+    }
+    struct esk_consumer_topics owned = esk_consumer_owned(bytes);
+    while (esk_consumer_topics_next(&owned)) {
+        ESK_ASSERT(esk_consumer_subscription_is_valid(bytes));
+    }
+    (void)esk_consumer_assignment_is_plain(bytes);
+    return 0;
+}
