@@ -18,7 +18,8 @@ NAMES = ("Name", "Topic", "TopicName", "ResourceName", "GroupId", "MemberId", "K
 # Of these it only counts whether they have a value.
 VARYING = {"ClusterId", "Port", "LogDir", "TotalBytes", "UsableBytes", "Documentation", "SessionId",
            "ProducerId", "ProducerIdStart", "LogAppendTimeMs", "LastFetchTimestamp",
-           "LastCaughtUpTimestamp", "TransactionStartTimeMs"}
+           "LastCaughtUpTimestamp", "TransactionStartTimeMs", "MemberEpoch", "GroupEpoch",
+           "AssignmentEpoch", "EndpointInformationEpoch"}
 WORDS = {"ErrorMessage", "BatchIndexErrorMessage"}
 
 
