@@ -16,6 +16,7 @@ DELIBERATE = {
         "*/DescribeConfigs all/*.ms/Synonyms", "*/DescribeConfigs of the broker/*/ConfigSource"],
     "Other configs": ["*/DescribeConfigs of the broker/*/ReadOnly",
                       "*/IncrementalAlterConfigs dynamic of */ErrorCode"],
+    "Group configs": ["group_configs/*/consumer.heartbeat.interval.ms/Value"],
     "Repeated batch": ["*/Produce repeat of the fifth last/*/LogAppendTimeMs"],
     "Gap in a batch": ["*/Produce gzip with a gap/*/ErrorCode"],
     "Hints in Fetch": ["*/Fetch diverged/*", "*/Fetch in old/*/CurrentLeader",

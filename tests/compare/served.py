@@ -67,6 +67,7 @@ def case_streams_groups(s):
             "StateChangelogTopics": [{"Name": "~log"}]} | fields]}}
 
     s.topic(partitions=2)
+    s.epoch = None  # a topology's is no leader epoch
     join, me = settled(s, StreamsMember, **topology(), ProcessId="p",
                        UserEndpoint={"Host": "h", "Port": 1}, ClientTags=[{"Key": "k"}])
     s.ask_all("at rest", STREAMS, **me, EndpointInformationEpoch=-1)
@@ -93,4 +94,6 @@ def case_group_configs(s):
                            "word": pairs(share_isolation_level="x"),
                            "unknown": pairs(nothing="1")}.items():
         s.ask(label, "IncrementalAlterConfigs", Resources=[GROUP | {"Configs": configs}])
-    s.ask("of a group", "DescribeConfigs", Resources=[GROUP | {"ConfigurationKeys": None}])
+    s.ask("of a group", "DescribeConfigs", Resources=[GROUP | {"ConfigurationKeys": [
+        "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms",
+        "streams.num.standby.replicas", "share.auto.offset.reset"]}])

@@ -188,6 +188,19 @@ static enum esk_err seat_joiner(struct eski_work *work, struct esk_served_call *
 
 /* --- members --- */
 
+/* A member that missed the promotion of a standby task still names it as one. */
+static struct esk_slice owned_in_seat(struct eski_work *work, const struct esk_seat *seat,
+                                      struct esk_slice owned) {
+    struct esk_arena *arena = &work->arena;
+    if (!work->charter.is_streams || owned.size == 0) {
+        return owned;
+    }
+    struct esk_slice own = esk_places_union(seat->assigned, seat->revoking, arena);
+    struct esk_slice promoted = esk_places_common(owned, esk_places_other_role(own, arena), arena);
+    return esk_places_union(esk_places_without(owned, promoted, arena),
+                            esk_places_other_role(promoted, arena), arena);
+}
+
 /* An earlier epoch passes if answers were lost, and the member holds nothing that is not its own.
  */
 static bool fits_epoch(struct eski_work *work, const struct esk_seat *seat,
@@ -200,7 +213,7 @@ static bool fits_epoch(struct eski_work *work, const struct esk_seat *seat,
     }
     struct esk_slice own = esk_places_union(seat->assigned, seat->revoking, &work->arena);
     return call->owned.data != NULL && seat->known_epoch != ESK_EPOCH_JOIN &&
-           esk_places_without(call->owned, own, &work->arena).size == 0;
+           esk_places_without(owned_in_seat(work, seat, call->owned), own, &work->arena).size == 0;
 }
 
 static enum esk_err find_member(struct eski_work *work, struct esk_served_call *call,
@@ -240,7 +253,8 @@ enum esk_err eski_admit_heartbeat(struct eski_work *work, struct esk_served_call
     } else {
         take_traits(work, own, call);
         own->named_epoch = call->epoch;
-        own->owned = call->owned.data != NULL ? call->owned : own->owned;
+        own->owned =
+            call->owned.data != NULL ? owned_in_seat(work, &own->seat, call->owned) : own->owned;
         *draft = own;
     }
     return ESK_OK;
