@@ -11,7 +11,7 @@
 #define SEEDS_DEFAULT 2000
 
 static const char *const usage =
-    "esk_sim [--scenario broker|journal|group] [--first S] [--jobs J] and one of\n"
+    "esk_sim [--scenario broker|journal|group|cluster] [--first S] [--jobs J] and one of\n"
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
     "  --twice N       runs N seeds twice and compares the hashes of all that happened\n"
@@ -96,6 +96,8 @@ static const enum esk_mutation transactions_notices[] = {
 };
 static const enum esk_reached broker_reaches[] = {ESK_REACHED_TABLE(ESK_REACHED_NAME)};
 static const enum esk_mutation broker_notices[] = {ESK_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_reached cluster_reaches[] = {ESK_CLUSTER_REACHED_TABLE(ESK_REACHED_NAME)};
+static const enum esk_mutation cluster_notices[] = {ESK_CLUSTER_MUTATION_TABLE(ESK_MUTATION_NAME)};
 
 #define LIST(array) array, sizeof(array) / sizeof(*array)
 static const struct scenario scenarios[] = {
@@ -104,6 +106,7 @@ static const struct scenario scenarios[] = {
      LIST(transactions_notices), false},
     {"group", sim_group_scenario, LIST(group_reaches), LIST(group_notices), false},
     {"broker", sim_broker_scenario, LIST(broker_reaches), LIST(broker_notices), true},
+    {"cluster", sim_cluster_scenario, LIST(cluster_reaches), LIST(cluster_notices), false},
 };
 #define SCENARIO_COUNT (sizeof(scenarios) / sizeof(*scenarios))
 

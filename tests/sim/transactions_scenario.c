@@ -206,7 +206,7 @@ static void live_once(struct tx *tx, bool has_faults) {
     tx->is_calm = !has_faults && !sim_image_untold(&run->world.image);
     draw_options(tx);
     if (has_faults) {
-        sim_run_plan_faults(run);
+        sim_run_plan_faults(run, &run->world);
         run->world.crash_at = run->world.points + sim_between(&run->random, 1, 6000);
     }
     sim_thread_start(&run->world, "main", run_process, tx);

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The one history of each partition, as clients were told it and as any replica showed it: a record
+ * has one offset, an offset one record, for good. */
+#ifndef ESK_SIM_CLUSTER_MODEL_H
+#define ESK_SIM_CLUSTER_MODEL_H
+
+#include "base/memory.h"
+#include "run.h"
+
+#define CM_RECORDS 32768 /* of a run */
+#define CM_KEYS 12
+#define CM_VALUE_BYTES_MAX 3000
+
+struct cm_log {
+    const char *topic;
+    uint32_t partition;
+    bool compacts;
+    uint64_t start_max;       /* so far its start may have moved */
+    uint64_t start_min;       /* and so far it was told to have */
+    uint64_t end;             /* at least */
+    uint32_t ids[CM_RECORDS]; /* by offset; 0: not known */
+};
+
+struct cm_record {
+    struct cm_log *log;
+    uint32_t follows; /* the record that its writer's sequence has before it; 0: none */
+    uint32_t size;    /* of its value; 0: a tombstone */
+    int64_t offset;   /* -1: not known */
+    bool is_refused;  /* its writer was told that it is not written */
+};
+
+struct cm_model {
+    struct sim_run *run;
+    uint32_t last_id;
+    struct cm_record records[CM_RECORDS];
+};
+
+/* A record's bytes. The id is a header, which a tombstone has too. */
+struct cm_bytes {
+    uint8_t id[4], key[1], value[CM_VALUE_BYTES_MAX];
+};
+
+/* A read of a log, in parts. */
+struct cm_reading {
+    struct cm_log *log;
+    uint64_t next;
+    uint32_t newest[CM_KEYS]; /* ids */
+};
+
+uint32_t cm_record_create(struct cm_model *model, struct cm_log *log, uint32_t follows);
+struct esk_slice cm_record_bytes(const struct cm_model *model, uint32_t id,
+                                 struct cm_bytes *bytes); /* returns its value */
+void cm_record_place(struct cm_model *model, uint32_t id, uint64_t offset);
+void cm_record_refuse(struct cm_model *model, uint32_t id);
+void cm_read_bounds(struct cm_model *model, struct cm_reading *reading, uint64_t start,
+                    uint64_t end);
+void cm_read_batches(struct cm_model *model, struct cm_reading *reading, struct esk_slice bytes);
+/* After all of a log that nobody writes to was read: each key has its newest value. */
+void cm_read_end(struct cm_model *model, const struct cm_reading *reading);
+
+#endif

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who changes the catalogue: an admin, for the scenario, and a meddler, who moves partitions, trims
+ * a log, and creates and deletes a topic at any time. */
+#include "cluster.h"
+
+#include "broker/cluster/admin.h"
+#include "broker/offsets/queries.h"
+
+#define INSIST_NS (90 * SIM_S)
+
+enum { KEPT, TRIMMED, RETAINED, COMPACTED, SINGLE };
+_Static_assert(SINGLE == CS_SINGLE_LOG, "it is the last one");
+
+struct admin {
+    struct cs_actor actor;
+    struct esk_topic_config_change config;
+    struct esk_topic_operation topic;
+    struct esk_node_change node;
+    struct esk_move move;
+    struct esk_offset_queries queries;
+    struct esk_offset_query query;
+};
+
+static void insist(struct cs *cs, void (*act)(struct cs_actor *actor), const char *what) {
+    uint64_t end_ns = cs_now_ns(cs) + INSIST_NS;
+    cs->admin->act = act;
+    while (cs_actor_call(cs->admin, cs_any_node(cs), 0) != ESK_OK && !cs->run->failed) {
+        if (cs_now_ns(cs) > end_ns) {
+            sim_run_fail(cs->run, "%s does not end: %s", what, esk_err_name(cs->admin->err));
+        }
+        cs_pass_time(cs, 200 * SIM_MS);
+    }
+}
+
+/* --- topics --- */
+
+static void take_topic(struct esk_topic_operation *operation, enum esk_err err) {
+    cs_actor_done(&ESK_CONTAINER(operation, struct admin, topic)->actor,
+                  err == ESK_ERR_CONFLICT ? ESK_OK : err);
+}
+
+static void create_topic(struct cs_actor *actor) {
+    struct admin *admin = (struct admin *)actor;
+    struct sim_random *random = actor->cs->random;
+    struct esk_setting_values *values = &admin->config.values;
+    ptrdiff_t which = actor->log - actor->cs->logs;
+    memset(&admin->config, 0, sizeof(admin->config));
+    esk_setting_give(values, ESK_SETTING_SEGMENT_BYTES, (int64_t)sim_between(random, 4096, 32768));
+    esk_setting_give(values, ESK_SETTING_RETENTION_MS, ESK_UNLIMITED);
+    if (which == RETAINED) {
+        esk_setting_give(values, ESK_SETTING_RETENTION_BYTES,
+                         (int64_t)sim_between(random, 1, 30000));
+        esk_setting_give(values, ESK_SETTING_SEGMENT_MS, (int64_t)sim_between(random, 100, 5000));
+    } else if (which == COMPACTED) {
+        esk_setting_give(values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_COMPACT);
+        esk_setting_give(values, ESK_SETTING_TOMBSTONE_RETENTION_MS,
+                         (int64_t)sim_below(random, 1000));
+    } else if (which == SINGLE) {
+        esk_setting_give(values, ESK_SETTING_REPLICAS, 1);
+    }
+    admin->topic = (struct esk_topic_operation){.name = esk_slice_text(actor->log->topic),
+                                                .partition_count = actor->log->partition + 1,
+                                                .config = &admin->config,
+                                                .done = take_topic};
+    esk_broker_topic_create(actor->shard, &admin->topic);
+}
+
+static void create_or_delete(struct admin *admin) {
+    struct esk_topic_view view;
+    admin->topic = (struct esk_topic_operation){.name = esk_slice_text("passing"),
+                                                .partition_count = 2,
+                                                .config = &admin->config,
+                                                .done = take_topic};
+    bool exists = esk_broker_topic_find(admin->actor.shard, admin->topic.name, &view);
+    (exists ? esk_broker_topic_delete : esk_broker_topic_create)(admin->actor.shard, &admin->topic);
+}
+
+/* --- trims and moves --- */
+
+static void take_trim(struct esk_offset_queries *queries) {
+    struct admin *admin = ESK_CONTAINER(queries, struct admin, queries);
+    if (admin->query.err == ESK_OK) {
+        admin->actor.cs->logs[TRIMMED].start_min = (uint64_t)admin->query.value;
+    }
+    cs_actor_done(&admin->actor, admin->query.err);
+}
+
+static void trim_log(struct admin *admin) {
+    struct cm_log *log = &admin->actor.cs->logs[TRIMMED];
+    log->start_max = sim_between(admin->actor.cs->random, log->start_max, log->end);
+    admin->query = (struct esk_offset_query){.topic = esk_slice_text(log->topic),
+                                             .partition = log->partition,
+                                             .kind = ESK_OFFSET_TRIM,
+                                             .value = (int64_t)log->start_max};
+    admin->queries =
+        (struct esk_offset_queries){.items = &admin->query, .count = 1, .done = take_trim};
+    esk_broker_query_offsets(admin->actor.shard, &admin->queries);
+}
+
+static void take_move(struct esk_move *move, enum esk_err err) {
+    bool is_refused = err == ESK_ERR_INVALID || err == ESK_ERR_CONFLICT;
+    cs_actor_done(&ESK_CONTAINER(move, struct admin, move)->actor, is_refused ? ESK_OK : err);
+}
+
+static void move_partition(struct admin *admin) {
+    struct cs *cs = admin->actor.cs;
+    uint64_t which = sim_below(cs->random, cs->is_stormy ? cs->log_count : SINGLE);
+    struct esk_node_view views[ESK_NODES_MAX];
+    uint32_t count = esk_broker_nodes(admin->actor.shard, views);
+    uint32_t wanted = sim_one_in(cs->random, 4) ? 0 : which == SINGLE ? 1 : 3;
+    admin->move = (struct esk_move){.topic = esk_slice_text(cs->logs[which].topic),
+                                    .partition = cs->logs[which].partition,
+                                    .done = take_move};
+    while (admin->move.nodes.count < wanted && admin->move.nodes.count < count) {
+        esk_node_set_add(&admin->move.nodes, views[sim_below(cs->random, count)].id);
+    }
+    esk_broker_move(admin->actor.shard, &admin->move);
+}
+
+static void meddle(struct cs_actor *actor) {
+    static void (*const deeds[])(struct admin *) = {create_or_delete, trim_log, move_partition};
+    deeds[sim_below(actor->cs->random, 3)]((struct admin *)actor);
+}
+
+void cs_create_topics(struct cs *cs) {
+    static const char *const names[CS_LOGS] = {"orders", "orders", "clicks", "latest", "single"};
+    cs->admin = cs_actor_create(cs, sizeof(struct admin), "admin", NULL, 0);
+    cs->logs[TRIMMED].partition = 1;
+    cs->logs[RETAINED].start_max = UINT64_MAX;
+    cs->logs[COMPACTED].compacts = true;
+    for (size_t i = 0; i < cs->log_count; i++) {
+        cs->logs[i].topic = names[i];
+        cs->admin->log = &cs->logs[i];
+        if (i != KEPT) {
+            insist(cs, create_topic, "the creation of a topic");
+        }
+    }
+    cs_actor_create(cs, sizeof(struct admin), "meddler", meddle, 400u << sim_below(cs->random, 3));
+}
+
+/* --- nodes --- */
+
+static void take_node_change(struct esk_node_change *operation, enum esk_err err) {
+    bool is_there = err == ESK_OK || err == ESK_ERR_CONFLICT;
+    cs_actor_done(&ESK_CONTAINER(operation, struct admin, node)->actor, is_there ? ESK_ERR_AGAIN
+                                                                        : err == ESK_ERR_NOT_FOUND
+                                                                            ? ESK_OK
+                                                                            : err);
+}
+
+static void ask_for_removal(struct cs_actor *actor) {
+    struct admin *admin = (struct admin *)actor;
+    admin->node = (struct esk_node_change){
+        .node = admin->node.node, .state = ESK_NODE_REMOVING, .done = take_node_change};
+    esk_broker_node_change(actor->shard, &admin->node);
+}
+
+void cs_remove_node(struct cs *cs, uint32_t id) {
+    ((struct admin *)cs->admin)->node.node = id;
+    insist(cs, ask_for_removal, "the removal of a node");
+}

@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who reads: a consumer, through any node; one that peeks into any replica at any time; and the
+ * auditor, who reads all of all replicas when nobody writes. */
+#include "cluster.h"
+
+#include "broker/shards/broker_private.h"
+#include "broker/shards/place.h"
+
+#include <inttypes.h>
+
+#define SETTLE_NS (60 * SIM_S)
+
+struct reader {
+    struct cs_actor actor;
+    struct cm_reading reading;
+    struct esk_consume consume;
+    struct esk_read read;
+    uint64_t group_id;
+    struct esk_place place;
+    uint64_t revision;
+    const char *lack; /* why the audit has to wait */
+};
+
+static void draw_reading(struct reader *reader) {
+    struct cs *cs = reader->actor.cs;
+    struct cm_log *log = reader->actor.log = &cs->logs[sim_below(cs->random, CS_SINGLE_LOG)];
+    uint64_t back = sim_scaled(cs->random, log->end + 1) - 1;
+    reader->reading = (struct cm_reading){.log = log, .next = log->end - back};
+}
+
+static void take_consumed(struct esk_consume *consume, enum esk_err err) {
+    struct reader *reader = ESK_CONTAINER(consume, struct reader, consume);
+    struct cm_model *model = &reader->actor.cs->model;
+    if (err == ESK_OK) {
+        cm_read_bounds(model, &reader->reading, consume->start_offset, consume->high_watermark);
+    }
+    for (uint32_t i = 0; err == ESK_OK && i < consume->part_count; i++) {
+        const struct esk_consume_part *part = &consume->parts[i];
+        cm_read_batches(model, &reader->reading,
+                        esk_slice(part->block->data + part->position, part->size));
+    }
+    esk_consume_fini(consume);
+    cs_actor_done(&reader->actor, err);
+}
+
+static void consume_some(struct cs_actor *actor) {
+    struct reader *reader = (struct reader *)actor;
+    draw_reading(reader);
+    reader->consume = (struct esk_consume){
+        .topic = esk_slice_text(actor->log->topic),
+        .partition = actor->log->partition,
+        .offset = reader->reading.next,
+        .records_max = 20,
+        .bytes_max = 20000,
+        .wait_ms = (uint32_t)sim_scaled(actor->cs->random, 500) - 1,
+        .done = take_consumed,
+    };
+    esk_broker_consume(actor->shard, &reader->consume);
+}
+
+/* --- replicas --- */
+
+static void take_read(struct esk_read *read, enum esk_err err) {
+    struct reader *reader = ESK_CONTAINER(read, struct reader, read);
+    struct cm_model *model = &reader->actor.cs->model;
+    if (err == ESK_OK) {
+        cm_read_bounds(model, &reader->reading, read->start_offset, read->high_watermark);
+    }
+    for (uint32_t i = 0; err == ESK_OK && i < read->part_count; i++) {
+        const struct esk_read_part *part = &read->parts[i];
+        cm_read_batches(model, &reader->reading,
+                        esk_slice(part->block->data + part->position, part->size));
+    }
+    esk_read_release(read);
+    reader->actor.node->peeks--;
+    cs_actor_done(&reader->actor, err);
+}
+
+static void read_replica(struct cs_actor *actor) {
+    struct reader *reader = (struct reader *)actor;
+    struct esk_partition *partition = esk_shard_find(actor->shard->log, reader->group_id);
+    if (partition == NULL) {
+        cs_actor_done(actor, actor->is_client ? ESK_OK : ESK_ERR_NOT_FOUND);
+        return;
+    }
+    reader->read = (struct esk_read){.offset = reader->reading.next,
+                                     .bytes_max = 1u << 20,
+                                     .records_max = actor->is_client ? 20 : CM_RECORDS,
+                                     .done = take_read};
+    actor->node->peeks++;
+    esk_partition_read(partition, &reader->read);
+}
+
+static void peek_into_replica(struct cs_actor *actor) {
+    struct reader *reader = (struct reader *)actor;
+    draw_reading(reader);
+    if (cs_actor_find_group(actor, &reader->group_id)) {
+        read_replica(actor);
+    }
+}
+
+/* --- the audit --- */
+
+static void look_up_place(struct cs_actor *actor) {
+    struct reader *reader = (struct reader *)actor;
+    if (actor->log == NULL || cs_actor_find_group(actor, &reader->group_id)) {
+        reader->place = esk_broker_place(actor->shard, reader->group_id);
+        reader->revision = actor->shard->revision;
+        cs_actor_done(actor, ESK_OK);
+    }
+}
+
+static bool ask_place(struct reader *auditor, struct cs_node *node, struct cm_log *log) {
+    auditor->actor.act = look_up_place;
+    auditor->actor.log = log;
+    return cs_actor_call(&auditor->actor, node, 0) == ESK_OK;
+}
+
+struct cs_node *cs_leader_of(struct cs *cs, struct cm_log *log) {
+    struct reader *auditor = (struct reader *)cs->auditor;
+    return ask_place(auditor, cs_any_node(cs), log) ? cs_node_of(cs, auditor->place.leader) : NULL;
+}
+
+/* These return what is still amiss, or NULL. Without a log: of the auditor's group. */
+static const char *audit_place(struct reader *auditor, struct cs_node *node, struct cm_log *log) {
+    const struct esk_place *place = &auditor->place;
+    if (!ask_place(auditor, node, log)) {
+        return "does not serve";
+    }
+    if (place->leader == 0) {
+        return "knows no leader";
+    }
+    if (place->adding.count + place->leaving.count > 0) {
+        return "sees a move";
+    }
+    if (place->replicas.count < (log == &node->cs->logs[CS_SINGLE_LOG] ? 1u : 3u)) {
+        return "sees too few replicas";
+    }
+    return place->in_sync.count < place->replicas.count ? "sees a replica that lags" : NULL;
+}
+
+static const char *audit_replica(struct reader *auditor, struct cs_node *node, struct cm_log *log) {
+    if (!ask_place(auditor, node, log)) {
+        return "does not serve";
+    }
+    auditor->actor.act = read_replica;
+    auditor->reading = (struct cm_reading){.log = log};
+    do {
+        uint64_t before = auditor->reading.next;
+        enum esk_err err = cs_actor_call(&auditor->actor, node, auditor->group_id);
+        if (!esk_node_set_has(&auditor->place.replicas, node->id)) {
+            return err == ESK_ERR_NOT_FOUND ? NULL : "keeps a replica that has moved";
+        }
+        if (err != ESK_OK) {
+            return "cannot read its replica";
+        }
+        if (auditor->read.high_watermark < log->end ||
+            (auditor->reading.next == before && before < log->end)) {
+            return "lacks records";
+        }
+    } while (auditor->reading.next < log->end);
+    cm_read_end(&node->cs->model, &auditor->reading);
+    return auditor->read.start_offset < log->start_min ? "has records that were trimmed" : NULL;
+}
+
+static const char *audit_node(struct reader *auditor, struct cs_node *node, bool reads) {
+    const char *lack = NULL;
+    for (uint64_t id = 0; !reads && lack == NULL && id <= node->options.offset_partitions; id++) {
+        auditor->group_id = id;
+        lack = audit_place(auditor, node, NULL);
+    }
+    for (size_t i = 0; lack == NULL && i < node->cs->log_count; i++) {
+        lack = (reads ? audit_replica : audit_place)(auditor, node, &node->cs->logs[i]);
+    }
+    return lack;
+}
+
+/* Returns the first node where something is amiss. */
+static struct cs_node *audit_nodes(struct reader *auditor, bool reads) {
+    uint64_t revision = 0;
+    CS_EACH_NODE(auditor->actor.cs, node) {
+        if (!node->is_member) {
+            continue;
+        }
+        auditor->lack = audit_node(auditor, node, reads);
+        if (auditor->lack == NULL && revision != 0 && revision != auditor->revision) {
+            auditor->lack = "has another catalogue";
+        }
+        if (auditor->lack != NULL) {
+            return node;
+        }
+        revision = auditor->revision;
+    }
+    return NULL;
+}
+
+void cs_audit(struct cs *cs) {
+    struct reader *auditor = (struct reader *)cs->auditor;
+    uint64_t end_ns = cs_now_ns(cs) + SETTLE_NS;
+    struct cs_node *node;
+    cs_note(cs, "AUDIT", NULL, 0);
+    while (!cs->run->failed && ((node = audit_nodes(auditor, false)) != NULL ||
+                                (node = audit_nodes(auditor, true)) != NULL)) {
+        cs_note(cs, auditor->lack, node, auditor->group_id);
+        if (cs_now_ns(cs) > end_ns) {
+            sim_run_fail(cs->run, "the cluster does not settle: %s %s (group %" PRIu64 ")",
+                         node->host->address, auditor->lack, auditor->group_id);
+        }
+        cs_pass_time(cs, 250 * SIM_MS);
+    }
+}
+
+void cs_add_readers(struct cs *cs) {
+    cs_actor_create(cs, sizeof(struct reader), "consumer", consume_some, 300);
+    cs_actor_create(cs, sizeof(struct reader), "peeker", peek_into_replica, 50);
+    cs->auditor = cs_actor_create(cs, sizeof(struct reader), "auditor", look_up_place, 0);
+}
