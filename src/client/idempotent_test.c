@@ -29,6 +29,7 @@ struct table_row {
 
 struct table {
     uint64_t random;
+    bool is_cluster;
     struct table_row *rows[PRODUCERS_MAX];
     size_t row_count;
     uint64_t log[PARTITIONS][FRAMES * FRAME_RECORDS_MAX]; /* the records' numbers */
@@ -95,6 +96,34 @@ static void apply(struct table *table, struct table_row *row, const struct esk_e
     }
 }
 
+/* A request that fails in a cluster: partitions judge on their own, and some lose their leader.
+ * Returns the error. */
+static const char *apply_in_part(struct table *table, struct table_row *row,
+                                 const struct esk_es01_record *records, uint32_t count,
+                                 bool loses_leader) {
+    struct esk_buffer written = {0};
+    bool is_too_low = false;
+    for (int32_t partition = 0; partition < PARTITIONS; partition++) {
+        struct esk_es01_record own[FRAME_RECORDS_MAX] = {0};
+        uint32_t own_count = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            own[own_count] = records[i];
+            own_count += records[i].partition == partition;
+        }
+        const char *error = judge(row, own, own_count);
+        is_too_low |= error && strstr(error, "too low");
+        if (own_count > 0 && !error && !(loses_leader && chance(&table->random, 2))) {
+            apply(table, row, own, own_count, &written);
+        }
+    }
+    bool in_part = written.size > 0;
+    esk_buffer_fini(&written);
+    return loses_leader ? "outcome unknown: the leader was lost"
+           : is_too_low ? "sequence too low"
+           : in_part    ? "sequence gap: some of the records were written, some not"
+                        : "sequence gap";
+}
+
 /* false: the connection ends. */
 static bool take_frame(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
                        const struct esk_buffer *frame) {
@@ -114,6 +143,9 @@ static bool take_frame(struct fake_broker *broker, int fd, const struct esk_es01
     unsigned luck = chance(&table->random, 1000);
     if (luck < 10) {
         return false;
+    }
+    if (table->is_cluster && (error || luck >= 980)) {
+        error = apply_in_part(table, row, records, produce.record_count, luck >= 980);
     }
     if (!error) {
         error = luck < 20   ? "throttled: over the quota"
@@ -236,6 +268,7 @@ static void run(uint64_t seed) {
     uint64_t random = seed * 7919 + 1;
     uint64_t number = 0;
     table->random = seed;
+    table->is_cluster = seed > 12;
     fake_broker_start(&broker, serve, table);
     struct esk_client_options options = fake_options(&broker);
     options.idempotent = true;
@@ -261,7 +294,7 @@ static void run(uint64_t seed) {
 
 static void records_are_written_once_and_in_order_whatever_happens(void **state) {
     (void)state;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= 20; seed++) {
         run(seed);
     }
 }

@@ -81,6 +81,7 @@ struct esk_pipeline {
     uint32_t servers_tried; /* in vain, in this attempt */
     uint64_t expiry_ns;     /* no request's deadline is earlier */
     uint64_t hold_ns;       /* nothing is sent before; 0: no pause */
+    bool has_hole;          /* a numbered request has failed since numbers were given anew */
     bool is_server_failing; /* its last answer says that another of a cluster may do better */
     uint32_t holds;         /* since the last answer that was none to pause for */
     uint64_t random;

@@ -26,6 +26,7 @@ void eski_request_end(struct esk_pipeline *pipeline, struct eski_slot *slot,
     }
     pipeline->sent -= slot->is_sent;
     pipeline->in_flight--;
+    pipeline->has_hole |= slot->topic && answer->code != ESK_CLIENT_OK;
     pipeline->callbacks++;
     slot->is_sent = false;
     esk_list_remove(&slot->link);
@@ -222,8 +223,9 @@ void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
                           enum esk_client_code code, const char *text) {
     bool is_passing = code == ESK_CLIENT_THROTTLED || code == ESK_CLIENT_UNAVAILABLE ||
                       code == ESK_CLIENT_NO_SPACE || code == ESK_CLIENT_LOST;
-    bool is_gap = code == ESK_CLIENT_SEQUENCE_GAP;
     bool is_in_part = strstr(text, "some of the records were written") != NULL;
+    /* What is written in part cannot get new numbers, so nothing would ever close a hole. */
+    bool is_gap = code == ESK_CLIENT_SEQUENCE_GAP && !(is_in_part && pipeline->has_hole);
     slot->is_retried |= code == ESK_CLIENT_LOST || is_in_part; /* it keeps its numbers */
     pipeline->is_server_failing |= code == ESK_CLIENT_UNAVAILABLE;
     if (!slot->topic) {
@@ -258,7 +260,7 @@ void eski_requests_settle(struct esk_pipeline *pipeline) {
     } else {
         eski_numbering_rewind(&pipeline->numbering);
     }
-    pipeline->needs_new_id = false;
+    pipeline->needs_new_id = pipeline->has_hole = false;
     for (struct esk_link *at = pipeline->requests.next; at != &pipeline->requests; at = at->next) {
         struct eski_slot *slot = eski_slot_at(at);
         if (slot->topic) {

@@ -177,7 +177,8 @@ const struct esk_ask_kind esk_produce_ask = {
 static void batch_back(struct esk_ask *ask, enum esk_err err) {
     struct passed_batch *batch = batch_of(ask);
     struct eski_produce_part *part = batch->part;
-    if (err == ESK_ERR_SEQUENCE_GAP || err == ESK_ERR_SEQUENCE_TOO_LOW) {
+    if (err == ESK_ERR_SEQUENCE_TOO_LOW ||
+        (err == ESK_ERR_SEQUENCE_GAP && part->job->sequenced->err == ESK_OK)) {
         part->job->sequenced->err = err;
         part->job->produce->error = ask->error;
     }

@@ -95,9 +95,10 @@ struct esk_produce_run {
 /* In advanced and after done: where the next records went, in the order in which they were put.
  * false: that was all, or nothing was written. Not of a request with a producer_id that failed. */
 bool esk_produce_next_run(struct esk_produce *produce, struct esk_produce_run *run);
-/* Which of two runs' errors speaks for both. */
+/* Which of two runs' errors speaks for both. A gap alone says that no earlier try wrote them. */
 static inline enum esk_err esk_produce_graver(enum esk_err first, enum esk_err second) {
-    return first == ESK_OK || second == ESK_ERR_OUTCOME_UNKNOWN ? second : first;
+    bool yields = first == ESK_OK || (first == ESK_ERR_SEQUENCE_GAP && second != ESK_OK);
+    return yields || second == ESK_ERR_OUTCOME_UNKNOWN ? second : first;
 }
 /* What a client is told of a run's error; in_part: others of its records were written. */
 enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_error *error);

@@ -95,6 +95,8 @@ pub struct Requests {
     pub numbering: Numbering,
     is_settling: bool,
     needs_new_id: bool,
+    /// A numbered request has failed since numbers were given anew.
+    has_hole: bool,
     /// After a passing error nothing is sent before then; and how many came in a row.
     hold: Option<Instant>,
     holds: u32,
@@ -112,6 +114,7 @@ impl Requests {
             numbering: Numbering::new(),
             is_settling: false,
             needs_new_id: false,
+            has_hole: false,
             hold: None,
             holds: 0,
         }
@@ -151,6 +154,7 @@ impl Requests {
                 self.holds = 0;
             }
             (Some(_), Err(_)) => {
+                self.has_hole = true;
                 self.is_settling = true;
                 self.needs_new_id |= request.is_sent || request.is_uncertain;
             }
@@ -252,6 +256,10 @@ impl Requests {
                 self.holds = self.holds.saturating_add(1);
                 self.is_settling = true;
             }
+            // What is written in part cannot get new numbers, so nothing would close the hole.
+            SequenceGap if error.is_in_part() && self.has_hole => {
+                self.end(place, Err(in_doubt(&error)));
+            }
             SequenceGap if self.holds > 0 || request.refusals < REFUSALS_MAX => {
                 request.refusals += u32::from(self.holds == 0);
                 request.is_uncertain = error.is_in_part();
@@ -283,6 +291,7 @@ impl Requests {
         if self.queue.iter().any(|request| request.draft.blanks.is_some() && request.is_uncertain) {
             return; // they go first, as they are; a refusal settles again
         }
+        self.has_hole = false;
         if std::mem::take(&mut self.needs_new_id) {
             self.numbering.renew();
         } else {

@@ -41,7 +41,8 @@ static void add_node(struct config_list *list) {
                "The time between passes of compaction.");
     add_number(list, "offsets.topic.num.partitions", ESKI_CONFIG_INT, options->offset_partitions,
                "The logs that groups and their commits are spread over.");
-    add_number(list, "default.replication.factor", ESKI_CONFIG_INT, 1, "There is one node.");
+    add_number(list, "default.replication.factor", ESKI_CONFIG_INT,
+               eski_default_replicas(list->call), "3 as soon as there are three nodes.");
     add_text(list, "delete.topic.enable", ESKI_CONFIG_BOOLEAN, "true", "Admins may delete topics.");
 }
 

@@ -2,7 +2,7 @@
 /* DescribeCluster, and DescribeQuorum: Kafka's log of metadata is the catalogue's group here. */
 #include "server/kafka/topics/topics_private.h"
 
-#include "base/list.h"
+#include "broker/topics/leaders.h"
 #include "catalogue/catalogue.h"
 
 enum { ENDPOINT_OF_BROKERS = 1, ENDPOINT_OF_CONTROLLERS = 2 };
@@ -49,43 +49,70 @@ void esk_kafka_describe_cluster(struct esk_kafka_call *call) {
 typedef struct esk_kafka_describe_quorum_response_topic_data quorum_topic;
 typedef struct esk_kafka_describe_quorum_response_partition_data quorum_partition;
 
+typedef struct esk_kafka_describe_quorum_response_replica_state replica_state;
+
 struct quorum_call {
+    struct esk_quorum quorum;
     struct esk_kafka_call *call;
-    struct esk_survey survey;
-    struct esk_survey_row row;
 };
 
-static void answer_quorum(struct esk_survey *survey) {
-    struct esk_kafka_call *call = ESK_CONTAINER(survey, struct quorum_call, survey)->call;
-    const struct esk_partition_figures *figures = &survey->rows->figures;
-    int64_t now_ms = esk_wall_ms(call->options->platform);
-    const struct esk_kafka_describe_quorum_response_replica_state self = {
-        .replica_id = (int32_t)esk_broker_node(call->broker),
-        .log_end_offset = (int64_t)figures->last_index,
-        .last_fetch_timestamp = now_ms,
-        .last_caught_up_timestamp = now_ms,
-    };
-    const quorum_partition partition = {
-        .error_message = esk_slice_text(""),
-        .leader_id = eski_controller(call),
-        .leader_epoch = (int32_t)figures->term,
-        .high_watermark = (int64_t)figures->commit_index,
-        .current_voters = {&self, 1},
-    };
+/* Returns how many of the replicas vote, or do not. */
+static int32_t tell_replicas(const struct quorum_call *own, bool votes,
+                             const replica_state **told) {
+    replica_state *states = esk_kafka_alloc(own->call, own->quorum.count, sizeof(*states));
+    int64_t now_ms = esk_wall_ms(own->call->options->platform);
+    int32_t count = 0;
+    for (size_t i = 0; i < own->quorum.count; i++) {
+        const struct esk_replica_progress *replica = &own->quorum.replicas[i];
+        if (replica->votes == votes) {
+            states[count++] = (replica_state){
+                .replica_id = (int32_t)replica->node,
+                .log_end_offset = (int64_t)replica->match_index,
+                .last_fetch_timestamp = replica->is_in_sync ? now_ms : -1,
+                .last_caught_up_timestamp = replica->is_in_sync ? now_ms : -1,
+            };
+        }
+    }
+    *told = states;
+    return count;
+}
+
+static void tell_listeners(struct esk_kafka_call *call,
+                           struct esk_kafka_describe_quorum_response *response) {
+    const struct esk_kafka_nodes *nodes = esk_kafka_nodes(call);
+    struct esk_kafka_describe_quorum_response_node *told =
+        ESKI_ITEMS(call, response->nodes, nodes->count);
+    for (int32_t i = 0; i < nodes->count; i++) {
+        struct esk_kafka_describe_quorum_response_listener *listener =
+            ESKI_ITEMS(call, told[i].listeners, 1);
+        told[i].node_id = nodes->items[i].id;
+        listener->name = esk_slice_text("CONTROLLER");
+        listener->host = nodes->items[i].host;
+        listener->port = (uint16_t)nodes->items[i].port;
+    }
+}
+
+static void answer_quorum(struct esk_ask *ask, enum esk_err err) {
+    const struct quorum_call *own = ESK_CONTAINER(ask, struct quorum_call, quorum.ask);
+    quorum_partition partition = {.error_message = esk_slice_text(""), .leader_id = -1};
+    if (err == ESK_OK) {
+        partition.leader_id = (int32_t)own->quorum.leader;
+        partition.leader_epoch = own->quorum.epoch;
+        partition.high_watermark = (int64_t)own->quorum.commit_index;
+        partition.current_voters.count = tell_replicas(own, true, &partition.current_voters.items);
+        partition.observers.count = tell_replicas(own, false, &partition.observers.items);
+    } else {
+        partition.error_code = esk_kafka_fail(own->call, err, ask->error.text);
+        partition.error_message = esk_slice_text(ask->error.text);
+    }
     const quorum_topic topic = {.topic_name = esk_slice_text(METADATA_TOPIC),
                                 .partitions = {&partition, 1}};
-    const struct esk_kafka_describe_quorum_response_listener listener = {
-        .name = esk_slice_text("CONTROLLER"),
-        .host = esk_slice_text(call->session->host),
-        .port = (uint16_t)call->session->port,
-    };
-    const struct esk_kafka_describe_quorum_response_node node = {.node_id = self.replica_id,
-                                                                 .listeners = {&listener, 1}};
-    const struct esk_kafka_describe_quorum_response response = {
-        .error_message = esk_slice_text(""),
-        .topics = {&topic, 1},
-        .nodes = {&node, call->version >= 2}};
-    esk_kafka_answer(call, &response);
+    struct esk_kafka_describe_quorum_response response = {.error_message = esk_slice_text(""),
+                                                          .topics = {&topic, 1}};
+    if (own->call->version >= 2) {
+        tell_listeners(own->call, &response);
+    }
+    esk_kafka_answer(own->call, &response);
 }
 
 static void refuse_quorum(struct esk_kafka_call *call) {
@@ -119,8 +146,9 @@ void esk_kafka_describe_quorum(struct esk_kafka_call *call) {
         refuse_quorum(call);
         return;
     }
-    struct quorum_call *quorum = esk_kafka_alloc(call, 1, sizeof(*quorum));
-    *quorum = (struct quorum_call){
-        call, {&quorum->row, 1, answer_quorum}, {.group_id = ESK_CATALOGUE_GROUP}};
-    esk_broker_survey(call->broker, &quorum->survey);
+    struct quorum_call *own = esk_kafka_alloc(call, 1, sizeof(*own));
+    own->call = call;
+    own->quorum.ask = (struct esk_ask){
+        .kind = &esk_quorum_ask, .group_id = ESK_CATALOGUE_GROUP, .done = answer_quorum};
+    esk_broker_ask(call->broker, &own->quorum.ask);
 }

@@ -24,6 +24,16 @@ static struct eski_outcome require_allowance(const struct eski_topic_series *ser
                                 "one request makes at most %d partitions", REQUEST_PARTITIONS_MAX);
 }
 
+static struct eski_outcome check_assigned(struct esk_kafka_call *call, const int32_t *nodes,
+                                          int32_t count) {
+    struct esk_node_set set;
+    if (eski_node_count(call) > 1) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REPLICA_ASSIGNMENT,
+                                    "the cluster places new partitions: reassign them afterwards");
+    }
+    return eski_require_replicas(call, nodes, count, &set);
+}
+
 /* --- topics --- */
 
 static struct eski_subject new_subject(const struct esk_kafka_call *call, int32_t index) {
@@ -62,7 +72,7 @@ static struct eski_outcome check_assignments(struct esk_kafka_call *call, const 
                                         count - 1);
         }
         is_assigned[partition] = true;
-        outcome = eski_require_replicas(call, given->broker_ids.items, given->broker_ids.count);
+        outcome = check_assigned(call, given->broker_ids.items, given->broker_ids.count);
     }
     return outcome;
 }
@@ -73,11 +83,13 @@ static struct eski_outcome count_partitions(struct esk_kafka_call *call, const n
         *count = (uint32_t)topic->assignments.count;
         return check_assignments(call, topic);
     }
-    if (topic->replication_factor != BROKER_CHOOSES && topic->replication_factor != 1) {
+    int factor = topic->replication_factor;
+    if (factor != BROKER_CHOOSES &&
+        ((factor != 1 && factor != 3 && factor != 5) || factor > (int)eski_node_count(call))) {
         return eski_outcome_refused(
             call, ESK_KAFKA_ERR_INVALID_REPLICATION_FACTOR,
-            "the replication factor must be 1 or -1, not %d: there is one node",
-            topic->replication_factor);
+            "the replication factor must be 1, 3, 5 or -1, and at most the nodes (%u), not %d",
+            eski_node_count(call), factor);
     }
     if (topic->num_partitions != BROKER_CHOOSES && topic->num_partitions < 1) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_PARTITIONS,
@@ -112,6 +124,10 @@ struct eski_outcome eski_prepare_creation(struct eski_topic_series *series,
     if (outcome.code == 0) {
         outcome = count_partitions(call, topic, &series->operation.partition_count);
     }
+    /* Where 1 was the only choice, it does not keep the topic from getting replicas later. */
+    if (outcome.code == 0 && topic->replication_factor > 0 && eski_default_replicas(call) > 1) {
+        esk_setting_give(&series->change.values, ESK_SETTING_REPLICAS, topic->replication_factor);
+    }
     return outcome.code == 0 ? require_allowance(series, series->operation.partition_count)
                              : outcome;
 }
@@ -131,7 +147,11 @@ static void record_creation(struct eski_topic_series *series, struct eski_outcom
     }
     memcpy(result->topic_id.bytes, series->operation.uuid.bytes, ESK_UUID_BYTES);
     result->num_partitions = (int32_t)series->operation.partition_count;
-    result->replication_factor = 1;
+    const struct esk_kafka_create_topics_request *request = call->request;
+    result->replication_factor = request->topics.items[series->index].replication_factor;
+    if (result->replication_factor == BROKER_CHOOSES) {
+        result->replication_factor = eski_default_replicas(call);
+    }
     const struct eski_configs configs = eski_topic_configs(call, &series->change.values);
     struct esk_kafka_create_topics_response_creatable_topic_configs *told =
         ESKI_ITEMS(call, result->configs, configs.count);
@@ -190,8 +210,8 @@ static struct eski_outcome prepare_growth(struct eski_topic_series *series) {
                                     topic->assignments.count, more);
     }
     for (int32_t i = 0; i < topic->assignments.count && outcome.code == 0; i++) {
-        outcome = eski_require_replicas(call, topic->assignments.items[i].broker_ids.items,
-                                        topic->assignments.items[i].broker_ids.count);
+        outcome = check_assigned(call, topic->assignments.items[i].broker_ids.items,
+                                 topic->assignments.items[i].broker_ids.count);
     }
     return outcome.code == 0 ? require_allowance(series, more) : outcome;
 }

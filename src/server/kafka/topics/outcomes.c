@@ -68,14 +68,27 @@ struct eski_outcome eski_require_partition(struct esk_kafka_call *call, struct e
 }
 
 struct eski_outcome eski_require_replicas(struct esk_kafka_call *call, const int32_t *nodes,
-                                          int32_t count) {
-    uint32_t node = esk_broker_node(call->broker);
-    if (count == 1 && nodes[0] == (int32_t)node) {
+                                          int32_t count, struct esk_node_set *set) {
+    struct esk_node_view views[ESK_NODES_MAX];
+    uint32_t node_count = esk_broker_nodes(call->broker, views);
+    set->count = 0;
+    for (int32_t i = 0; i < count; i++) {
+        for (uint32_t n = 0; n < node_count; n++) {
+            if (views[n].id == (uint32_t)nodes[i]) {
+                esk_node_set_add(set, views[n].id);
+            }
+        }
+    }
+    if (count > 0 && set->count == (uint32_t)count) {
         return ESKI_ACCEPTED;
     }
     return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REPLICA_ASSIGNMENT,
-                                "a partition's replicas must be [%u]: there is no other node",
-                                node);
+                                "a partition's replicas must be nodes of this cluster, each once");
+}
+
+uint32_t eski_node_count(const struct esk_kafka_call *call) {
+    struct esk_node_view views[ESK_NODES_MAX];
+    return esk_broker_nodes(call->broker, views);
 }
 
 int32_t eski_topic_operations(const struct esk_kafka_call *call, struct esk_slice topic,

@@ -1,59 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Elections and reassignments on one node: it leads every partition, a reassignment to it is
- * complete at once, and any other cannot be. */
+/* Reassignments are the cluster's moves: answered when they are decided, one after the other, and
+ * listed until the new replicas have caught up. */
 #include "server/kafka/topics/topics_private.h"
 
-enum { ELECTION_PREFERRED, ELECTION_UNCLEAN };
-
-typedef struct esk_kafka_elect_leaders_response_replica_election_result topic_election;
-typedef struct esk_kafka_elect_leaders_response_partition_result partition_election;
-
-static void elect_in_topic(struct esk_kafka_call *call,
-                           const struct esk_kafka_elect_leaders_request_topic_partitions *topic,
-                           struct eski_outcome of_request, topic_election *election) {
-    partition_election *results =
-        ESKI_ITEMS(call, election->partition_result, topic->partitions.count);
-    election->topic = topic->topic;
-    for (int32_t p = 0; p < topic->partitions.count; p++) {
-        int32_t partition = topic->partitions.items[p];
-        struct eski_outcome outcome = of_request.code != 0
-                                          ? of_request
-                                          : eski_require_partition(call, topic->topic, partition);
-        if (outcome.code == 0) {
-            outcome = (struct eski_outcome){ESK_KAFKA_ERR_ELECTION_NOT_NEEDED,
-                                            esk_slice_text("its only replica leads"), ESK_OK};
-        }
-        results[p] = (partition_election){partition, outcome.code, outcome.message, NULL};
-    }
-}
-
-void esk_kafka_elect_leaders(struct esk_kafka_call *call) {
-    const struct esk_kafka_elect_leaders_request *request = call->request;
-    struct eski_outcome outcome =
-        eski_require_admin(call, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED);
-    if (outcome.code == 0 && request->election_type != ELECTION_PREFERRED &&
-        request->election_type != ELECTION_UNCLEAN) {
-        outcome = eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                       "%d is no type of election", request->election_type);
-    }
-    struct esk_kafka_elect_leaders_response response = {.error_code = outcome.code};
-    if (request->topic_partitions.count >= 0) {
-        topic_election *elections =
-            ESKI_ITEMS(call, response.replica_election_results, request->topic_partitions.count);
-        for (int32_t t = 0; t < request->topic_partitions.count; t++) {
-            elect_in_topic(call, &request->topic_partitions.items[t], outcome, &elections[t]);
-        }
-    } else if (outcome.code == 0) { /* every topic, with the partitions that needed an election */
-        const struct eski_topic_listing *all = eski_listing_of_all(call);
-        topic_election *elections = ESKI_ITEMS(call, response.replica_election_results, all->count);
-        for (int32_t t = 0; t < all->count; t++) {
-            elections[t].topic = all->topics[t].name;
-        }
-    }
-    esk_kafka_answer(call, &response);
-}
-
-/* --- reassignments --- */
+#include "broker/cluster/admin.h"
 
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_topic moved_topic;
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_partition
@@ -63,35 +13,149 @@ typedef struct esk_kafka_alter_partition_reassignments_response_reassignable_top
 typedef struct esk_kafka_alter_partition_reassignments_response_reassignable_partition_response
     partition_move;
 
-static partition_move reassign(struct esk_kafka_call *call, struct esk_slice topic,
-                               const moved_partition *partition) {
-    struct eski_outcome outcome = eski_require_partition(call, topic, partition->partition_index);
-    if (outcome.code == 0 && partition->replicas.count < 0) {
+struct reassigning {
+    struct esk_kafka_call *call;
+    struct esk_kafka_alter_partition_reassignments_response response;
+    topic_move *topics;
+    partition_move *results; /* of the topic at hand */
+    int32_t topic, partition;
+    bool is_abandoned;
+    struct esk_move move;
+};
+
+static void move_decided(struct esk_move *move, enum esk_err err);
+
+/* Sets move.done if there is something to change. */
+static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slice topic,
+                                        const moved_partition *asked) {
+    struct esk_kafka_call *call = own->call;
+    struct esk_topic_view view;
+    struct eski_outcome outcome = eski_require_partition(call, topic, asked->partition_index);
+    own->move = (struct esk_move){.topic = topic, .partition = (uint32_t)asked->partition_index};
+    if (outcome.code != 0 || !esk_broker_topic_find(call->broker, topic, &view)) {
+        return outcome;
+    }
+    const struct esk_place place =
+        esk_broker_place(call->broker, esk_partition_group(&view.groups, own->move.partition));
+    if (own->is_abandoned) {
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_REQUEST_TIMED_OUT, "it was not begun");
+    }
+    if (asked->replicas.count >= 0) {
+        outcome = eski_require_replicas(call, asked->replicas.items, asked->replicas.count,
+                                        &own->move.nodes);
+    } else if (place.adding.count + place.leaving.count == 0) {
         outcome = eski_outcome_refused(call, ESK_KAFKA_ERR_NO_REASSIGNMENT_IN_PROGRESS,
                                        "there is nothing to cancel");
-    } else if (outcome.code == 0) {
-        outcome = eski_require_replicas(call, partition->replicas.items, partition->replicas.count);
     }
-    return (partition_move){partition->partition_index, outcome.code, outcome.message, NULL};
+    if (outcome.code == 0 && !esk_broker_is_alone(call->broker)) {
+        own->move.done = move_decided;
+    }
+    return outcome;
+}
+
+static void record_move(struct reassigning *own, struct eski_outcome outcome) {
+    own->results[own->partition++] =
+        (partition_move){(int32_t)own->move.partition, outcome.code, outcome.message, NULL};
+}
+
+static void reassign_next(struct reassigning *own) {
+    const struct esk_kafka_alter_partition_reassignments_request *request = own->call->request;
+    for (; own->topic < request->topics.count; own->topic++, own->partition = 0) {
+        const moved_topic *topic = &request->topics.items[own->topic];
+        if (own->partition == 0) {
+            own->topics[own->topic].name = topic->name;
+            own->results =
+                ESKI_ITEMS(own->call, own->topics[own->topic].partitions, topic->partitions.count);
+        }
+        while (own->partition < topic->partitions.count) {
+            struct eski_outcome outcome =
+                prepare_move(own, topic->name, &topic->partitions.items[own->partition]);
+            if (own->move.done != NULL) {
+                esk_broker_move(own->call->broker, &own->move);
+                return;
+            }
+            record_move(own, outcome);
+        }
+    }
+    esk_kafka_answer(own->call, &own->response);
+}
+
+static void move_decided(struct esk_move *move, enum esk_err err) {
+    struct reassigning *own = ESK_CONTAINER(move, struct reassigning, move);
+    esk_kafka_audit(own->call, move->topic, err);
+    record_move(own,
+                eski_outcome_of(own->call, err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err,
+                                &move->change.error, ESK_KAFKA_ERR_INVALID_REPLICA_ASSIGNMENT));
+    reassign_next(own);
+}
+
+static void abandon_moves(struct esk_kafka_call *call) {
+    ((struct reassigning *)call->state)->is_abandoned = true;
 }
 
 void esk_kafka_alter_partition_reassignments(struct esk_kafka_call *call) {
     const struct esk_kafka_alter_partition_reassignments_request *request = call->request;
-    struct esk_kafka_alter_partition_reassignments_response response = {
-        .allow_replication_factor_change = request->allow_replication_factor_change};
-    topic_move *topics = ESKI_ITEMS(call, response.responses, request->topics.count);
-    for (int32_t t = 0; t < request->topics.count; t++) {
-        const moved_topic *topic = &request->topics.items[t];
-        partition_move *moves = ESKI_ITEMS(call, topics[t].partitions, topic->partitions.count);
-        topics[t].name = topic->name;
-        for (int32_t p = 0; p < topic->partitions.count; p++) {
-            moves[p] = reassign(call, topic->name, &topic->partitions.items[p]);
+    struct reassigning *own = call->state = esk_kafka_alloc(call, 1, sizeof(*own));
+    own->call = call;
+    own->response.allow_replication_factor_change = request->allow_replication_factor_change;
+    own->topics = ESKI_ITEMS(call, own->response.responses, request->topics.count);
+    call->hurry = abandon_moves;
+    reassign_next(own);
+}
+
+/* --- those under way --- */
+
+typedef struct esk_kafka_list_partition_reassignments_response_ongoing_topic_reassignment
+    moving_topic;
+typedef struct esk_kafka_list_partition_reassignments_response_ongoing_partition_reassignment
+    moving_partition;
+
+/* indexes NULL: all of the topic's partitions. */
+static moving_topic list_moves(struct esk_kafka_call *call, const struct eski_listed_topic *topic,
+                               const int32_t *indexes, size_t count) {
+    moving_partition *rows = esk_kafka_alloc(call, count, sizeof(*rows));
+    moving_topic told = {.name = topic->name, .partitions = {rows, 0}};
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t partition = indexes != NULL ? (uint32_t)indexes[i] : i;
+        if (partition >= topic->count) {
+            continue;
+        }
+        const struct esk_place place =
+            esk_broker_place(call->broker, esk_partition_group(&topic->groups, partition));
+        if (place.adding.count + place.leaving.count > 0) {
+            const struct eski_node_ids all = eski_node_ids(call, &place.replicas);
+            const struct eski_node_ids adding = eski_node_ids(call, &place.adding);
+            const struct eski_node_ids leaving = eski_node_ids(call, &place.leaving);
+            rows[told.partitions.count++] = (moving_partition){
+                .partition_index = (int32_t)partition,
+                .replicas = {all.items, all.count},
+                .adding_replicas = {adding.items, adding.count},
+                .removing_replicas = {leaving.items, leaving.count},
+            };
         }
     }
-    esk_kafka_answer(call, &response);
+    return told;
 }
 
 void esk_kafka_list_partition_reassignments(struct esk_kafka_call *call) {
-    const struct esk_kafka_list_partition_reassignments_response none_under_way = {0};
-    esk_kafka_answer(call, &none_under_way);
+    const struct esk_kafka_list_partition_reassignments_request *request = call->request;
+    bool is_of_all = request->topics.count < 0;
+    struct eski_topic_listing *listing =
+        is_of_all ? eski_listing_of_all(call)
+                  : eski_listing_create(call, (size_t)request->topics.count);
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        eski_listing_add_name(listing, request->topics.items[t].name);
+    }
+    moving_topic *topics = esk_kafka_alloc(call, (size_t)listing->count, sizeof(*topics));
+    struct esk_kafka_list_partition_reassignments_response response = {.topics = {topics, 0}};
+    for (int32_t t = 0; t < listing->count; t++) {
+        const struct eski_listed_topic *topic = &listing->topics[t];
+        moving_topic *told = &topics[response.topics.count];
+        *told = is_of_all
+                    ? list_moves(call, topic, NULL, topic->count)
+                    : list_moves(call, topic, request->topics.items[t].partition_indexes.items,
+                                 (size_t)request->topics.items[t].partition_indexes.count);
+        response.topics.count += told->partitions.count > 0;
+    }
+    esk_kafka_answer(call, &response);
 }

@@ -36,7 +36,11 @@ struct eski_outcome eski_require_partition(struct esk_kafka_call *call, struct e
                                            int32_t partition);
 /* Refuses a partition's replicas unless this cluster can hold them. */
 struct eski_outcome eski_require_replicas(struct esk_kafka_call *call, const int32_t *nodes,
-                                          int32_t count);
+                                          int32_t count, struct esk_node_set *set);
+uint32_t eski_node_count(const struct esk_kafka_call *call); /* dead ones too */
+static inline int16_t eski_default_replicas(const struct esk_kafka_call *call) {
+    return eski_node_count(call) >= 3 ? 3 : 1;
+}
 
 /* Kafka's bit sets of what the caller may do; INT32_MIN where it did not ask. */
 int32_t eski_topic_operations(const struct esk_kafka_call *call, struct esk_slice topic,

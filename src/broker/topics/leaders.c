@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An election is refused by every leader but the preferred one, so the ask's own tries wait for
+ * the hand-over. */
+#include "broker/topics/leaders.h"
+
+static void carry_quorum(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_quorum *quorum = ESK_CONTAINER(ask, struct esk_quorum, ask);
+    ESK_CARRY(parcel, quorum->leader);
+    ESK_CARRY(parcel, quorum->epoch);
+    ESK_CARRY(parcel, quorum->commit_index);
+    ESK_CARRY(parcel, quorum->count);
+    for (size_t i = 0; i < quorum->count && esk_parcel_require(parcel, i < ESK_REPLICAS_MAX); i++) {
+        ESK_CARRY(parcel, quorum->replicas[i].node);
+        ESK_CARRY(parcel, quorum->replicas[i].votes);
+        ESK_CARRY(parcel, quorum->replicas[i].is_in_sync);
+        ESK_CARRY(parcel, quorum->replicas[i].match_index);
+    }
+}
+
+static void serve_quorum(struct esk_ask *ask, struct esk_partition *partition) {
+    struct esk_quorum *quorum = ESK_CONTAINER(ask, struct esk_quorum, ask);
+    struct esk_partition_figures figures;
+    esk_partition_figures(partition, &figures);
+    quorum->leader = esk_broker_node(ask->server);
+    quorum->epoch = esk_partition_leader_epoch(partition);
+    quorum->commit_index = figures.commit_index;
+    quorum->count = esk_partition_progress(partition, quorum->replicas);
+    esk_ask_return(ask, ESK_OK);
+}
+
+const struct esk_ask_kind esk_quorum_ask = {
+    .number = ESK_ASK_QUORUM,
+    .size = sizeof(struct esk_quorum),
+    .is_repeatable = true,
+    .answer = carry_quorum,
+    .serve = serve_quorum,
+};
+
+static void serve_election(struct esk_ask *ask, struct esk_partition *partition) {
+    uint32_t preferred = esk_broker_place(ask->server, ask->group_id).replicas.nodes[0];
+    bool is_elected = preferred == esk_broker_node(ask->server);
+    if (!is_elected) {
+        (void)esk_partition_transfer(partition, preferred);
+    }
+    esk_ask_return(ask, is_elected ? ESK_OK : ESK_ERR_NOT_LEADER);
+}
+
+const struct esk_ask_kind esk_election_ask = {
+    .number = ESK_ASK_ELECTION,
+    .size = sizeof(struct esk_ask),
+    .is_repeatable = true,
+    .serve = serve_election,
+};

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ElectLeaders: the first of a partition's replicas is to lead. Unclean elections never happen,
+ * since a replica that lacks committed records gets no votes. */
+#include "server/kafka/topics/topics_private.h"
+
+#include "broker/topics/leaders.h"
+
+enum { ELECTION_PREFERRED, ELECTION_UNCLEAN };
+
+typedef struct esk_kafka_elect_leaders_response_replica_election_result topic_election;
+typedef struct esk_kafka_elect_leaders_response_partition_result partition_election;
+
+struct wanted {
+    uint64_t group_id;
+    partition_election *result;
+};
+
+struct elections {
+    struct esk_kafka_call *call;
+    struct esk_kafka_elect_leaders_response response;
+    struct esk_buffer wanted;
+    struct esk_ask_round round;
+};
+
+static void refuse_election(partition_election *result, int16_t code, const char *text) {
+    result->error_code = code;
+    result->error_message = esk_slice_text(text);
+}
+
+static void plan_election(struct elections *own, uint64_t group_id, partition_election *result) {
+    const struct esk_kafka_elect_leaders_request *request = own->call->request;
+    const struct esk_place place = esk_broker_place(own->call->broker, group_id);
+    bool is_unclean = request->election_type == ELECTION_UNCLEAN;
+    if (place.leader != 0 && (is_unclean || place.leader == place.replicas.nodes[0])) {
+        refuse_election(result, ESK_KAFKA_ERR_ELECTION_NOT_NEEDED, "it has that leader");
+    } else if (is_unclean) {
+        refuse_election(result, ESK_KAFKA_ERR_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                        "only a majority of its replicas elects a leader");
+    } else if (!esk_node_set_has(&place.in_sync, place.replicas.nodes[0])) {
+        refuse_election(result, ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,
+                        "its first replica is not in sync");
+    } else {
+        esk_buffer_append(&own->wanted, &(struct wanted){group_id, result}, sizeof(struct wanted));
+    }
+}
+
+static void plan_named(struct elections *own,
+                       const struct esk_kafka_elect_leaders_request_topic_partitions *topic,
+                       struct eski_outcome of_request, topic_election *election) {
+    struct esk_kafka_call *call = own->call;
+    partition_election *results =
+        ESKI_ITEMS(call, election->partition_result, topic->partitions.count);
+    struct esk_topic_view view = {0};
+    esk_broker_topic_find(call->broker, topic->topic, &view);
+    election->topic = topic->topic;
+    for (int32_t p = 0; p < topic->partitions.count; p++) {
+        int32_t partition = topic->partitions.items[p];
+        struct eski_outcome outcome = of_request.code != 0
+                                          ? of_request
+                                          : eski_require_partition(call, topic->topic, partition);
+        results[p] = (partition_election){partition, outcome.code, outcome.message, NULL};
+        if (outcome.code == 0) {
+            plan_election(own, esk_partition_group(&view.groups, (uint32_t)partition), &results[p]);
+        }
+    }
+}
+
+/* Every topic, with the partitions that need an election. */
+static void plan_all(struct elections *own) {
+    const struct eski_topic_listing *all = eski_listing_of_all(own->call);
+    topic_election *elections =
+        ESKI_ITEMS(own->call, own->response.replica_election_results, all->count);
+    for (int32_t t = 0; t < all->count; t++) {
+        const struct eski_listed_topic *topic = &all->topics[t];
+        partition_election *results =
+            ESKI_ITEMS(own->call, elections[t].partition_result, topic->count);
+        int32_t count = 0;
+        for (uint32_t p = 0; p < topic->count; p++) {
+            results[count] = (partition_election){.partition_id = (int32_t)p};
+            plan_election(own, esk_partition_group(&topic->groups, p), &results[count]);
+            count += results[count].error_code != ESK_KAFKA_ERR_ELECTION_NOT_NEEDED;
+        }
+        elections[t].topic = topic->name;
+        elections[t].partition_result.count = count;
+    }
+}
+
+static const struct wanted *wanted_at(struct esk_ask_round *round, size_t index) {
+    const struct wanted *all = (void *)ESK_CONTAINER(round, struct elections, round)->wanted.data;
+    return &all[index];
+}
+
+static bool prepare_election(struct esk_ask_round *round, size_t index, struct esk_ask *ask) {
+    ask->group_id = wanted_at(round, index)->group_id;
+    return true;
+}
+
+static void collect_election(struct esk_ask_round *round, size_t index, struct esk_ask *ask,
+                             enum esk_err err) {
+    (void)ask;
+    if (err != ESK_OK) {
+        refuse_election(wanted_at(round, index)->result,
+                        ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,
+                        "its first replica did not take over");
+    }
+}
+
+static void answer_elections(struct esk_ask_round *round) {
+    struct elections *own = ESK_CONTAINER(round, struct elections, round);
+    esk_buffer_fini(&own->wanted);
+    esk_kafka_answer(own->call, &own->response);
+}
+
+void esk_kafka_elect_leaders(struct esk_kafka_call *call) {
+    const struct esk_kafka_elect_leaders_request *request = call->request;
+    struct elections *own = esk_kafka_alloc(call, 1, sizeof(*own));
+    struct eski_outcome outcome =
+        eski_require_admin(call, ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED);
+    if (outcome.code == 0 && request->election_type != ELECTION_PREFERRED &&
+        request->election_type != ELECTION_UNCLEAN) {
+        outcome = eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
+                                       "%d is no type of election", request->election_type);
+    }
+    own->call = call;
+    own->response.error_code = outcome.code;
+    if (request->topic_partitions.count >= 0) {
+        topic_election *elections = ESKI_ITEMS(call, own->response.replica_election_results,
+                                               request->topic_partitions.count);
+        for (int32_t t = 0; t < request->topic_partitions.count; t++) {
+            plan_named(own, &request->topic_partitions.items[t], outcome, &elections[t]);
+        }
+    } else if (outcome.code == 0) {
+        plan_all(own);
+    }
+    own->round = (struct esk_ask_round){.kind = &esk_election_ask,
+                                        .count = own->wanted.size / sizeof(struct wanted),
+                                        .prepare = prepare_election,
+                                        .collect = collect_election,
+                                        .done = answer_elections};
+    esk_broker_ask_round(call->broker, &own->round);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Questions and answers between nodes: the first byte picks the kind; what unpacks as its question
+ * is followed by its answer. */
+#include "broker/lifecycle/start_private.h"
+#include "broker/shards/ask_private.h"
+
+#include <stdlib.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static struct esk_broker_shard shard;
+    static struct esk_broker broker = {.shards = &shard, .shard_count = 1};
+    struct esk_arena arena = {0};
+    struct esk_parcel parcel = {.in = esk_reader(esk_slice(data, size)), .arena = &arena};
+    eski_asks_register(&broker);
+    const struct esk_ask_kind *kind = shard.asks->kinds[esk_read_u8(&parcel.in) % ESK_ASK_NUMBERS];
+    if (kind == NULL) {
+        return 0;
+    }
+    struct esk_ask *ask = esk_alloc_zeroed(1, kind->size);
+    ask->kind = kind;
+    ask->arena = &arena;
+    if (kind->question != NULL) {
+        kind->question(&parcel, ask);
+    }
+    if (kind->answer != NULL && !parcel.in.failed) {
+        kind->answer(&parcel, ask);
+    }
+    if (kind->clean != NULL) {
+        kind->clean(ask);
+    }
+    esk_arena_fini(&arena);
+    free(ask);
+    return 0;
+}
