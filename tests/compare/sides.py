@@ -61,6 +61,7 @@ def properties(folder, door, controller):
         "transaction.state.log.replication.factor": 1,
         "transaction.state.log.min.isr": 1,
         "transaction.state.log.num.partitions": 1,
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms": 200,
         "offsets.topic.num.partitions": 1,
         "group.initial.rebalance.delay.ms": 0,
     }

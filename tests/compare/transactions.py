@@ -15,7 +15,8 @@ class Script:
     """One transactional id and a topic of two partitions."""
 
     def __init__(self, s):
-        self.s, self.topic, self.who = s, s.topic(partitions=2), {"TransactionalId": "~x"}
+        self.s, self.who = s, {"TransactionalId": "~x"}
+        self.topic = s.topic(partitions=2, segment_ms=str(1 << 50))  # markers are years younger
         for kind in (0, 1):
             s.until(lambda kind=kind: s.call(
                 "FindCoordinator", 3, Key="~x", KeyType=kind)["ErrorCode"] == 0)
@@ -99,7 +100,9 @@ def case_transactions_1(s):
     x.end("abort again", 0, False)
     x.end("commit behind it", 4, True)
     x.send("late", 9, 1)
-    x.add("next", 0)
+    for label, version, verifies in (("missing", 5, True), ("next", 4, False), ("there", 5, True)):
+        s.ask(label, "AddPartitionsToTxn", version, Transactions=[
+            x.who | {"VerifyOnly": verifies, "Topics": [x.topic | {"Partitions": [0]}]}])
     x.send("next", 9, 1)
     x.end("commit", 3, True)
     x.look("ended")
@@ -131,6 +134,20 @@ def case_transactions_2(s):
     x.end("abort", 5, False)
     x.end("commit behind it", 5, True, ProducerEpoch=2)
     x.look("ended")
+
+
+def case_transaction_timed_out(s):
+    x = Script(s)
+    x.init("hasty", TransactionTimeoutMs=1)
+    x.add("first", 0)
+    s.until(lambda: x.state() == "CompleteAbort")
+    old = dict(x.who)
+    x.send("late", 12)
+    x.add("late", 0)
+    for version in (3, 5):
+        x.end("commit", version, True)
+        x.end("abort", version, False)
+    x.init("recovery", **old)
 
 
 def case_transactional_ids(s):

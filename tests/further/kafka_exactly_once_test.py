@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kafka Streams counts words exactly once, while it and the broker are killed."""
+"""Transactions of real clients. Kafka Streams counts words while it and the broker are killed."""
 import collections
 import contextlib
 import random
 import subprocess
 import time
 
+import pytest
+
 from harness.registries import installed, required
-from interop.clients import DRIVERS, JAVA
+from harness.transactions import stable_offset_of
+from interop.clients import DRIVERS, JAVA, python
 
 PATIENCE_S = 180
 
@@ -67,3 +70,12 @@ def test_counts_are_right_after_kills(broker, client, tmp_path):
         say()
         counts = counts_until(broker, is_complete)
     assert counts == {word: list(range(1, count + 1)) for word, count in said.items()}
+
+
+@pytest.mark.parametrize("name", ["confluent-kafka", "kafka-python", "aiokafka"])
+def test_a_client_aborts_and_commits(broker, client, name):
+    client.create_topic("t")
+    subprocess.run([*python("transact.py"), broker.door("kafka"), name], check=True,
+                   timeout=PATIENCE_S)
+    assert client.values("t") == ["committed"]
+    assert stable_offset_of(broker.kafka(), "g", "t") == (0, 2)

@@ -5,6 +5,7 @@ import re
 import subprocess
 
 from harness.broker import TIMEOUT_S
+from harness.transactions import Producer
 from interop.clients import JAVA, jars
 
 TOOLS = "org.apache.kafka.tools."
@@ -20,6 +21,7 @@ CLASSES = {
     "log-dirs": TOOLS + "LogDirsCommand",
     "producer-perf-test": TOOLS + "ProducerPerformance",
     "topics": TOOLS + "TopicCommand",
+    "transactions": TOOLS + "TransactionsCommand",
 }
 
 
@@ -32,6 +34,15 @@ def run(broker, line, *more, text="", fails=False):
     said = done.stdout + done.stderr
     assert (done.returncode != 0 or "Exception" in said) == fails, said
     return said if fails else done.stdout
+
+
+def test_transactions(broker, client):
+    client.create_topic("orders")
+    Producer(broker.kafka(), "billing").send("orders", "hanging")
+    assert re.search("billing.*Ongoing", run(broker, "transactions list"))
+    assert "orders-0" in run(broker, "transactions describe --transactional-id billing")
+    run(broker, "transactions abort --topic orders --partition 0 --start-offset 0")
+    assert client.get("/admin/transactions/billing").json["state"] == "aborted"
 
 
 def test_topics_and_configs(broker, client):

@@ -18,7 +18,10 @@
 #define MS_NS UINT64_C(1000000)
 #define RETRY_MS 250
 #define PAUSE_MS 1000
-#define UNUSED_MS 604800000         /* Kafka's transactional.id.expiration.ms: a week */
+#define UNUSED_MS 604800000       /* Kafka's transactional.id.expiration.ms: a week */
+#define CROWDED_UNUSED_MS 3600000 /* some frameworks take a new id for each transaction */
+#define CROWDED_PERCENT 50
+#define NEW_IDS_PERCENT 75          /* the rest lets those that are there go on */
 #define MEMORY_PART 16              /* of --memory, for ids */
 #define MEMORY_BYTES_MIN (1u << 20) /* of that, a shard */
 
@@ -174,20 +177,22 @@ static void fetch_fresh_id(struct eski_clerk *clerk) {
 
 /* --- choosing --- */
 
-/* New ids may fill half of the room, so that those which are there can go on. */
-static bool has_room_for(const struct eski_clerk *clerk, const struct esk_transaction *next) {
-    const struct esk_broker *broker = clerk->shard->broker;
-    bool is_new = stored_state(clerk) == NULL;
+/* Of this shard's memory for ids, with so many bytes more. */
+static size_t percent_used(const struct esk_broker_shard *shard, size_t bytes) {
+    const struct esk_broker *broker = shard->broker;
     size_t room = broker->options.memory_bytes / MEMORY_PART / broker->shard_count;
-    size_t bytes = next->group_count * sizeof(uint64_t);
-    if (!is_new && bytes == 0) {
-        return true;
-    }
     for (uint32_t i = 0; i < broker->options.offset_partitions; i++) {
-        bytes +=
-            clerk->shard->offsets[i] == NULL ? 0 : clerk->shard->offsets[i]->transactions.bytes;
+        bytes += shard->offsets[i] == NULL ? 0 : shard->offsets[i]->transactions.bytes;
     }
-    return (is_new ? 2 * bytes : bytes) <= (room > MEMORY_BYTES_MIN ? room : MEMORY_BYTES_MIN);
+    return 100 * bytes / (room > MEMORY_BYTES_MIN ? room : MEMORY_BYTES_MIN);
+}
+
+static bool has_room_for(const struct eski_clerk *clerk, const struct esk_transaction *next) {
+    if (stored_state(clerk) == NULL) {
+        return percent_used(clerk->shard, 0) < NEW_IDS_PERCENT;
+    }
+    return next->group_count == 0 ||
+           percent_used(clerk->shard, next->group_count * sizeof(uint64_t)) < 100;
 }
 
 static void carry_out(struct eski_clerk *clerk, const struct esk_ruling *ruling,
@@ -244,9 +249,13 @@ static void watch_deadline(struct eski_clerk *clerk, const struct esk_transactio
 /* Nothing is open, and nobody asks. */
 static void rest_clerk(struct eski_clerk *clerk, const struct esk_transaction *state) {
     bool is_stored = stored_state(clerk)->phase == state->phase;
-    uint64_t due_ns = end_of_span_ns(clerk, state->changed_ms, is_stored ? UNUSED_MS : PAUSE_MS);
-    if (due_ns > esk_loop_now_ns(clerk->shard->loop)) {
-        wake_at(clerk, due_ns);
+    int64_t unused_ms =
+        percent_used(clerk->shard, 0) < CROWDED_PERCENT ? UNUSED_MS : CROWDED_UNUSED_MS;
+    uint64_t due_ns = end_of_span_ns(clerk, state->changed_ms, is_stored ? unused_ms : PAUSE_MS);
+    uint64_t now_ns = esk_loop_now_ns(clerk->shard->loop);
+    uint64_t look_ns = now_ns + CROWDED_UNUSED_MS * MS_NS;
+    if (due_ns > now_ns) {
+        wake_at(clerk, due_ns < look_ns ? due_ns : look_ns);
     } else {
         store_state(clerk, is_stored ? NULL : state, ESKI_OUTCOMES);
     }

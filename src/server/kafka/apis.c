@@ -51,12 +51,12 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"Fetch", 0, 18, ESK_KAFKA_KEY, esk_kafka_fetch},
 
     /* transactions */
-    {"AddPartitionsToTxn", 0, 3, ESK_KAFKA_KEY, esk_kafka_add_partitions_to_txn},
+    {"AddPartitionsToTxn", 0, 5, ESK_KAFKA_KEY, esk_kafka_add_partitions_to_txn},
     {"AddOffsetsToTxn", 0, 4, ESK_KAFKA_KEY, esk_kafka_add_offsets_to_txn},
     {"TxnOffsetCommit", 0, 6, ESK_KAFKA_KEY, esk_kafka_txn_offset_commit},
     {"EndTxn", 0, 5, ESK_KAFKA_KEY, esk_kafka_end_txn},
     {"DescribeTransactions", 0, 0, ESK_KAFKA_KEY, esk_kafka_describe_transactions},
-    {"ListTransactions", 0, 1, ESK_KAFKA_KEY, esk_kafka_list_transactions},
+    {"ListTransactions", 0, 2, ESK_KAFKA_KEY, esk_kafka_list_transactions},
     {"WriteTxnMarkers", 0, 2, ESK_KAFKA_KEY, esk_kafka_write_txn_markers},
 
     /* served */

@@ -10,7 +10,13 @@
 #define FENCED_VERSION 2 /* knows PRODUCER_FENCED */
 #define INIT_FENCED_VERSION 4
 #define END_RAISES_VERSION 5
+#define MANY_TRANSACTIONS_VERSION 4
+#define TRANSACTIONS_MAX 1000 /* of one request: each may take a durable write */
 
+typedef struct esk_kafka_add_partitions_to_txn_request_add_partitions_to_txn_transaction
+    asked_transaction;
+typedef struct esk_kafka_add_partitions_to_txn_response_add_partitions_to_txn_result
+    transaction_result;
 typedef struct esk_kafka_add_partitions_to_txn_request_add_partitions_to_txn_topic asked_topic;
 typedef struct esk_kafka_add_partitions_to_txn_response_add_partitions_to_txn_topic_result
     topic_result;
@@ -51,23 +57,27 @@ void esk_kafka_init_transactions(struct esk_kafka_call *call) {
 
 /* --- AddPartitionsToTxn: all or none --- */
 
+/* Later versions name several transactions, which are served one after the other. */
 struct addition {
-    struct esk_kafka_add_partitions_to_txn_response response;
+    const asked_transaction *asked;
+    transaction_result *answers;
+    int32_t asked_count, begun;
+    /* of the one that was begun last */
     partition_result *results; /* of all topics */
     size_t count;
     struct esk_transaction_wish wish;
 };
 
-static void answer_addition(struct esk_kafka_call *call,
-                            const struct esk_transaction_request *result, int16_t code) {
+static void fill_results(struct esk_kafka_call *call, int16_t code) {
     struct addition *addition = call->state;
-    (void)result;
+    if (code == ESK_KAFKA_ERR_INVALID_TXN_STATE) { /* only a verification fails so */
+        code = ESK_KAFKA_ERR_TRANSACTION_ABORTABLE;
+    }
     for (size_t i = 0; i < addition->count; i++) {
         if (addition->results[i].partition_error_code == ESK_KAFKA_ERR_NONE) {
             addition->results[i].partition_error_code = code_in_version(call, code, FENCED_VERSION);
         }
     }
-    esk_kafka_answer(call, &addition->response);
 }
 
 static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *asked) {
@@ -90,33 +100,71 @@ static topic_result add_topic(struct esk_kafka_call *call, const asked_topic *as
     return (topic_result){asked->name, {results, asked->partitions.count}, NULL};
 }
 
-void esk_kafka_add_partitions_to_txn(struct esk_kafka_call *call) {
-    const struct esk_kafka_add_partitions_to_txn_request *request = call->request;
-    const asked_topic *asked = request->v3_and_below_topics.items;
-    int32_t topic_count = request->v3_and_below_topics.count;
-    struct addition *addition = call->state = esk_kafka_alloc(call, 1, sizeof(*addition));
+static transaction_result begin_addition(struct esk_kafka_call *call,
+                                         const asked_transaction *asked) {
+    struct addition *addition = call->state;
     size_t count = 0;
-    for (int32_t t = 0; t < topic_count; t++) {
-        count += (size_t)asked[t].partitions.count;
+    topic_result *topics;
+    for (int32_t t = 0; t < asked->topics.count; t++) {
+        count += (size_t)asked->topics.items[t].partitions.count;
     }
-    addition->wish.act = ESK_TRANSACTION_ENLIST;
-    addition->wish.producer = (struct esk_incarnation){request->v3_and_below_producer_id,
-                                                       request->v3_and_below_producer_epoch};
+    addition->count = 0;
+    addition->wish = (struct esk_transaction_wish){
+        .act = asked->verify_only ? ESK_TRANSACTION_VERIFY : ESK_TRANSACTION_ENLIST,
+        .producer = {asked->producer_id, asked->producer_epoch},
+    };
     ESK_KAFKA_NEW(call, addition->wish.groups, count);
     ESK_KAFKA_NEW(call, addition->results, count);
-    topic_result *topics;
-    addition->response.results_by_topic_v3_and_below.items =
-        ESK_KAFKA_NEW(call, topics, topic_count);
-    addition->response.results_by_topic_v3_and_below.count = topic_count;
-    for (int32_t t = 0; t < topic_count; t++) {
-        topics[t] = add_topic(call, &asked[t]);
+    ESK_KAFKA_NEW(call, topics, asked->topics.count);
+    for (int32_t t = 0; t < asked->topics.count; t++) {
+        topics[t] = add_topic(call, &asked->topics.items[t]);
     }
-    if (addition->wish.group_count < count) {
-        answer_addition(call, NULL, ESK_KAFKA_ERR_OPERATION_NOT_ATTEMPTED);
+    return (transaction_result){asked->transactional_id, {topics, asked->topics.count}, NULL};
+}
+
+static void add_on(struct esk_kafka_call *call, const struct esk_transaction_request *result,
+                   int16_t code) {
+    struct addition *addition = call->state;
+    struct esk_kafka_add_partitions_to_txn_response response = {0};
+    (void)result;
+    fill_results(call, code);
+    while (addition->begun < addition->asked_count) {
+        const asked_transaction *asked = &addition->asked[addition->begun];
+        addition->answers[addition->begun++] = begin_addition(call, asked);
+        if (addition->wish.group_count == addition->count && addition->begun <= TRANSACTIONS_MAX) {
+            esk_kafka_transact(call, asked->transactional_id, addition->wish, add_on);
+            return;
+        }
+        fill_results(call, ESK_KAFKA_ERR_OPERATION_NOT_ATTEMPTED);
+    }
+    if (call->version < MANY_TRANSACTIONS_VERSION) {
+        response.results_by_topic_v3_and_below.items = addition->answers->topic_results.items;
+        response.results_by_topic_v3_and_below.count = addition->answers->topic_results.count;
     } else {
-        esk_kafka_transact(call, request->v3_and_below_transactional_id, addition->wish,
-                           answer_addition);
+        response.results_by_transaction.items = addition->answers;
+        response.results_by_transaction.count = addition->asked_count;
     }
+    esk_kafka_answer(call, &response);
+}
+
+void esk_kafka_add_partitions_to_txn(struct esk_kafka_call *call) {
+    const struct esk_kafka_add_partitions_to_txn_request *request = call->request;
+    struct addition *addition = call->state = esk_kafka_alloc(call, 1, sizeof(*addition));
+    addition->asked = request->transactions.items;
+    addition->asked_count = request->transactions.count;
+    if (call->version < MANY_TRANSACTIONS_VERSION) {
+        asked_transaction *one = esk_kafka_alloc(call, 1, sizeof(*one));
+        *one = (asked_transaction){
+            .transactional_id = request->v3_and_below_transactional_id,
+            .producer_id = request->v3_and_below_producer_id,
+            .producer_epoch = request->v3_and_below_producer_epoch,
+            .topics = {request->v3_and_below_topics.items, request->v3_and_below_topics.count},
+        };
+        addition->asked = one;
+        addition->asked_count = 1;
+    }
+    ESK_KAFKA_NEW(call, addition->answers, addition->asked_count);
+    add_on(call, NULL, ESK_KAFKA_ERR_NONE);
 }
 
 /* --- AddOffsetsToTxn --- */

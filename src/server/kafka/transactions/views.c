@@ -3,7 +3,10 @@
  * write. A list is of this node's coordinators, since tools ask every node. */
 #include "server/kafka/transactions/handlers.h"
 
+#include "groups/served/pattern.h"
 #include "server/kafka/transactions/asking.h"
+
+#include <stdlib.h>
 
 #define DESCRIBED_BYTES_MAX (32u << 20) /* ids that come later are to be asked for again */
 
@@ -21,12 +24,13 @@ struct viewing {
     struct esk_kafka_call *call;
     described_id *described;
     int32_t count;
+    int16_t code; /* of a list */
 };
 
 static struct viewing *begin_viewing(struct esk_kafka_call *call,
                                      void (*done)(struct esk_transaction_listing *listing,
                                                   enum esk_err err)) {
-    struct viewing *viewing = esk_kafka_alloc(call, 1, sizeof(*viewing));
+    struct viewing *viewing = call->state = esk_kafka_alloc(call, 1, sizeof(*viewing));
     viewing->call = call;
     viewing->listing.arena = &call->arena;
     viewing->listing.done = done;
@@ -124,11 +128,11 @@ static unsigned read_states(struct esk_kafka_call *call,
     return phases;
 }
 
-static void on_listed(struct esk_transaction_listing *listing, enum esk_err err) {
-    struct esk_kafka_call *call = ((struct viewing *)listing)->call;
+static void answer_list(struct esk_kafka_call *call) {
+    const struct viewing *viewing = call->state;
+    const struct esk_transaction_listing *listing = &viewing->listing;
     const struct esk_kafka_list_transactions_request *request = call->request;
-    struct esk_kafka_list_transactions_response response = {
-        .error_code = esk_kafka_transaction_code(call, err, NULL)};
+    struct esk_kafka_list_transactions_response response = {.error_code = viewing->code};
     struct esk_kafka_list_transactions_response_transaction_state *row;
     struct esk_u64_map producers = {0};
     unsigned phases = read_states(call, &response);
@@ -136,7 +140,7 @@ static void on_listed(struct esk_transaction_listing *listing, enum esk_err err)
         esk_u64_map_put(&producers, (uint64_t)request->producer_id_filters.items[i], call);
     }
     response.transaction_states.items = ESK_KAFKA_NEW(call, row, listing->count);
-    for (size_t i = 0; err == ESK_OK && i < listing->count; i++) {
+    for (size_t i = 0; viewing->code == ESK_KAFKA_ERR_NONE && i < listing->count; i++) {
         const struct esk_transaction_view *view = &listing->views[i];
         if (esk_caller_owns(call->caller, view->state.owner) && (phases >> view->state.phase & 1) &&
             (int64_t)view->age_ms > request->duration_filter &&
@@ -151,6 +155,37 @@ static void on_listed(struct esk_transaction_listing *listing, enum esk_err err)
     }
     esk_u64_map_fini(&producers);
     esk_kafka_answer(call, &response);
+}
+
+/* On the helper. */
+static void keep_matching_ids(struct esk_kafka_call *call) {
+    const struct esk_kafka_list_transactions_request *request = call->request;
+    struct viewing *viewing = call->state;
+    struct esk_transaction_listing *listing = &viewing->listing;
+    struct esk_pattern *pattern;
+    struct esk_error error;
+    size_t kept = 0;
+    if (esk_pattern_compile(request->transactional_id_pattern, &pattern, &error) != ESK_OK) {
+        viewing->code = ESK_KAFKA_ERR_INVALID_REGULAR_EXPRESSION;
+        return;
+    }
+    for (size_t i = 0; i < listing->count; i++) {
+        listing->views[kept] = listing->views[i];
+        kept += esk_pattern_matches(pattern, listing->views[i].id);
+    }
+    listing->count = kept;
+    free(pattern);
+}
+
+static void on_listed(struct esk_transaction_listing *listing, enum esk_err err) {
+    struct viewing *viewing = (struct viewing *)listing;
+    const struct esk_kafka_list_transactions_request *request = viewing->call->request;
+    viewing->code = esk_kafka_transaction_code(viewing->call, err, NULL);
+    if (request->transactional_id_pattern.size > 0) {
+        esk_kafka_defer(viewing->call, keep_matching_ids, answer_list);
+    } else {
+        answer_list(viewing->call);
+    }
 }
 
 void esk_kafka_list_transactions(struct esk_kafka_call *call) {
