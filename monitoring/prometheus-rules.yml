@@ -30,6 +30,13 @@ groups:
       severity: warning
     annotations:
       summary: "At this rate the disk is full within four hours."
+  - alert: EskerUploadsStand
+    expr: "esker_tier_claimed == 0 or (esker_tier_lag_bytes > 0 and rate(esker_tier_uploads_total[10m]) == 0)"
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Nothing goes to cold storage, so the disk fills. Look at esk tier status."
   - alert: EskerJournalSlow
     expr: "histogram_quantile(0.99, rate(esker_journal_flush_duration_seconds_bucket[5m])) > 0.25"
     for: 10m
@@ -44,6 +51,13 @@ groups:
       severity: warning
     annotations:
       summary: "Requests at the {{ $labels.door }} door are refused with 503. Look at --memory."
+  - alert: EskerTransactionHangs
+    expr: "esker_transaction_oldest_open_seconds > 300"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Readers have waited behind a transaction for five minutes. See esk txn list."
   - alert: EskerGroupStuck
     expr: "esker_group_lag_records > 0 and changes(esker_group_committed_offset[10m]) == 0"
     for: 15m

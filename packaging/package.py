@@ -72,7 +72,10 @@ class Installation:
         self.tree = tree
         self.version = run(tree / "bin/esker", "--version").split()[1]
         self.architecture = run("dpkg", "--print-architecture")
-        loaded = run("ldd", *(tree / name for name in PROGRAMS))
+        # The broker loads libcurl itself, for a bucket.
+        known = run("/sbin/ldconfig", "-p")
+        curl = re.findall(r"=> (\S+/libcurl(?:-gnutls)?\.so\.4)\s", known)
+        loaded = run("ldd", *(tree / name for name in PROGRAMS), min(curl)) + f" {min(curl)} (0x"
         # Each shared library that the programs load, and the package that it is from.
         self.libraries = {
             path: run("dpkg", "--search", f"*/{path.resolve().parent.name}/{path.resolve().name}")

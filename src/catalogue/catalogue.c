@@ -14,6 +14,7 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     esk_group_settings_fini(&catalogue->group_settings);
     esk_producers_fini(&catalogue->producers);
     esk_keys_fini(&catalogue->keys);
+    esk_archive_fini(&catalogue->archive);
     esk_schemas_fini(&catalogue->schemas);
 }
 
@@ -77,6 +78,10 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_PRODUCERS_USED:
     case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
         return esk_producers_apply(&catalogue->producers, change, error);
+    case ESK_CATALOGUE_TIER_STATE:
+    case ESK_CATALOGUE_TIER_CLAIMS:
+    case ESK_CATALOGUE_TIER_TOPIC:
+        return esk_archive_apply(&catalogue->archive, change, error);
     case ESK_CATALOGUE_KEY_CREATED:
         return esk_keys_apply_created(&catalogue->keys, &change->key_created, error);
     case ESK_CATALOGUE_KEY_EDITED:
@@ -174,6 +179,7 @@ static void machine_snapshot(struct esk_machine *machine,
     esk_group_settings_snapshot(&catalogue->group_settings, emit, context);
     esk_producers_snapshot(&catalogue->producers, emit, context);
     esk_keys_snapshot(&catalogue->keys, emit, context);
+    esk_archive_snapshot(&catalogue->archive, emit, context);
     esk_schemas_snapshot(&catalogue->schemas, emit, context);
 }
 

@@ -91,21 +91,6 @@ int esk_admin_reset_offsets(struct esk_session *session) {
     return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
 }
 
-int esk_admin_tiered(struct esk_session *session) {
-    static const struct esk_column columns[] = {
-        {">START", "start_offset", false}, {">END", "end_offset", false},
-        {">BYTES", "size_bytes", false},   {"OBJECT", "object", false},
-        {"UPLOADED", "uploaded_ms", true}, {0},
-    };
-    const char *const *arguments = session->arguments->arguments;
-    char *before = esk_path("/admin/tiered/", arguments[0], "/");
-    char *path = esk_path(before, arguments[1], "");
-    int code = esk_listing_get(session, path, "segments", columns);
-    free(path);
-    free(before);
-    return code;
-}
-
 /* --- the catalogue --- */
 
 /* The last answer without its line feed. */

@@ -15,6 +15,8 @@ static enum esk_err write_quantity(struct esk_json_writer *writer,
     if (setting->may_be_unlimited && (strcmp(text, "unlimited") == 0 || strcmp(text, "null") == 0 ||
                                       strcmp(text, "automatic") == 0 || strcmp(text, "-1") == 0)) {
         esk_json_write_null(writer);
+    } else if (setting->min == -2 && strcmp(text, "-2") == 0) {
+        esk_json_write_int64(writer, setting->min);
     } else if (esk_number_read(text, is_size ? ESK_TOOL_SIZE : ESK_TOOL_DURATION, &number) ||
                esk_number_read(text, ESK_TOOL_INTEGER, &number)) {
         esk_json_write_uint64(writer, number);

@@ -20,6 +20,8 @@
 #include "server/http/http.h"
 #include "server/kafka/apis.h"
 #include "server/peers/peers.h"
+#include "store/store.h"
+#include "tier/tier.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,7 +45,8 @@ struct startup {
     struct esk_certificates *certificates; /* NULL: no TLS */
     struct esk_counter certificate_expiry_ns;
     struct esk_backups *backups;
-    struct esk_network *network; /* NULL: it is no node, and has none of these addresses */
+    struct esk_tier_options tier; /* its store is NULL without --tier */
+    struct esk_network *network;  /* NULL: it is no node, and has none of these addresses */
     char *node_address, *http_address, *binary_address, *kafka_address;
     struct esk_broker *broker;
     struct esk_http *http;
@@ -162,6 +165,33 @@ static enum esk_err restore(const struct startup *startup, struct esk_error *err
     return ESK_OK;
 }
 
+static enum esk_err open_store(struct startup *startup, struct esk_error *error) {
+    const struct esk_option_value *values = startup->options->values;
+    const struct esk_store_options options = {
+        .platform = startup->platform,
+        .location = values[ESK_OPTION_TIER].text,
+        .endpoint = values[ESK_OPTION_TIER_ENDPOINT].text,
+        .region = values[ESK_OPTION_TIER_REGION].text,
+        .keys_path = values[ESK_OPTION_TIER_KEYS].text,
+        .timeout_ms = number(startup, ESK_OPTION_TIER_TIMEOUT),
+    };
+    if (options.location == NULL) {
+        return options.endpoint || options.region || options.keys_path
+                   ? esk_fail(error, ESK_ERR_INVALID,
+                              "--tier-endpoint, --tier-region and --tier-keys need --tier")
+                   : ESK_OK;
+    }
+    startup->tier = ESK_TIER_DEFAULTS;
+    startup->tier.timeout_ms = options.timeout_ms;
+    startup->tier.interval_ms = number(startup, ESK_OPTION_TIER_INTERVAL);
+    startup->tier.delete_delay_ms = number(startup, ESK_OPTION_TIER_DELETE_DELAY);
+    enum esk_err err = esk_store_open(&options, &startup->tier.store, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "--tier");
+    }
+    return err;
+}
+
 static bool asks_for_keys(const struct startup *startup) {
     return strcmp(startup->options->values[ESK_OPTION_AUTH].text, "required") == 0;
 }
@@ -212,6 +242,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.rack = startup->options->values[ESK_OPTION_RACK].text;
     options.has_doors = true;
     options.founds_new_cluster = is_offline(startup);
+    options.tier = startup->tier.store != NULL ? &startup->tier : NULL;
     options.probe = &esk_runtime_probe;
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);
@@ -429,8 +460,8 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     } else if (err == ESK_OK) {
         err = open_network(startup, error);
     }
-    if (err == ESK_OK && backup_to_restore(startup)) {
-        err = restore(startup, error);
+    if (err == ESK_OK) { /* a backup that is only unpacked must not claim the store */
+        err = backup_to_restore(startup) ? restore(startup, error) : open_store(startup, error);
     }
     if (err == ESK_OK) {
         err = start_broker(startup, error);
@@ -480,6 +511,9 @@ static void on_day(void *context) {
 /* Undoes what was made of the start. */
 static void end(struct startup *startup) {
     struct esk_error error = {0};
+    if (startup->tier.store) { /* requests that wait for it end */
+        atomic_store(&startup->tier.store->is_closing, true);
+    }
     if (startup->server) {
         esk_broker_hand_over(startup->broker);
         esk_server_stop(startup->server);
@@ -499,6 +533,9 @@ static void end(struct startup *startup) {
     if (startup->broker && esk_broker_stop(startup->broker, &error) != ESK_OK) {
         esk_stop_fail(&error);
         end_at_once();
+    }
+    if (startup->tier.store) {
+        startup->tier.store->destroy(startup->tier.store);
     }
     esk_backups_destroy(startup->backups);
     esk_peers_destroy(startup->network);

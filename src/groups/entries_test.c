@@ -148,6 +148,9 @@ static void check(const char *name) {
 static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state) {
     (void)state;
     check_in(GOLDEN_2, "catalogue.topic_created");
+    check_in("tests/golden/cold/catalogue-v1.txt", "catalogue.tier_state");
+    check_in("tests/golden/cold/catalogue-v1.txt", "catalogue.tier_claims");
+    check_in("tests/golden/cold/catalogue-v1.txt", "catalogue.tier_topic");
     check_in(GOLDEN_2, "catalogue.topic_configured");
     check("catalogue.topic_defined");
     check("catalogue.topic_settings");

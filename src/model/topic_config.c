@@ -17,6 +17,9 @@ enum esk_err esk_setting_values_read(struct esk_slice stored, struct esk_setting
         if (stored.data == NULL || !esk_setting_split(&line, '=', &name) || line.data == NULL) {
             return esk_fail(error, ESK_ERR_CORRUPT, "a topic's settings are not lines name=value");
         }
+        if (esk_slice_equal(name, esk_slice_text("remote_storage_enable"))) {
+            name = esk_slice_text("tiered"); /* as it was stored while it had no effect */
+        }
         if (!esk_setting_find(name, &id)) {
             return esk_fail(error, ESK_ERR_VERSION, "a topic has the unknown setting %.*s",
                             (int)name.size, (const char *)name.data);
@@ -120,8 +123,10 @@ static enum esk_err check_together(const struct esk_setting_values *old,
         values->of[ESK_SETTING_MAX_COMPACTION_LAG_MS].number) {
         return esk_fail(error, ESK_ERR_INVALID, "the minimum compaction lag is above the maximum");
     }
-    if (values->of[ESK_SETTING_REMOTE_STORAGE_ENABLE].number) {
-        return esk_fail(error, ESK_ERR_INVALID, "this broker has no remote storage to enable");
+    if (values->of[ESK_SETTING_TIERED].number &&
+        (values->of[ESK_SETTING_CLEANUP_POLICY].number & ESK_CLEANUP_COMPACT)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "a topic that compacts stays local: it cannot be tiered");
     }
     return ESK_OK;
 }

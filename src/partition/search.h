@@ -12,6 +12,7 @@ enum esk_search_kind {
     /* Where leader epoch `value` ends: the first offset kept of a later one. So -1 finds the first
        batch's epoch. */
     ESK_SEARCH_EPOCH_END,
+    ESK_SEARCH_LOCAL_START, /* the first offset in this replica's files, with its epoch */
 };
 
 /* The caller's, until done. */

@@ -30,8 +30,9 @@ def scrape(client, **more):
     return found
 
 
-def test_every_metric_is_there(make_broker):
-    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
+def test_every_metric_is_there(make_broker, data_root):
+    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0",
+                         "--tier", f"file://{data_root}/store")
     secret = (broker.data_dir / "bootstrap.key").read_text().strip()
     headers = {"X-Es-Key": secret}
     client = broker.client()

@@ -34,9 +34,9 @@ target_link_libraries(sim_platform PUBLIC sim_base)
 
 sim_library(sim_journal "journal;consensus" "sim_base;esk_raft")
 sim_library(sim_schema "wire/json;schema" "sim_base;simdjson")
-set(partition producers log cleaning search recovery replication shard)
+set(partition producers log cleaning cold search recovery replication shard)
 list(TRANSFORM partition PREPEND partition/)
-sim_library(sim_partition "storage;${partition}" sim_journal)
+sim_library(sim_partition "storage;tier;${partition}" sim_journal)
 sim_library(sim_broker "cluster;security;catalogue;transactions;groups;broker"
     "sim_partition;sim_schema;gnutls")
 add_executable(esk_sim sim_main.c run.c journal_damage.c journal_model.c journal_scenario.c
@@ -86,3 +86,7 @@ set_tests_properties(sim.group_seeds PROPERTIES TIMEOUT 1800 LABELS sim)
 # It tests the simulation, not the broker, and takes minutes.
 set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
 set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first
+
+target_sources(esk_sim PRIVATE cold_client.c cold_scenario.c cold_store.c)
+add_test(NAME sim.cold_seeds COMMAND esk_sim --scenario cold --seeds 100)
+set_tests_properties(sim.cold_seeds PROPERTIES TIMEOUT 1800 LABELS sim)

@@ -5,6 +5,7 @@
 #include "broker/consume/gather_private.h"
 
 #include "model/record_batch.h"
+#include "partition/cold.h"
 #include "partition/transactions.h"
 #include "storage/loan.h"
 
@@ -225,7 +226,10 @@ static void look_at(struct esk_gather_item *item) {
     if (item->err == ESK_OK && item->offset < end_of(item) &&
         (room_of(item) > ESK_BATCH_HEADER_BYTES || leg->bytes == 0) &&
         !take_span(item, partition)) {
-        start_read(item, partition);
+        item->watch.changed = on_changed;
+        if (!esk_partition_watch_cold(partition, item->offset, &item->watch)) {
+            start_read(item, partition);
+        }
         return;
     }
     watch_or_end(item, partition);

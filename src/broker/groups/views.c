@@ -210,7 +210,8 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
     view->offsets = esk_arena_alloc_array(viewing->arena, commits->count, sizeof(*view->offsets));
     for (uint32_t t = 0; t < view->topic_count; t++) {
         uint64_t id =
-            eski_serving_topic(viewing->shard, esk_slice_text(view->topics[t]))->first_group;
+            esk_catalogue_find(&viewing->shard->catalogue, esk_slice_text(view->topics[t]))
+                ->first_group;
         for (size_t i = esk_commits_position(commits, id, 0);
              i < commits->count && commits->items[i].topic == id; i++) {
             const struct esk_committed *commit = &commits->items[i];

@@ -6,6 +6,7 @@
 #include "broker/offsets/queries.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/producers.h"
+#include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
 #include "broker/topics/leaders.h"
 #include "broker/topics/survey.h"
@@ -13,13 +14,11 @@
 
 void eski_asks_register(struct esk_broker *broker) {
     static const struct esk_ask_kind *const kinds[] = {
-        &esk_produce_ask,   &esk_consume_ask,
-        &esk_offsets_ask,   &esk_figures_ask,
-        &eski_commit_ask,   &eski_group_ask,
-        &eski_groups_ask,   &eski_member_ask,
-        &esk_reset_ask,     &esk_cleaning_ask,
-        &esk_producers_ask, &esk_election_ask,
-        &esk_quorum_ask,    NULL,
+        &esk_produce_ask,  &esk_consume_ask,   &esk_offsets_ask,
+        &esk_figures_ask,  &eski_commit_ask,   &eski_group_ask,
+        &eski_groups_ask,  &eski_member_ask,   &esk_reset_ask,
+        &esk_cleaning_ask, &esk_producers_ask, &esk_election_ask,
+        &esk_quorum_ask,   &esk_tier_ask,      NULL,
     };
     for (size_t i = 0; kinds[i] != NULL; i++) {
         esk_ask_register(broker, kinds[i]);

@@ -20,6 +20,7 @@
 #include "broker/transactions/clerk_private.h"
 
 #include "base/assert.h"
+#include "broker/tier/tier.h"
 #include "platform/descriptors.h"
 #include "storage/pool.h"
 
@@ -61,6 +62,7 @@ static void serve_run(struct esk_mail *mail) {
         eski_history_start(shard);
     }
     eski_cleaning_start(shard);
+    esk_broker_tier_start(shard);
     eski_membership_serve(shard);
     esk_tenures_start(shard);
     if (!esk_broker_is_alone(shard)) {
@@ -102,6 +104,7 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     atomic_store(&broker->waiting, broker->shard_count);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_metrics_start(&broker->shards[i]);
+        esk_broker_tier_prepare(&broker->shards[i]);
         esk_shard_start(broker->shards[i].log, eski_shard_told, &broker->shards[i]);
     }
     if (!wait_for_shards(broker) || !eski_run_in_shards(broker, serve_run) ||
@@ -130,6 +133,7 @@ static bool relieve(void *context) {
 
 static void destroy(struct esk_broker *broker) {
     struct esk_platform *platform = broker->options.platform;
+    esk_broker_tier_destroy(broker);
     eski_shards_destroy(broker);
     esk_cluster_destroy(broker->cluster);
     eski_presence_destroy(broker->presence);
@@ -243,6 +247,7 @@ static void drain_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     shard->stopping = true;
     eski_cleaning_stop(shard);
+    esk_broker_tier_stop(shard);
     eski_history_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_membership_stop(shard);

@@ -5,6 +5,7 @@
 
 #include "broker/shards/ask.h"
 #include "broker/shards/visits_private.h"
+#include "partition/cold.h"
 #include "partition/search.h"
 #include "partition/sequences.h"
 
@@ -85,6 +86,7 @@ static void begin_slow_query(struct slow_query begun, struct esk_partition *part
         [ESK_OFFSET_TIME] = ESK_SEARCH_TIME,
         [ESK_OFFSET_LARGEST_TIME] = ESK_SEARCH_LARGEST_TIME,
         [ESK_OFFSET_EPOCH_END] = ESK_SEARCH_EPOCH_END,
+        [ESK_OFFSET_LOCAL_START] = ESK_SEARCH_LOCAL_START,
     };
     struct slow_query *slow = esk_alloc(sizeof(*slow));
     struct esk_offset_query *query = begun.query;
@@ -110,10 +112,17 @@ static void note_bounds(struct esk_offset_query *query, const struct esk_partiti
     query->is_found = true;
     query->offset = query->kind == ESK_OFFSET_START ? figures.start_offset : figures.high_watermark;
     query->leader_epoch = esk_partition_leader_epoch(partition);
+    if (query->kind == ESK_OFFSET_COLD_LAST || query->kind == ESK_OFFSET_COLD_END) {
+        struct esk_cold_figures cold = esk_partition_cold_figures(partition);
+        query->is_found = cold.object_count > 0;
+        query->offset = cold.cold_offset - (query->kind == ESK_OFFSET_COLD_LAST);
+        query->leader_epoch = query->kind == ESK_OFFSET_COLD_LAST ? cold.cold_epoch : -1;
+    }
 }
 
 static bool is_slow(enum esk_offset_kind kind) {
-    return kind != ESK_OFFSET_START && kind != ESK_OFFSET_END && kind != ESK_OFFSET_PRODUCERS;
+    return kind != ESK_OFFSET_START && kind != ESK_OFFSET_END && kind != ESK_OFFSET_PRODUCERS &&
+           kind < ESK_OFFSET_COLD_LAST;
 }
 
 static void begin_query(struct round *round, struct esk_broker_shard *shard,

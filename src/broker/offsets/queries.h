@@ -18,7 +18,10 @@ enum esk_offset_kind {
     /* Deletes the records before offset `value`, all for -1, durably; gives the new start.
        ESK_ERR_OUT_OF_RANGE; ESK_ERR_POLICY: the topic only compacts. */
     ESK_OFFSET_TRIM,
-    ESK_OFFSET_PRODUCERS, /* as END, with how far Kafka's producers have come */
+    ESK_OFFSET_PRODUCERS,   /* as END, with how far Kafka's producers have come */
+    ESK_OFFSET_LOCAL_START, /* the first record on the leader's disk */
+    ESK_OFFSET_COLD_LAST,   /* the last one in cold storage, */
+    ESK_OFFSET_COLD_END,    /* and the one behind it; neither is found while none is there */
 };
 
 struct esk_offset_query {

@@ -89,6 +89,9 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (esk_schemas_settings(schemas, subject).mode != ESK_SCHEMA_MODE_READWRITE) {
         return eski_schema_read_only(operation, error);
     }
+    if (esk_archive_check_settled(&catalogue->archive, error) != ESK_OK) {
+        return error->code;
+    }
     work->is_stale = is_stale(work, schemas, subject);
     enum esk_err err = check_links(schemas, operation->links, error);
     if (work->is_stale || err != ESK_OK) {

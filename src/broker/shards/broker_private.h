@@ -76,6 +76,7 @@ struct esk_broker {
     struct esk_file *lock;
     struct esk_storage storage;
     struct esk_executor *helpers;
+    struct eski_archivist *archivist;  /* of cold storage, or NULL */
     struct esk_usage_registry *usages; /* of keys */
     struct esk_broker_shard *shards;
     uint32_t shard_count;
@@ -129,7 +130,8 @@ void eski_memory_start(struct esk_broker_shard *shard);
 static inline struct esk_topic *eski_serving_topic(const struct esk_broker_shard *shard,
                                                    struct esk_slice name) {
     struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
-    return topic != NULL && topic->serving ? topic : NULL;
+    bool is_hidden = shard->catalogue.archive.phase == ESK_ARCHIVE_RESTORING;
+    return topic != NULL && topic->serving && !is_hidden ? topic : NULL;
 }
 
 enum esk_err eski_unknown_topic(struct esk_slice name, struct esk_error *error);

@@ -15,6 +15,7 @@ struct esk_broker_options {
     struct esk_loop **loops;       /* one per shard; running or about to */
     uint32_t shard_count;
     const char *data_folder;
+    const struct esk_tier_options *tier; /* tier/tier.h; NULL: no cold storage */
     unsigned helper_threads;
     const struct esk_log *log;
 

@@ -45,7 +45,7 @@ static enum esk_err check_partition_count(uint32_t count, struct esk_error *erro
 static enum esk_err check_replicas(const struct topic_job *job, struct esk_error *error) {
     uint32_t nodes = esk_nodes_counting(&job->zero->catalogue.nodes);
     int64_t replicas = job->operation.resolved.replicas;
-    return replicas <= nodes
+    return replicas <= nodes || job->operation.is_restored
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID, "replicas is %d, but there %s only %u node%s",
                           (int)replicas, nodes == 1 ? "is" : "are", nodes, nodes == 1 ? "" : "s");
@@ -140,6 +140,25 @@ static bool is_meant(const struct esk_topic *topic, const struct esk_uuid *uuid)
            (esk_uuid_is_none(uuid->bytes) || memcmp(uuid, &topic->uuid, sizeof(*uuid)) == 0);
 }
 
+/* Compaction would drop tombstones whose older records are in the store. */
+static enum esk_err check_cold_storage(const struct topic_job *job,
+                                       const struct esk_archive *archive,
+                                       const struct esk_topic *topic, struct esk_error *error) {
+    const struct esk_topic_config *wanted = &job->operation.resolved;
+    bool configures = job->decide == decide_creation || job->decide == decide_configuration;
+    if (configures && wanted->tiered && job->zero->broker->archivist == NULL &&
+        (topic == NULL || !topic->config.tiered)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "tiered needs cold storage, and this broker runs without --tier");
+    }
+    if (configures && (wanted->cleanup_policy & ESK_CLEANUP_COMPACT) && topic != NULL &&
+        esk_archive_find(archive, topic->uuid) != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "a topic with records in cold storage cannot compact; see esk tier forget");
+    }
+    return job->operation.is_restored ? ESK_OK : esk_archive_check_settled(archive, error);
+}
+
 static enum esk_err decide_job(struct esk_change *change, const struct esk_catalogue *catalogue,
                                struct esk_catalogue_change *entry, struct esk_error *error) {
     struct topic_job *job = ESK_CONTAINER(change, struct topic_job, change);
@@ -156,6 +175,7 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
     job->settings.size = 0;
     job->made.count = 0;
     enum esk_err err = job->decide(job, topic, entry, error);
+    err = err == ESK_OK ? check_cold_storage(job, &catalogue->archive, topic, error) : err;
     if (operation->is_dry_run) {
         entry->kind = 0;
         job->made.count = 0;
@@ -227,7 +247,7 @@ static void submit_job(struct esk_broker_shard *shard, struct esk_topic_operatio
 
 void esk_broker_topic_create(struct esk_broker_shard *shard,
                              struct esk_topic_operation *operation) {
-    operation->uuid = eski_uuid_draw(shard);
+    operation->uuid = operation->is_restored ? operation->uuid : eski_uuid_draw(shard);
     submit_job(shard, operation, decide_creation);
 }
 

@@ -42,6 +42,7 @@ struct esk_topic_operation {
     uint32_t partition_count;                     /* create, grow: how many it is to have */
     const struct esk_topic_config_change *config; /* create, configure: the fields given */
     bool is_dry_run;                              /* is checked, and changes nothing */
+    bool is_restored;                /* create: from cold storage, with the uuid that is given */
     struct esk_uuid uuid;            /* out; if given, the topic of that name must have it */
     bool is_pending;                 /* out: it is done, but some new partition has no leader yet */
     uint32_t partition_count_before; /* out */

@@ -30,6 +30,8 @@ void eski_retention_settled(struct esk_partition *partition);
 bool eski_compaction_defers(struct esk_shard *shard, struct esk_partition_removal *removal);
 /* Segments wholly below the last durable checkpoint, which cleaning may touch: how many. */
 size_t eski_settled_segments(const struct esk_partition *partition);
+bool eski_segment_is_settled(const struct esk_partition *partition,
+                             const struct eski_segment *segment);
 /* Whether the open segment is to be sealed for its age. */
 bool eski_open_segment_is_due(const struct esk_partition *partition);
 

@@ -11,6 +11,7 @@
 #include "partition/cleaning/pass_private.h"
 
 #include "base/mutation.h"
+#include "partition/cleaning/cold_private.h"
 
 #include <stdlib.h>
 
@@ -106,7 +107,8 @@ static void remove_files(struct esk_mail *mail) {
     esk_post(&removal->shard->loop->executor, mail);
 }
 
-static bool is_settled(const struct esk_partition *partition, const struct eski_segment *segment) {
+bool eski_segment_is_settled(const struct esk_partition *partition,
+                             const struct eski_segment *segment) {
     return segment->stored && (segment->end_offset <= partition->checkpoint.segment_offset ||
                                ESK_MUTATED(CLEANING_ABOVE_CHECKPOINT));
 }
@@ -114,19 +116,20 @@ static bool is_settled(const struct esk_partition *partition, const struct eski_
 size_t eski_settled_segments(const struct esk_partition *partition) {
     size_t count = 0;
     while (count + 1 < partition->segment_count &&
-           is_settled(partition, partition->segments[count])) {
+           eski_segment_is_settled(partition, partition->segments[count])) {
         count++;
     }
     return count;
 }
 
-/* Settled segments wholly below the log start, up to the first that compaction works on. */
+/* Settled segments that expired or were left to cold storage, up to the first that compaction works
+ * on. */
 static size_t droppable(const struct esk_partition *partition) {
     size_t count = 0;
     while (count + 1 < partition->segment_count) {
         const struct eski_segment *segment = partition->segments[count];
-        if (!is_settled(partition, segment) || segment->end_offset > partition->log_start ||
-            segment->compacting) {
+        if (!eski_segment_is_settled(partition, segment) ||
+            segment->end_offset > eski_files_start(partition) || segment->compacting) {
             break;
         }
         count++;
@@ -154,7 +157,9 @@ void eski_log_start_applied(struct esk_partition *partition) {
         removal->files[i] = (struct dropped){segment->base_offset, segment->revision};
         bytes += segment->bytes;
         esk_counter_add(&shard->metrics.cleanup_records,
-                        segment->end_offset - segment->base_offset);
+                        segment->end_offset <= partition->log_start
+                            ? segment->end_offset - segment->base_offset
+                            : 0);
     }
     eski_segments_drop(partition, count);
     esk_counter_add(&shard->metrics.cleanup_bytes, bytes);
@@ -186,6 +191,9 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
     const struct esk_topic_config *settings = &partition->settings;
     uint64_t start = partition->log_start;
     uint64_t bytes = 0;
+    if (!eski_cold_expire(partition, &start)) {
+        return start;
+    }
     for (size_t i = 0; i < partition->segment_count; i++) {
         bytes += partition->segments[i]->bytes;
     }
@@ -193,15 +201,15 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
         const struct eski_segment *segment = partition->segments[i];
         bool old = is_old(partition, segment, now_ms);
         bool large = settings->retention_bytes >= 0 && bytes > (uint64_t)settings->retention_bytes;
-        if (!old && !large && segment->end_offset > partition->log_start) {
+        if (!old && !large && segment->end_offset > start) {
             break;
         }
-        if (!is_settled(partition, segment)) {
+        if (!eski_segment_is_settled(partition, segment)) {
             *unsettled = true;
             break;
         }
         bytes -= segment->bytes;
-        start = segment->end_offset;
+        start = segment->end_offset > start ? segment->end_offset : start;
     }
     return start;
 }
@@ -243,7 +251,10 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
                        is_old(partition, segment, now_ms);
     bool is_overdue = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0 &&
                       open_ms > settings->max_compaction_lag_ms;
-    return is_overdue || open_ms > (is_set || has_expired ? settings->segment_ms : OPEN_MS_MAX);
+    const struct esk_tier *tier = partition->shard->reads.tier;
+    bool uploads = tier != NULL && settings->tiered && !ESK_MUTATED(COLD_NEVER_SEALED);
+    int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms : OPEN_MS_MAX;
+    return is_overdue || open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
 }
 
 static void look_at(struct eski_retention *retention, struct esk_partition *partition) {
@@ -264,6 +275,12 @@ static void look_at(struct eski_retention *retention, struct esk_partition *part
     if (start > partition->log_start) {
         eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(start),
                              begin_entry(retention, partition, ESK_ENTRY_LOG_START));
+    }
+    struct esk_ledger_entry released = {.verb = ESK_LEDGER_RELEASED,
+                                        .offset = eski_cold_wanted_release(partition)};
+    if (released.offset > start && released.offset > eski_files_start(partition)) {
+        esk_partition_submit_cold(partition, &released,
+                                  begin_entry(retention, partition, ESK_ENTRY_COLD));
     }
     if (eski_open_segment_is_due(partition)) {
         eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/log/cold.h"
 
 static void apply_batch(struct esk_partition *partition, struct eski_entry *entry) {
     struct eski_segment *segment = eski_segment_open_one(partition);
@@ -173,6 +174,7 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_NUMBERED:
     case ESK_ENTRY_WINDOWS_END:
     case ESK_ENTRY_EMPTY_STAYS:
+    case ESK_ENTRY_COLD:
         return partition->machine == NULL;
     default:
         return partition->machine != NULL && partition->machine->entry_kind == kind;
@@ -212,6 +214,8 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return apply_numbered(partition, entry, error);
     case ESK_ENTRY_WINDOWS_END:
         return apply_windows_end(partition, entry, error);
+    case ESK_ENTRY_COLD:
+        return eski_cold_apply(partition, &entry->entry, error);
     case ESK_ENTRY_EMPTY_STAYS:
         return apply_empty_stays(partition, entry, error);
     default:

@@ -90,7 +90,8 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     ESK_ASSERT(offset >= partition->log_start);
     ESK_ASSERT(offset < partition->next_offset);
     struct eski_segment *segment = eski_segment_at(partition, offset);
-    if (segment->file == NULL || !segment->index_ready || bytes_max < SPAN_BYTES_MIN) {
+    if (offset < segment->base_offset || segment->file == NULL || !segment->index_ready ||
+        bytes_max < SPAN_BYTES_MIN) {
         return false;
     }
     uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset);

@@ -5,6 +5,7 @@
 
 #include "model/record_batch.h"
 #include "partition/follow.h"
+#include "partition/log/cold.h"
 
 #define STEPS_PER_TURN 16 /* segments that one read looks at in a turn */
 
@@ -77,7 +78,8 @@ static bool step(struct esk_read *read) {
         eski_read_finish(read, ESK_OK);
         return false;
     }
-    return eski_read_segment(read);
+    return eski_is_cold(partition, read->next_offset) ? eski_read_cold(read)
+                                                      : eski_read_segment(read);
 }
 
 /* As far as a turn allows. */

@@ -10,8 +10,10 @@ struct eski_reads {
     struct esk_link later; /* they go on in the next turn */
     struct esk_mail mail;
     bool posted;
-    uint64_t bytes; /* from files by the loop, since the mail ran */
-    size_t away;    /* with other loops */
+    uint64_t bytes;        /* from files by the loop, since the mail ran */
+    size_t away;           /* with other loops */
+    struct esk_tier *tier; /* NULL without cold storage, as the next */
+    struct esk_cold_cache *cold_cache;
 };
 
 void eski_reads_init(struct eski_reads *reads);

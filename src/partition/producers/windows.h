@@ -32,10 +32,11 @@ struct eski_producers {
     struct eski_transactions transactions;
     /* From this offset on writers that know null have written; UINT64_MAX: none has. */
     uint64_t empty_stays_from;
-    struct esk_link *cursor; /* of the snapshot that is being encoded; NULL: none */
-    uint64_t applied_index;  /* of the last sequenced entry applied */
-    uint32_t resignations;   /* of the partition as a leader */
-    bool changed;            /* since the last snapshot */
+    struct esk_ledger *ledger; /* of cold storage (ledger.h), or NULL */
+    struct esk_link *cursor;   /* of the snapshot that is being encoded; NULL: none */
+    uint64_t applied_index;    /* of the last sequenced entry applied */
+    uint32_t resignations;     /* of the partition as a leader */
+    bool changed;              /* since the last snapshot */
 };
 
 /* Sequences that follow each other at offsets that do; up to where the next stretch begins. */

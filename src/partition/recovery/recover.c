@@ -8,6 +8,7 @@
 #include "partition/recovery/recovery.h"
 
 #include "base/mutation.h"
+#include "partition/log/cold.h"
 #include "storage/incoming.h"
 #include "storage/range.h"
 
@@ -221,10 +222,10 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     }
     enum esk_err err = eski_partition_cut(partition, error);
     const struct eski_segment *first = partition->segments[0];
-    if (err == ESK_OK && first->base_offset > partition->log_start) {
-        err =
-            lost(partition, partition->headless ? partition->headless_offset : partition->log_start,
-                 "the file or its index is missing", error);
+    if (err == ESK_OK && first->base_offset > eski_files_start(partition)) {
+        err = lost(partition,
+                   partition->headless ? partition->headless_offset : eski_files_start(partition),
+                   "the file or its index is missing", error);
     }
     if (err == ESK_OK && (partition->headless || partition->voids || partition->strays)) {
         err = drop_strays(partition, error);

@@ -6,6 +6,8 @@
  * Clients ask after a restart, mostly for the epoch before it: that is answered from memory. */
 #include "partition/search/job_private.h"
 
+#include "partition/log/cold.h"
+
 struct epoch_job {
     struct eski_search_job job;
     /* No batch below `low` is of a later epoch; from `high` on search->offset is the first. */
@@ -49,6 +51,32 @@ static void probe_middle(struct eski_search_job *job) {
     eski_search_read(job, range->low + half, 0, narrow_range);
 }
 
+/* The list of cold storage has each object's first and last epoch. So the store is asked only about
+ * one within which the epoch ends, and never for the start of the log, which clients must learn
+ * even while it hangs. */
+static void narrow_by_list(struct eski_search_job *job) {
+    struct epoch_job *range = (struct epoch_job *)job;
+    const struct esk_partition *partition = job->partition;
+    struct esk_search *search = job->search;
+    const struct esk_cold_item *item;
+    int32_t first, last;
+    range->low = partition->log_start;
+    while (range->low < range->high && eski_is_cold(partition, range->low) &&
+           (item = esk_ledger_item_at(eski_ledger_of(partition), range->low)) != NULL) {
+        eski_cold_epochs(partition, item, &first, &last);
+        if (first > search->value) {
+            range->high = search->offset = item->name.base_offset;
+            search->leader_epoch = first == last || search->offset >= range->low ? first : -1;
+        } else if (last > search->value) {
+            range->high = item->end_offset;
+            break;
+        } else {
+            range->low = item->end_offset;
+        }
+    }
+    probe_middle(job);
+}
+
 void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *search) {
     struct epoch_job *range = esk_alloc_zeroed(1, sizeof(*range));
     int32_t current = esk_partition_leader_epoch(partition);
@@ -59,5 +87,24 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
     if (search->value < current - 1) {
         range->high = partition->epoch_start;
     }
-    eski_search_begin(&range->job, partition, search, probe_middle);
+    eski_search_begin(&range->job, partition, search, narrow_by_list);
+}
+
+static void note_first_epoch(struct eski_search_job *job) {
+    struct eski_read_walk walk = {0};
+    if (eski_read_walk_next(&walk, &job->read)) {
+        job->search->leader_epoch = walk.header.leader_epoch;
+    }
+    eski_search_finish(job);
+}
+
+static void read_local_start(struct eski_search_job *job) {
+    job->search->is_found = true;
+    job->search->offset = esk_partition_cold_figures(job->partition).local_offset;
+    eski_search_read(job, job->search->offset, 0, note_first_epoch);
+}
+
+void eski_search_local_start(struct esk_partition *partition, struct esk_search *search) {
+    eski_search_begin(esk_alloc(sizeof(struct eski_search_job)), partition, search,
+                      read_local_start);
 }

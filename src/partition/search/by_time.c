@@ -4,8 +4,12 @@
  * within some kilobytes; batch heads to its batch; only that is inflated.
  *
  * After a start the open segment, and those with index files before version 3, do not know their
- * largest: the first search that meets one has its batch heads read. */
+ * largest: the first search that meets one has its batch heads read.
+ *
+ * In cold storage the read itself passes over pages, objects and blocks that are too early. */
 #include "partition/search/job_private.h"
+
+#include "partition/log/cold.h"
 
 #define READ_BYTES (32u << 10)
 #define INFLATED_BYTES_MAX (64u << 20)
@@ -158,7 +162,8 @@ static const struct eski_segment *skip_earlier_segments(struct time_job *timed) 
     timed->cursor = timed->cursor > partition->log_start ? timed->cursor : partition->log_start;
     while (timed->cursor < timed->end_offset) {
         const struct eski_segment *segment = eski_segment_at(partition, timed->cursor);
-        if (segment->largest_unknown || segment->largest_ms >= timed->wanted_ms) {
+        if (timed->cursor < segment->base_offset || segment->largest_unknown ||
+            segment->largest_ms >= timed->wanted_ms) {
             return segment;
         }
         timed->cursor = segment->end_offset;
@@ -172,6 +177,13 @@ static void want_largest(struct time_job *timed, uint64_t from) {
     timed->wanted_ms = 0;
     timed->cursor = timed->narrowed_end = 0;
     timed->end_offset = partition->next_offset;
+    const struct esk_ledger *ledger = eski_ledger_of(partition);
+    for (size_t i = 0; ledger != NULL && i < ledger->items.count; i++) {
+        const struct esk_cold_item *item = &ledger->items.at[i];
+        if (item->name.base_offset >= from && item->end_offset > partition->log_start) {
+            timed->wanted_ms = esk_cold_later(timed->wanted_ms, item->largest_ms);
+        }
+    }
     for (size_t i = 0; i < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
         if (segment->base_offset >= from && segment->largest_ms > timed->wanted_ms) {
@@ -194,7 +206,8 @@ static void seek_time(struct eski_search_job *job) {
         eski_search_finish(job);
         return;
     }
-    if (timed->cursor >= timed->narrowed_end) {
+    job->since_ms = timed->wanted_ms;
+    if (timed->cursor >= timed->narrowed_end && timed->cursor >= segment->base_offset) {
         if (segment->largest_unknown || !segment->index_ready || segment->index.has_clock_times) {
             ask_cold_index(timed, segment, seek_time);
             return;

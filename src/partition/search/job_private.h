@@ -17,6 +17,7 @@ struct eski_search_job {
     struct esk_partition *partition; /* a reference */
     struct esk_search *search;
     struct esk_read read;
+    int64_t since_ms; /* for its reads */
     eski_search_step *work, *next;
     enum esk_err err; /* with search->error: ends it before the next step */
 };
@@ -44,6 +45,7 @@ bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *rea
 /* --- by_time.c, by_epoch.c --- */
 
 void eski_search_by_time(struct esk_partition *partition, struct esk_search *search);
+void eski_search_local_start(struct esk_partition *partition, struct esk_search *search);
 void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *search);
 
 #endif

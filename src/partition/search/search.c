@@ -10,6 +10,8 @@ void esk_partition_search(struct esk_partition *partition, struct esk_search *se
     search->leader_epoch = esk_partition_leader_epoch(partition);
     if (search->kind == ESK_SEARCH_EPOCH_END) {
         eski_search_by_epoch(partition, search);
+    } else if (search->kind == ESK_SEARCH_LOCAL_START) {
+        eski_search_local_start(partition, search);
     } else {
         eski_search_by_time(partition, search);
     }

@@ -9,6 +9,7 @@
 #include "broker/report/census.h"
 #include "broker/report/history.h"
 #include "broker/report/vitals.h"
+#include "broker/tier/tier.h"
 #include "server/http/fake_broker_testing.h"
 
 static inline void vitals_done(void *context, enum esk_err err) {
@@ -66,6 +67,13 @@ static inline void browse_done(void *context, enum esk_err err) {
 }
 void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse) {
     answer_later(shard, browse, ESK_ERR_NOT_FOUND, browse_done);
+}
+
+static inline void tier_done(void *context, enum esk_err err) {
+    ((struct esk_tier_operation *)context)->done(context, err);
+}
+void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *operation) {
+    answer_later(shard, operation, ESK_OK, tier_done);
 }
 
 #endif

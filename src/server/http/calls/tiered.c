@@ -1,64 +1,237 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* GET /admin/tiered/:topic/:partition: segments in cold storage. There is none yet, so the list is
- * empty; whether the partition exists is told. */
+/* Cold storage: /admin/tier for the whole of it, /admin/tiered for a partition's objects. */
 #include "server/http/calls/calls_private.h"
 
+#include "broker/tier/tier.h"
 #include "wire/http/target.h"
 
-#include <inttypes.h>
+#define OBJECTS_MAX 10000 /* in one answer: 2 MB */
 
-struct tiered_call {
+struct tier_call {
     struct esk_request *request;
-    uint32_t partition;
+    struct esk_tier_operation operation;
 };
 
-enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *body,
-                              struct esk_error *error) {
-    struct tiered_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
-    enum esk_err err = esk_request_topic(request, error);
-    struct esk_slice text = esk_slice(NULL, 0);
-    if (err == ESK_OK && !esk_http_percent_decode(request->parameters[1], &request->arena, &text)) {
-        return esk_fail(error, ESK_ERR_INVALID, "bad percent-encoding in the path");
-    }
-    uint64_t number = 0;
-    bool is_number = text.size > 0;
-    for (size_t i = 0; is_number && i < text.size; i++) {
-        is_number = text.data[i] >= '0' && text.data[i] <= '9' && number <= INT32_MAX;
-        number = number * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    if (err == ESK_OK && (!is_number || number > INT32_MAX)) {
-        return esk_fail(error, ESK_ERR_INVALID, "partition must be an integer from 0 to %d",
-                        INT32_MAX);
-    }
-    call->partition = (uint32_t)number;
-    return err;
+static struct esk_tier_operation *operation_of(struct esk_request *request) {
+    return &((struct tier_call *)esk_request_call(request, sizeof(struct tier_call)))->operation;
 }
 
-void eski_tiered_run(struct esk_request *request) {
-    struct tiered_call *call = esk_request_call(request, sizeof *call);
-    struct esk_topic_view view;
-    struct esk_slice name = request->parameters[0];
-    uint32_t partition = call->partition;
-    if (!esk_broker_topic_find(request->broker, name, &view)) {
-        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
-                               (int)name.size, (const char *)name.data);
-        return;
+/* --- answers --- */
+
+static void write_if_known(struct esk_json_writer *writer, const char *name, bool is_known,
+                           int64_t number) {
+    esk_json_write_key(writer, name);
+    if (is_known) {
+        esk_json_write_int64(writer, number);
+    } else {
+        esk_json_write_null(writer);
     }
-    if (partition >= view.partition_count) {
-        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' has no partition %" PRIu32,
-                               (int)name.size, (const char *)name.data, partition);
+}
+
+static void write_text_or_null(struct esk_json_writer *writer, const char *name, const char *text) {
+    esk_json_write_key(writer, name);
+    if (text != NULL) {
+        esk_json_write_text(writer, text);
+    } else {
+        esk_json_write_null(writer);
+    }
+}
+
+static void write_cluster(struct esk_json_writer *writer,
+                          const struct esk_tier_operation *operation) {
+    char text[ESK_UUID_TEXT_BYTES];
+    esk_uuid_text(operation->cluster.bytes, text);
+    eski_write_text(writer, "cluster", text);
+    write_if_known(writer, "copied_ms", operation->copied_ms != 0, operation->copied_ms);
+}
+
+static void write_partition(struct esk_json_writer *writer, const struct esk_tier_partition *row) {
+    esk_json_open_object(writer);
+    eski_write_text(writer, "topic", row->topic);
+    eski_write_number(writer, "partition", row->partition);
+    esk_json_write_key(writer, "tiered");
+    esk_json_write_bool(writer, row->is_tiered);
+    if (row->has_figures) {
+        eski_write_number(writer, "start_offset", row->figures.start_offset);
+        eski_write_number(writer, "local_start_offset", row->figures.local_offset);
+        eski_write_number(writer, "cold_end_offset", row->figures.cold_offset);
+        eski_write_number(writer, "high_watermark", row->figures.end_offset);
+        eski_write_number(writer, "objects", row->figures.object_count);
+        eski_write_number(writer, "cold_bytes", row->figures.cold_bytes);
+        eski_write_number(writer, "local_bytes", row->figures.local_bytes);
+        eski_write_number(writer, "pending_bytes", row->figures.pending_bytes);
+    }
+    esk_json_close_object(writer);
+}
+
+static void write_status(struct esk_json_writer *writer,
+                         const struct esk_tier_operation *operation) {
+    static const char *const standings[] = {"unreached", "claimed", "contested", "missing"};
+    static const char *const phases[] = {NULL, "unfinished", "unadopted"};
+    const struct esk_tier_status *status = &operation->status;
+    const struct esk_tier_partition *rows = (const void *)operation->rows.data;
+    bool has_trouble = status->trouble.time_ms != 0;
+    write_text_or_null(writer, "store", status->location);
+    eski_write_text(writer, "state", status->location ? standings[status->standing] : "off");
+    write_text_or_null(writer, "restore", phases[status->phase]);
+    write_cluster(writer, operation);
+    write_if_known(writer, "clock_skew_ms", status->knows_skew, status->skew_ms);
+    eski_write_number(writer, "deleted_topics", status->deleted_topics);
+    write_text_or_null(writer, "last_error", has_trouble ? status->trouble.error.text : NULL);
+    write_if_known(writer, "last_error_ms", has_trouble, status->trouble.time_ms);
+    esk_json_write_key(writer, "partitions");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < operation->rows.size / sizeof(*rows); i++) {
+        write_partition(writer, &rows[i]);
+    }
+    esk_json_close_array(writer);
+}
+
+/* Of a list, or the faults of a verify, which begin with their object. */
+static void write_objects(struct esk_json_writer *writer,
+                          const struct esk_tier_operation *operation) {
+    bool are_faults = operation->verb == ESK_TIER_VERIFY;
+    size_t row_bytes = are_faults ? sizeof(struct esk_tier_fault) : sizeof(struct esk_tier_object);
+    esk_json_write_key(writer, "topic");
+    esk_json_write_string(writer, operation->name);
+    eski_write_number(writer, "partition", operation->partition);
+    esk_json_write_key(writer, are_faults ? "faults" : "segments");
+    esk_json_open_array(writer);
+    for (size_t at = 0; at < operation->rows.size; at += row_bytes) {
+        const struct esk_tier_object *object = (const void *)(operation->rows.data + at);
+        esk_json_open_object(writer);
+        eski_write_number(writer, "start_offset", object->item.name.base_offset);
+        eski_write_number(writer, "end_offset", object->item.end_offset - 1);
+        eski_write_number(writer, "size_bytes", object->item.size);
+        eski_write_text(writer, "object", object->path.text);
+        write_if_known(writer, "uploaded_ms", true, object->item.uploaded_ms);
+        if (are_faults) {
+            eski_write_text(writer, "error", ((const struct esk_tier_fault *)object)->error.text);
+        }
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+    if (operation->has_more) {
+        eski_write_number(writer, "next_offset", operation->offset);
+    }
+}
+
+static void answer_operation(struct esk_tier_operation *operation, enum esk_err err) {
+    struct esk_request *request = ESK_CONTAINER(operation, struct tier_call, operation)->request;
+    enum esk_tier_verb verb = operation->verb;
+    if (err != ESK_OK) {
+        esk_tier_operation_fini(operation);
+        esk_respond_error(request, err, &operation->error);
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "topic");
-    esk_json_write_string(&writer, name);
-    esk_json_write_key(&writer, "partition");
-    esk_json_write_uint64(&writer, partition);
-    esk_json_write_key(&writer, "segments");
-    esk_json_open_array(&writer);
-    esk_json_close_array(&writer);
+    if (verb == ESK_TIER_STATUS) {
+        write_status(&writer, operation);
+    } else if (verb == ESK_TIER_LIST || verb == ESK_TIER_VERIFY) {
+        write_objects(&writer, operation);
+    } else if (verb == ESK_TIER_RESTORE) {
+        write_cluster(&writer, operation);
+        eski_write_number(&writer, "topics", operation->topic_count);
+        eski_write_number(&writer, "empty_partitions", operation->empty_count);
+    }
+    if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_RESTORE || verb == ESK_TIER_FORGET) {
+        eski_write_number(&writer, "objects", operation->object_count);
+        eski_write_number(&writer, "bytes", operation->bytes);
+    }
     esk_json_close_object(&writer);
+    esk_tier_operation_fini(operation);
     esk_respond(request, 200);
+}
+
+/* --- requests --- */
+
+enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *body,
+                              struct esk_error *error) {
+    enum { OFFSET, LIMIT, QUICK, COUNT };
+    struct esk_query_parameter query[COUNT] = {
+        [OFFSET] = {.name = "offset", .high = INT64_MAX},
+        [LIMIT] = {.name = "limit", .low = 1, .high = OBJECTS_MAX, .number = OBJECTS_MAX},
+        [QUICK] = {.name = "quick", .is_text = true, .text = esk_slice_text("false")},
+    };
+    struct esk_query_parameter partition = {.name = "partition", .high = INT32_MAX};
+    struct esk_tier_operation *operation = operation_of(request);
+    struct esk_slice text = {0};
+    (void)body;
+    enum esk_err err = esk_request_topic(request, error);
+    if (err == ESK_OK && !esk_http_percent_decode(request->parameters[1], &request->arena, &text)) {
+        return esk_fail(error, ESK_ERR_INVALID, "bad percent-encoding in the path");
+    }
+    err = err == ESK_OK ? esk_parameter_read(&partition, text, error) : err;
+    err = err == ESK_OK ? esk_query_read(request, query, COUNT, error) : err;
+    operation->name = request->parameters[0];
+    operation->partition = (uint32_t)partition.number;
+    operation->offset = (uint64_t)query[OFFSET].number;
+    operation->objects_max = (uint64_t)query[LIMIT].number;
+    operation->reads_all = esk_slice_equal(query[QUICK].text, esk_slice_text("false"));
+    if (!err && !operation->reads_all &&
+        !esk_slice_equal(query[QUICK].text, esk_slice_text("true"))) {
+        return esk_fail(error, ESK_ERR_INVALID, "quick must be true or false");
+    }
+    return err;
+}
+
+/* A body with this one field. */
+static enum esk_err read_name(struct esk_request *request, const struct esk_json_value *body,
+                              const char *field, bool is_needed, struct esk_error *error) {
+    struct esk_slice *name = &operation_of(request)->name;
+    struct esk_json_value value;
+    enum esk_err err = esk_body_object(body, error);
+    err = err == ESK_OK ? esk_body_check("", body, (const char *[]){field, NULL}, error) : err;
+    if (err != ESK_OK || !esk_json_find(body, field, &value)) {
+        return err == ESK_OK && is_needed ? esk_body_missing(field, error) : err;
+    }
+    err = esk_body_text(field, &value, name, error);
+    err = err == ESK_OK ? esk_request_keep(request, name, error) : err;
+    request->target = err == ESK_OK ? *name : request->target;
+    return err;
+}
+
+enum esk_err eski_tier_restore_read(struct esk_request *request, const struct esk_json_value *body,
+                                    struct esk_error *error) {
+    return read_name(request, body, "cluster", false, error);
+}
+
+enum esk_err eski_tier_forget_read(struct esk_request *request, const struct esk_json_value *body,
+                                   struct esk_error *error) {
+    return read_name(request, body, "topic", true, error);
+}
+
+static void run_verb(struct esk_request *request, enum esk_tier_verb verb) {
+    operation_of(request)->verb = verb;
+    operation_of(request)->done = answer_operation;
+    esk_broker_tier(request->broker, operation_of(request));
+}
+
+void eski_tiered_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_LIST);
+}
+
+void eski_tier_verify_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_VERIFY);
+}
+
+void eski_tier_status_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_STATUS);
+}
+
+void eski_tier_claim_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_CLAIM);
+}
+
+void eski_tier_restore_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_RESTORE);
+}
+
+void eski_tier_adopt_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_ADOPT);
+}
+
+void eski_tier_forget_run(struct esk_request *request) {
+    run_verb(request, ESK_TIER_FORGET);
 }

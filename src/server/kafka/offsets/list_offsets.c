@@ -11,14 +11,13 @@ typedef struct esk_kafka_list_offsets_request_list_offsets_partition asked_parti
 static const struct special_time {
     int16_t since_version;
     enum esk_offset_kind kind;
-    bool is_remote; /* about tiered storage, which has nothing */
 } special_times[] = {
-    {0, ESK_OFFSET_END, false},          /* latest */
-    {0, ESK_OFFSET_START, false},        /* earliest */
-    {7, ESK_OFFSET_LARGEST_TIME, false}, /* KIP-734 */
-    {8, ESK_OFFSET_START, false},        /* earliest local, KIP-405 */
-    {9, ESK_OFFSET_END, true},           /* latest tiered, KIP-1005 */
-    {11, ESK_OFFSET_END, true},          /* earliest pending upload, KIP-1023 */
+    {0, ESK_OFFSET_END},          /* latest */
+    {0, ESK_OFFSET_START},        /* earliest */
+    {7, ESK_OFFSET_LARGEST_TIME}, /* KIP-734 */
+    {8, ESK_OFFSET_LOCAL_START},  /* earliest local, KIP-405 */
+    {9, ESK_OFFSET_COLD_LAST},    /* latest tiered, KIP-1005 */
+    {11, ESK_OFFSET_COLD_END},    /* earliest pending upload, KIP-1023 */
 };
 #define SPECIAL_TIMES ((int64_t)(sizeof(special_times) / sizeof(special_times[0])))
 #define EPOCHS_SINCE_VERSION 4
@@ -62,7 +61,6 @@ static void list_old_style(struct esk_kafka_call *call, const asked_partition *a
 
 static partition_answer listed_offset(struct esk_kafka_call *call, const asked_partition *asked,
                                       const struct esk_offset_query *result) {
-    const struct special_time *special = special_time_of(asked->timestamp);
     partition_answer answer = {
         .partition_index = asked->partition_index,
         .error_code = eski_asking_code(call, result),
@@ -70,7 +68,7 @@ static partition_answer listed_offset(struct esk_kafka_call *call, const asked_p
         .offset = -1,
         .leader_epoch = -1,
     };
-    if (result->err != ESK_OK || (special != NULL && special->is_remote)) {
+    if (result->err != ESK_OK) {
         return answer;
     }
     const struct esk_kafka_list_offsets_request *request = call->request;

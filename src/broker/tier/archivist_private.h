@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The archivist does for the cluster what keepers do for partitions: claims, copies of the
+ * catalogue, the objects of deleted topics, restores. These are long rows of calls to the store and
+ * to other groups, and none is urgent: so they are plain blocking code in threads of their own,
+ * which reach the broker through shard 0's loop (bridge.c). Unless said otherwise, functions here
+ * block. */
+#ifndef ESK_BROKER_TIER_ARCHIVIST_PRIVATE_H
+#define ESK_BROKER_TIER_ARCHIVIST_PRIVATE_H
+
+#include "broker/shards/broker_private.h"
+#include "broker/tier/tier.h"
+#include "broker/topics/topics.h"
+#include "tier/transfer.h"
+
+struct eski_archivist {
+    struct esk_broker_shard *zero;
+    struct esk_tier *tier;
+    struct esk_executor *worker;    /* one thread: rounds, and all that changes something */
+    struct esk_executor *inquirers; /* lists and verifies, which may hang in the store, */
+    struct esk_executor *reporter;  /* and the status, which must not */
+    struct eski_tending *tendings;  /* by shard */
+    struct esk_mail round;
+    bool is_round_out;      /* shard 0's */
+    atomic_uint operations; /* of administrators */
+    _Atomic int64_t copied_ms;
+    /* The worker's: */
+    uint64_t checked_ns; /* the claims, */
+    uint64_t rival;      /* of which this one was found to be somebody else's */
+    uint64_t copied_ns, rewritten_ns;
+    uint64_t copied_revision, copied_uploads;
+    uint64_t catalogue_hash, commits_hash; /* of the last copies; 0: none */
+};
+
+/* A look at the catalogue. */
+struct eski_facts {
+    struct esk_uuid cluster;
+    uint64_t revision;
+    bool leads;                 /* this node leads the catalogue */
+    bool has_claimed;           /* the store had a claim of this cluster once */
+    struct esk_archive archive; /* a copy */
+    struct esk_buffer due_rows; /* of topics that came or went, for when a copy says so too */
+};
+
+static inline struct esk_uuid eski_archive_cluster(const struct esk_archive *archive,
+                                                   size_t number) {
+    const uint8_t *at = archive->clusters.data + number * ESK_UUID_BYTES;
+    return esk_uuid(esk_load_u64(at), esk_load_u64(at + 8));
+}
+static inline size_t eski_archive_cluster_count(const struct esk_archive *archive) {
+    return archive->clusters.size / ESK_UUID_BYTES;
+}
+
+/* --- asks.c --- */
+
+enum eski_tier_question {
+    ESKI_ASK_FIGURES, /* of a partition of records, */
+    ESKI_ASK_LIST,    /* and its list as the answer */
+    ESKI_ASK_SUBMIT,  /* bytes: an entry of its ledger */
+    ESKI_ASK_FORGET,
+    ESKI_ASK_COMMITS,     /* of an offset partition: entries that make them, each behind its size */
+    ESKI_ASK_SET_COMMITS, /* bytes: one of those */
+};
+
+struct eski_tier_ask {
+    struct esk_ask ask; /* the asker sets group_id, and for an answer the arena */
+    enum eski_tier_question question;
+    struct esk_slice bytes;
+    struct esk_cold_figures figures;
+    struct esk_slice answer;
+    struct esk_submit submit;
+};
+
+/* --- bridge.c --- */
+
+void eski_archivist_look(struct eski_archivist *archivist,
+                         void (*look)(struct esk_broker_shard *zero, void *context), void *context);
+/* As esk_change's; may run several times. */
+typedef enum esk_err eski_decision(void *context, const struct esk_catalogue *catalogue,
+                                   struct esk_catalogue_change *entry, struct esk_error *error);
+enum esk_err eski_archivist_change(struct eski_archivist *archivist, eski_decision *decide,
+                                   void *context, struct esk_error *error);
+enum esk_err eski_archivist_ask(struct eski_archivist *archivist, struct eski_tier_ask *ask,
+                                struct esk_error *error);
+enum esk_err eski_archivist_create_topic(struct eski_archivist *archivist,
+                                         const struct esk_topic_operation *operation,
+                                         struct esk_error *error);
+
+/* --- facts.c --- */
+
+struct eski_facts eski_archivist_facts(struct eski_archivist *archivist);
+void eski_facts_fini(struct eski_facts *facts);
+enum esk_err eski_archivist_set_row(struct eski_archivist *archivist, struct esk_archived_topic row,
+                                    struct esk_error *error);
+/* Does nothing unless the archive is in the phase `from`. */
+enum esk_err eski_archivist_set_phase(struct eski_archivist *archivist, enum esk_archive_phase from,
+                                      enum esk_archive_phase to, struct esk_error *error);
+/* Also one that a restore hides. */
+enum esk_err eski_archivist_find_topic(struct eski_archivist *archivist, struct esk_slice name,
+                                       struct esk_topic_view *view, struct esk_error *error);
+
+/* --- claims.c --- */
+
+enum eski_claiming {
+    ESKI_CLAIM_CHECK, /* only looks, if all is as it was */
+    ESKI_CLAIM_RENEW,
+    ESKI_CLAIM_TAKE, /* removes the claims of others */
+};
+/* ESK_OK: the store is this cluster's. Sets the tier's standing. */
+enum esk_err eski_archivist_claim(struct eski_archivist *archivist, enum eski_claiming how,
+                                  struct esk_error *error);
+enum esk_err eski_claim_write(struct esk_tier *tier, struct esk_uuid cluster, uint64_t claim,
+                              struct esk_error *error);
+
+/* --- copies.c, tombstones.c; with a claim --- */
+
+/* Of catalogue and commits, where they changed. */
+enum esk_err eski_archivist_copy(struct eski_archivist *archivist, struct esk_error *error);
+enum esk_err eski_archivist_clear_deleted(struct eski_archivist *archivist,
+                                          const struct eski_facts *facts, struct esk_error *error);
+
+/* --- operations: inquiries.c, restore.c, operations.c --- */
+
+typedef enum esk_err eski_tier_work(struct eski_archivist *archivist,
+                                    struct esk_tier_operation *operation);
+eski_tier_work eski_tier_status, eski_tier_list, eski_tier_restore;
+
+#endif

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Claims tell a cluster from its double, such as a backup that was started beside it. A claim is a
+ * random number that enters the catalogue first and the store second; so one in the store that the
+ * catalogue does not know is somebody else's. Of two that write at once, at least one sees the
+ * other in the listing behind it, which needs no conditional write. One that sees a rival
+ * beforehand writes nothing, and so does not stop the cluster that was there first.
+ *
+ * Each node claims for itself. Its catalogue may be behind, so it calls a claim foreign only after
+ * an entry of its own has passed since the listing. */
+#include "broker/tier/archivist_private.h"
+
+#include "base/mutation.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define RECENT_CLAIMS 64 /* stay known though not listed: their PUTs may still land */
+#define CLAIM_BYTES sizeof(uint64_t)
+#define CLAIM_DIGITS 16
+
+struct claiming {
+    struct eski_archivist *archivist;
+    struct eski_facts facts;
+    bool takes;
+    struct esk_buffer listed; /* as the catalogue has claims */
+    uint64_t claim;           /* the new one */
+    uint64_t rival;           /* a listed one that is unknown; 0: none */
+    struct esk_buffer entry;
+    struct esk_error *error;
+};
+
+static bool has_claim(const struct esk_buffer *claims, uint64_t claim) {
+    for (size_t at = 0; at < claims->size; at += CLAIM_BYTES) {
+        if (esk_load_u64(claims->data + at) == claim) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t first_unknown(const struct esk_buffer *listed, const struct esk_buffer *known) {
+    for (size_t at = 0; at < listed->size && !ESK_MUTATED(COLD_CLAIMS_IGNORED); at += CLAIM_BYTES) {
+        if (!has_claim(known, esk_load_u64(listed->data + at))) {
+            return esk_load_u64(listed->data + at);
+        }
+    }
+    return 0;
+}
+
+static enum esk_err list_claims(struct claiming *claiming) {
+    const struct esk_cold_path folder =
+        esk_cold_cluster_path(claiming->facts.cluster, ESK_STORE_CLAIMS);
+    struct esk_buffer names = {0};
+    enum esk_err err =
+        esk_tier_list(claiming->archivist->tier, folder.text, &names, claiming->error);
+    claiming->listed.size = 0;
+    for (size_t at = 0; at < names.size; at += sizeof(folder)) {
+        const char *digits = (const char *)names.data + at + strlen(folder.text);
+        if (strspn(digits, "0123456789abcdef") == CLAIM_DIGITS && digits[CLAIM_DIGITS] == '\0') {
+            esk_buffer_u64(&claiming->listed, strtoull(digits, NULL, 16));
+        }
+    }
+    esk_buffer_fini(&names);
+    return err;
+}
+
+enum esk_err eski_claim_write(struct esk_tier *tier, struct esk_uuid cluster, uint64_t claim,
+                              struct esk_error *error) {
+    return esk_tier_put(tier, esk_cold_claim_path(cluster, claim).text,
+                        esk_slice_text("An Esker cluster keeps its records here.\n"), error);
+}
+
+static enum esk_err delete_claims(const struct claiming *claiming,
+                                  const struct esk_buffer *claims) {
+    enum esk_err err = ESK_OK;
+    for (size_t at = 0; at < claims->size && err == ESK_OK; at += CLAIM_BYTES) {
+        const struct esk_cold_path path =
+            esk_cold_claim_path(claiming->facts.cluster, esk_load_u64(claims->data + at));
+        err = esk_tier_delete(claiming->archivist->tier, path.text, claiming->error);
+    }
+    return err;
+}
+
+/* --- the catalogue --- */
+
+/* Claims that are taken over become known, so that no other node takes fright before they are gone.
+ */
+static enum esk_err decide_claims(void *context, const struct esk_catalogue *catalogue,
+                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct claiming *claiming = context;
+    const struct esk_buffer *known = &catalogue->archive.claims;
+    (void)error;
+    claiming->rival = claiming->takes ? 0 : first_unknown(&claiming->listed, known);
+    claiming->entry.size = 0;
+    esk_buffer_u64(&claiming->entry, claiming->claim);
+    esk_buffer_append(&claiming->entry, known->data,
+                      known->size < RECENT_CLAIMS * CLAIM_BYTES ? known->size
+                                                                : RECENT_CLAIMS * CLAIM_BYTES);
+    for (size_t at = 0; at < claiming->listed.size; at += CLAIM_BYTES) {
+        uint64_t claim = esk_load_u64(claiming->listed.data + at);
+        if ((claiming->takes || has_claim(known, claim)) && !has_claim(&claiming->entry, claim)) {
+            esk_buffer_u64(&claiming->entry, claim);
+        }
+    }
+    *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TIER_CLAIMS,
+                                           .tier_claims = {esk_buffer_slice(&claiming->entry)}};
+    return ESK_OK;
+}
+
+static enum esk_err decide_first(void *context, const struct esk_catalogue *catalogue,
+                                 struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct esk_buffer *clusters = &((struct claiming *)context)->entry;
+    const struct esk_archive *archive = &catalogue->archive;
+    (void)error;
+    if (archive->clusters.size == 0 ||
+        !esk_cold_same_uuid(eski_archive_cluster(archive, 0), catalogue->uuid)) {
+        clusters->size = 0;
+        esk_buffer_append(clusters, catalogue->uuid.bytes, ESK_UUID_BYTES);
+        esk_buffer_append(clusters, archive->clusters.data, archive->clusters.size);
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_TIER_STATE,
+            .tier_state = {(uint8_t)archive->phase, esk_buffer_slice(clusters)}};
+    }
+    return ESK_OK;
+}
+
+/* --- the steps --- */
+
+static void set_standing(struct esk_tier *tier, enum esk_tier_standing standing, const char *why) {
+    static const char *const events[] = {"", "tier-claimed", "tier-contested", "tier-missing"};
+    esk_counter_set(&tier->metrics.is_writable, standing == ESK_TIER_CLAIMED);
+    if (atomic_exchange(&tier->standing, standing) != standing) {
+        ESK_LOG(tier->log, standing == ESK_TIER_CLAIMED ? ESK_LOG_INFO : ESK_LOG_ERROR,
+                events[standing], why, esk_field_text("store", tier->options.store->location));
+    }
+}
+
+static enum esk_err stand_back(const struct claiming *claiming) {
+    claiming->archivist->rival = claiming->rival;
+    if (claiming->rival != 0) {
+        ESK_REACHED(COLD_CONTESTED);
+        esk_fail(claiming->error, ESK_ERR_CONFLICT,
+                 "another broker with this cluster's identity has used the store (claim %016" PRIx64
+                 "): no uploads or deletions. Stop the one that is wrong, then: esk tier claim",
+                 claiming->rival);
+    } else {
+        esk_fail(claiming->error, ESK_ERR_CONFLICT,
+                 "the store has no claim of this cluster: nothing is written to it. Is it mounted, "
+                 "and the right one? To use it as it is: esk tier claim");
+    }
+    set_standing(claiming->archivist->tier, claiming->rival ? ESK_TIER_CONTESTED : ESK_TIER_MISSING,
+                 claiming->error->text);
+    return ESK_ERR_CONFLICT;
+}
+
+/* Enters the new claim, and judges the last listing on the way. */
+static enum esk_err enter_claim(struct claiming *claiming) {
+    enum esk_err err =
+        eski_archivist_change(claiming->archivist, decide_claims, claiming, claiming->error);
+    claiming->takes = false;
+    return err == ESK_OK && claiming->rival != 0 ? stand_back(claiming) : err;
+}
+
+static enum esk_err make_claim(struct claiming *claiming) {
+    struct esk_tier *tier = claiming->archivist->tier;
+    uint64_t began_ns = esk_monotonic_ns(tier->platform);
+    struct esk_buffer earlier = {0};
+    esk_buffer_append(&earlier, claiming->listed.data, claiming->listed.size);
+    esk_random_bytes(tier->platform, &claiming->claim, sizeof(claiming->claim));
+    enum esk_err err = enter_claim(claiming);
+    if (err == ESK_OK) {
+        err = eski_claim_write(tier, claiming->facts.cluster, claiming->claim, claiming->error);
+    }
+    err = err == ESK_OK ? list_claims(claiming) : err;
+    if (err == ESK_OK && first_unknown(&claiming->listed, &claiming->entry) != 0) {
+        err = enter_claim(claiming);
+    }
+    if (err == ESK_OK && !claiming->facts.has_claimed) {
+        err = eski_archivist_change(claiming->archivist, decide_first, claiming, claiming->error);
+    }
+    if (err == ESK_OK) {
+        atomic_store(&tier->claim, claiming->claim);
+        atomic_store(&tier->claimed_ns, began_ns);
+        atomic_store(&tier->wants_claim, false);
+        set_standing(tier, ESK_TIER_CLAIMED, "cold storage is in use");
+        if (delete_claims(claiming, &earlier) != ESK_OK) {
+            esk_tier_complain(tier, claiming->error);
+        }
+    }
+    esk_buffer_fini(&earlier);
+    return err;
+}
+
+static enum esk_err act_on_listing(struct claiming *claiming, bool only_checks) {
+    const struct eski_archivist *archivist = claiming->archivist;
+    claiming->rival = first_unknown(&claiming->listed, &claiming->facts.archive.claims);
+    bool is_missing = claiming->listed.size == 0 && claiming->facts.has_claimed;
+    if (!claiming->takes &&
+        (is_missing || (claiming->rival != 0 && claiming->rival == archivist->rival))) {
+        return stand_back(claiming);
+    }
+    bool is_as_before = claiming->rival == 0 && esk_tier_is_writable(archivist->tier);
+    return only_checks && is_as_before ? ESK_OK : make_claim(claiming);
+}
+
+enum esk_err eski_archivist_claim(struct eski_archivist *archivist, enum eski_claiming how,
+                                  struct esk_error *error) {
+    struct claiming claiming = {.archivist = archivist,
+                                .facts = eski_archivist_facts(archivist),
+                                .takes = how == ESKI_CLAIM_TAKE,
+                                .error = error};
+    enum esk_err err = esk_uuid_is_none(claiming.facts.cluster.bytes)
+                           ? esk_fail(error, ESK_ERR_UNAVAILABLE, "the cluster has no id yet")
+                           : list_claims(&claiming);
+    err = err == ESK_OK ? act_on_listing(&claiming, how == ESKI_CLAIM_CHECK) : err;
+    archivist->checked_ns = esk_monotonic_ns(archivist->tier->platform);
+    eski_facts_fini(&claiming.facts);
+    esk_buffer_fini(&claiming.listed);
+    esk_buffer_fini(&claiming.entry);
+    return err;
+}

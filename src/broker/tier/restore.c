@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A restore fills an empty cluster from the copies of a lost one, by ordinary entries. The new one
+ * keeps its own id and writes under that alone; it reads the old objects where they lie.
+ *
+ * Between its first entry and its last, topics are hidden, so nobody writes to one that has not got
+ * its list or reads one without its commits. Every step may be done twice: a restore that was cut
+ * off is simply asked for again. */
+#include "broker/tier/restore_private.h"
+
+#include "model/limits.h"
+#include "tier/object.h"
+
+#include <stdlib.h>
+
+#define ABORTED_BYTES_MAX ((size_t)32768 * ESK_OBJECT_ABORTED_BYTES) /* in one entry */
+
+static enum esk_err check_empty(void *context, const struct esk_catalogue *catalogue,
+                                struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_archive *archive = &catalogue->archive;
+    (void)context, (void)entry;
+    if (archive->phase != ESK_ARCHIVE_RESTORING &&
+        (catalogue->by_name.count > 0 || catalogue->schemas.next_id > 1 ||
+         eski_archive_cluster_count(archive) > 1)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "a restore needs an empty broker: this one has topics or schemas, or was "
+                        "restored already");
+    }
+    return ESK_OK;
+}
+
+static enum esk_err decide_beginning(void *context, const struct esk_catalogue *catalogue,
+                                     struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct eski_restore *restore = context;
+    const struct esk_buffer *forebears = &restore->source.archive.clusters;
+    if (catalogue->archive.phase == ESK_ARCHIVE_RESTORING) {
+        return esk_cold_same_uuid(eski_archive_cluster(&catalogue->archive, 1),
+                                  restore->operation->cluster)
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_CONFLICT, "the restore of another cluster has begun");
+    }
+    restore->clusters.size = 0;
+    esk_buffer_append(&restore->clusters, catalogue->uuid.bytes, ESK_UUID_BYTES);
+    esk_buffer_append(&restore->clusters, forebears->data, forebears->size);
+    *entry = (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_TIER_STATE,
+        .tier_state = {ESK_ARCHIVE_RESTORING, esk_buffer_slice(&restore->clusters)}};
+    return check_empty(context, catalogue, entry, error);
+}
+
+/* Takes the payload. */
+static enum esk_err submit_to(struct eski_restore *restore, uint64_t group_id,
+                              enum eski_tier_question question, struct esk_block *payload) {
+    struct eski_tier_ask ask = {
+        .ask.group_id = group_id, .question = question, .bytes = {payload->data, payload->size}};
+    enum esk_err err = eski_archivist_ask(restore->archivist, &ask, restore->error);
+    esk_block_release(payload);
+    return err;
+}
+
+/* --- partitions --- */
+
+static enum esk_err submit_copy(struct eski_restore *restore, uint64_t group_id,
+                                struct esk_ledger_copy copy) {
+    enum esk_err err = ESK_OK;
+    struct esk_reader aborted = esk_reader(copy.aborted);
+    for (size_t left; err == ESK_OK && (left = esk_reader_left(&aborted)) > 0;) {
+        struct esk_ledger_entry entry = {
+            .verb = ESK_LEDGER_ABORTED,
+            .bytes = esk_read_bytes(&aborted, left < ABORTED_BYTES_MAX ? left : ABORTED_BYTES_MAX)};
+        err = submit_to(restore, group_id, ESKI_ASK_SUBMIT, esk_ledger_entry_encode(&entry));
+    }
+    struct esk_buffer bytes = {0};
+    copy.aborted.size = 0;
+    esk_ledger_copy_encode(&copy, &bytes);
+    struct esk_ledger_entry entry = {.verb = ESK_LEDGER_RESTORED,
+                                     .bytes = esk_buffer_slice(&bytes)};
+    if (err == ESK_OK && bytes.size > ESK_ENTRY_BYTES_MAX / 2) {
+        err = esk_fail(restore->error, ESK_ERR_TOO_LARGE, "its list is too long");
+    }
+    err =
+        err ? err : submit_to(restore, group_id, ESKI_ASK_SUBMIT, esk_ledger_entry_encode(&entry));
+    esk_buffer_fini(&bytes);
+    return err;
+}
+
+/* The list is copied to this cluster's names at once: it may be lost as well. */
+static enum esk_err restore_partition(struct eski_restore *restore, struct esk_cold_owner owner,
+                                      uint64_t group_id, bool may_have_list) {
+    struct esk_tier *tier = restore->archivist->tier;
+    struct esk_buffer old = {0}, inherited = {0};
+    struct esk_ledger_copy copy = {0};
+    uint64_t serial, bytes, count;
+    enum esk_err err = ESK_ERR_NOT_FOUND;
+    if (may_have_list) {
+        err = esk_tier_get_copy(tier, esk_cold_list_path(restore->operation->cluster, &owner),
+                                &serial, &old, restore->error);
+    }
+    if (err == ESK_ERR_NOT_FOUND) {
+        copy.ledger = esk_alloc_zeroed(1, sizeof(*copy.ledger));
+    } else if (err == ESK_OK) {
+        err = esk_ledger_copy_decode(esk_buffer_slice(&old), &copy, restore->error);
+    }
+    if (copy.ledger != NULL) {
+        copy.ledger->owner = owner;
+        esk_ledger_inherit(&copy);
+        esk_ledger_sum(copy.ledger, copy.start_offset, &bytes, &count);
+        restore->operation->object_count += count;
+        restore->operation->bytes += bytes;
+        restore->operation->empty_count += count == 0;
+        esk_ledger_copy_encode(&copy, &inherited);
+        err = submit_copy(restore, group_id, copy);
+    }
+    if (err == ESK_OK && old.size > 0) {
+        err = esk_tier_put_copy(tier, esk_cold_list_path(restore->facts.cluster, &owner), 0,
+                                esk_buffer_slice(&inherited), restore->error);
+    }
+    esk_ledger_destroy(copy.ledger);
+    esk_buffer_fini(&old);
+    esk_buffer_fini(&inherited);
+    return err;
+}
+
+static enum esk_err restore_topic(struct eski_restore *restore, const struct esk_topic *old) {
+    struct esk_topic_config_change config = {0};
+    const struct esk_topic_operation creation = {.name = esk_slice_text(old->name),
+                                                 .partition_count = old->groups.count,
+                                                 .config = &config,
+                                                 .uuid = old->uuid,
+                                                 .is_restored = true};
+    struct esk_topic_view topic = {0};
+    ESK_ASSERT(esk_setting_values_read(esk_topic_stored_settings(old), &config.values, NULL) ==
+               ESK_OK);
+    enum esk_err err = eski_archivist_create_topic(restore->archivist, &creation, restore->error);
+    if (err == ESK_OK || err == ESK_ERR_CONFLICT) {
+        err = eski_archivist_find_topic(restore->archivist, creation.name, &topic, restore->error);
+    }
+    if (err == ESK_OK &&
+        (!esk_cold_same_uuid(topic.uuid, old->uuid) || topic.groups.count != old->groups.count)) {
+        err = esk_fail(restore->error, ESK_ERR_CONFLICT, "it changed since this restore began");
+    }
+    bool has_lists = old->config.tiered || esk_archive_find(&restore->source.archive, old->uuid);
+    if (err == ESK_OK && has_lists) {
+        const struct esk_archived_topic row = {old->uuid, ESK_ARCHIVE_LISTED, 0};
+        err = eski_archivist_set_row(restore->archivist, row, restore->error);
+    }
+    for (uint32_t i = 0; i < old->groups.count && err == ESK_OK; i++) {
+        err = restore_partition(restore, (struct esk_cold_owner){old->uuid, i},
+                                esk_partition_group(&topic.groups, i), has_lists);
+    }
+    if (err != ESK_OK) {
+        esk_wrap(restore->error, "topic %s", old->name);
+        return err;
+    }
+    restore->operation->topic_count++;
+    esk_u64_map_put(&restore->topic_ids, old->first_group, (void *)(uintptr_t)topic.groups.first);
+    return ESK_OK;
+}
+
+/* --- commits --- */
+
+static int compare_commits(const void *one, const void *other) {
+    return esk_committed_compare(one, other);
+}
+
+/* Epochs and the time to their expiry begin anew. */
+static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice payload) {
+    struct esk_offsets_change entry;
+    struct esk_committed *commits = NULL;
+    size_t count = 0, kept = 0;
+    enum esk_err err = esk_offsets_decode(payload, &entry, restore->error);
+    if (err != ESK_OK || entry.kind != ESK_OFFSETS_OFFSETS_COMMITTED) {
+        return err;
+    }
+    const struct esk_slice group = entry.offsets_committed.group;
+    err = esk_commits_decode(entry.offsets_committed.commits, &commits, &count, restore->error);
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        struct esk_committed commit = commits[i];
+        const struct esk_topic *old = esk_catalogue_topic(&restore->source, commit.topic);
+        commit.topic = (uintptr_t)esk_u64_map_get(&restore->topic_ids, commit.topic);
+        commit.leader_epoch = -1;
+        commit.time_ms = esk_wall_ms(restore->archivist->tier->platform);
+        if (commit.topic != 0 && commit.partition < old->groups.count) {
+            commits[kept++] = commit;
+        }
+    }
+    if (kept > 0) {
+        uint32_t partition = esk_offsets_partition(
+            group, restore->archivist->zero->broker->options.offset_partitions);
+        qsort(commits, kept, sizeof(*commits), compare_commits);
+        err = submit_to(restore, ESK_FIRST_OFFSET_GROUP + partition, ESKI_ASK_SET_COMMITS,
+                        esk_offsets_commit_payload(group, commits, kept));
+    }
+    free(commits);
+    return err;
+}
+
+static enum esk_err restore_commits(struct eski_restore *restore) {
+    struct esk_buffer entries = {0};
+    uint64_t time_ms;
+    enum esk_err err =
+        esk_tier_get_copy(restore->archivist->tier,
+                          esk_cold_cluster_path(restore->operation->cluster, ESK_COLD_COMMITS),
+                          &time_ms, &entries, restore->error);
+    struct esk_reader reader = esk_reader(esk_buffer_slice(&entries));
+    for (err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err; !err && esk_reader_left(&reader) > 0;) {
+        err = restore_group(restore, esk_read_bytes(&reader, esk_read_u32(&reader)));
+    }
+    esk_buffer_fini(&entries);
+    return err;
+}
+
+/* --- the steps --- */
+
+static enum esk_err take_steps(struct eski_restore *restore) {
+    struct eski_archivist *archivist = restore->archivist;
+    enum esk_err err = eski_archivist_change(archivist, check_empty, NULL, restore->error);
+    err = err ? err : eski_archivist_claim(archivist, ESKI_CLAIM_CHECK, restore->error);
+    err = err ? err : eski_restore_read_source(restore);
+    err = err ? err : eski_archivist_change(archivist, decide_beginning, restore, restore->error);
+    err = err ? err : eski_restore_registry(restore);
+    size_t position = 0;
+    for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
+        err = restore_topic(restore, topic);
+    }
+    err = err ? err : restore_commits(restore);
+    return err ? err
+               : eski_archivist_set_phase(archivist, ESK_ARCHIVE_RESTORING, ESK_ARCHIVE_BORROWED,
+                                          restore->error);
+}
+
+enum esk_err eski_tier_restore(struct eski_archivist *archivist,
+                               struct esk_tier_operation *operation) {
+    struct eski_restore restore = {.archivist = archivist,
+                                   .operation = operation,
+                                   .error = &operation->error,
+                                   .facts = eski_archivist_facts(archivist)};
+    esk_catalogue_init(&restore.source, ESK_FIRST_OFFSET_GROUP);
+    esk_u64_map_init(&restore.topic_ids);
+    enum esk_err err = take_steps(&restore);
+    esk_u64_map_fini(&restore.topic_ids);
+    esk_catalogue_fini(&restore.source);
+    esk_buffer_fini(&restore.entries);
+    esk_buffer_fini(&restore.clusters);
+    eski_facts_fini(&restore.facts);
+    return err;
+}

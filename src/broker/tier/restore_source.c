@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The lost cluster's catalogue. A listing only says which clusters there are; all else comes from
+ * the copy, which is applied to a catalogue of its own first, so that nothing unsound enters ours.
+ */
+#include "broker/tier/restore_private.h"
+
+#include <inttypes.h>
+
+/* Ids that were given out behind the last copy may be in records: they are not used again. */
+#define SCHEMA_ID_GAP 1000
+#define PRODUCER_ID_GAP (UINT64_C(1) << 32)
+
+/* Reads the copy of the cluster whose uuid has this text. */
+static enum esk_err get_catalogue(struct eski_restore *restore, const char *cluster) {
+    struct esk_cold_path path = {0};
+    uint64_t time_ms;
+    esk_cold_path_append(&path, "%.*s" ESK_COLD_CATALOGUE, ESK_UUID_TEXT_BYTES - 1, cluster);
+    enum esk_err err = esk_tier_get_copy(restore->archivist->tier, path, &time_ms,
+                                         &restore->entries, restore->error);
+    restore->operation->copied_ms =
+        err == ESK_OK ? (int64_t)time_ms : restore->operation->copied_ms;
+    return err;
+}
+
+/* Of the one other cluster with a copy whose id is `wanted`, or any. */
+static enum esk_err choose_catalogue(struct eski_restore *restore, struct esk_slice wanted) {
+    struct esk_tier *tier = restore->archivist->tier;
+    const struct esk_cold_path own = esk_cold_cluster_path(restore->facts.cluster, "/");
+    struct esk_buffer names = {0}, found = {0};
+    size_t count = 0;
+    enum esk_err err = esk_tier_list(tier, "", &names, restore->error);
+    for (size_t at = 0; at < names.size && (!err || err == ESK_ERR_NOT_FOUND); at += sizeof(own)) {
+        const char *name = (const char *)names.data + at;
+        if (strlen(name) == ESK_UUID_TEXT_BYTES && strcmp(name, own.text) != 0 &&
+            (wanted.size == 0 ||
+             esk_slice_equal(wanted, esk_slice(name, ESK_UUID_TEXT_BYTES - 1))) &&
+            (err = get_catalogue(restore, name)) == ESK_OK) {
+            esk_buffer_format(&found, "%s%.22s (copied %" PRId64 " s ago)", count++ ? ", " : "",
+                              name,
+                              (esk_tier_stamp_ms(tier) - restore->operation->copied_ms) / 1000);
+        }
+    }
+    err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+    if (err == ESK_OK && count == 0) {
+        err = esk_fail(restore->error, ESK_ERR_NOT_FOUND, "%s has no copy of %s cluster",
+                       tier->options.store->location, wanted.size > 0 ? "that" : "another");
+    } else if (err == ESK_OK && count > 1) {
+        err = esk_fail(restore->error, ESK_ERR_INVALID,
+                       "the store has several clusters; name one: %.*s", (int)found.size,
+                       (const char *)found.data);
+    }
+    esk_buffer_fini(&names);
+    esk_buffer_fini(&found);
+    return err;
+}
+
+enum esk_err eski_restore_read_source(struct eski_restore *restore) {
+    const struct esk_archive *archive = &restore->facts.archive;
+    bool goes_on = archive->phase == ESK_ARCHIVE_RESTORING && restore->operation->name.size == 0;
+    enum esk_err err =
+        goes_on ? get_catalogue(restore,
+                                esk_cold_cluster_path(eski_archive_cluster(archive, 1), "").text)
+                : choose_catalogue(restore, restore->operation->name);
+    struct esk_reader reader = esk_reader(esk_buffer_slice(&restore->entries));
+    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
+        err = esk_catalogue_apply(&restore->source, esk_read_bytes(&reader, esk_read_u32(&reader)),
+                                  NULL, restore->error);
+    }
+    if (err == ESK_OK && restore->source.archive.clusters.size == 0) {
+        return esk_fail(restore->error, ESK_ERR_CORRUPT,
+                        "the copy of the catalogue names no cluster");
+    }
+    if (err == ESK_OK) {
+        restore->operation->cluster = eski_archive_cluster(&restore->source.archive, 0);
+    }
+    return err;
+}
+
+/* --- entries that are taken over --- */
+
+static bool lacks_version(const struct esk_schemas *schemas,
+                          const struct esk_catalogue_schema_version *version) {
+    const struct esk_schema *last =
+        esk_subject_version(esk_schemas_subject(schemas, version->subject), 0, true);
+    return last == NULL || last->version < version->version;
+}
+
+/* Whether the catalogue needs the entry, which may be changed for it. */
+static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogue_change *entry) {
+    const struct esk_schemas *schemas = &catalogue->schemas;
+    switch (entry->kind) {
+    case ESK_CATALOGUE_SCHEMA_VERSION:
+        return lacks_version(schemas, &entry->schema_version);
+    case ESK_CATALOGUE_SCHEMA_DELETED:
+        return !entry->schema_deleted.permanent &&
+               esk_subject_version(esk_schemas_subject(schemas, entry->schema_deleted.subject),
+                                   entry->schema_deleted.version, false) != NULL;
+    case ESK_CATALOGUE_SCHEMA_NEXT_ID:
+        entry->schema_next_id.next_id += SCHEMA_ID_GAP;
+        return entry->schema_next_id.next_id > schemas->next_id &&
+               entry->schema_next_id.next_id <= INT32_MAX;
+    case ESK_CATALOGUE_PRODUCER_IDS:
+        entry->producer_ids = (struct esk_catalogue_producer_ids){
+            entry->producer_ids.next_block + PRODUCER_ID_GAP, catalogue->producers.next_id,
+            catalogue->producers.end_id};
+        return entry->producer_ids.next_block > catalogue->producers.next_block &&
+               entry->producer_ids.next_block <= INT64_MAX;
+    case ESK_CATALOGUE_TIER_TOPIC: /* if its topic is deleted, our next copy begins the wait anew */
+        entry->tier_topic.stage = ESK_ARCHIVE_LISTED;
+        return true;
+    default:
+        return entry->kind == ESK_CATALOGUE_SCHEMA_SETTINGS ||
+               entry->kind == ESK_CATALOGUE_GROUP_SETTINGS;
+    }
+}
+
+static enum esk_err decide_taking(void *payload, const struct esk_catalogue *catalogue,
+                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+    enum esk_err err = esk_catalogue_decode(*(struct esk_slice *)payload, entry, error);
+    if (err != ESK_OK || catalogue->archive.phase != ESK_ARCHIVE_RESTORING ||
+        !fit_entry(catalogue, entry)) {
+        entry->kind = 0;
+    }
+    return err;
+}
+
+enum esk_err eski_restore_registry(struct eski_restore *restore) {
+    struct esk_reader reader = esk_reader(esk_buffer_slice(&restore->entries));
+    enum esk_err err = ESK_OK;
+    while (err == ESK_OK && esk_reader_left(&reader) > 0) {
+        struct esk_slice payload = esk_read_bytes(&reader, esk_read_u32(&reader));
+        err = eski_archivist_change(restore->archivist, decide_taking, &payload, restore->error);
+    }
+    return err;
+}

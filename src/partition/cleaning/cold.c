@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An object goes when all of it is beyond retention: by age only if the partition's clock, the
+ * machine's and the store's all say so, since a new leader's clocks are not the old one's; by size
+ * only if what lies behind it fills retention_bytes. Each offset counts once. */
+#include "partition/cleaning/cold_private.h"
+
+#include "base/mutation.h"
+
+#define AS_RETENTION (-2)
+
+static uint64_t local_bytes_from(const struct esk_partition *partition, uint64_t offset) {
+    uint64_t bytes = 0;
+    for (size_t i = partition->segment_count;
+         i-- > 0 && partition->segments[i]->base_offset >= offset;) {
+        bytes += partition->segments[i]->bytes;
+    }
+    return bytes;
+}
+
+static bool is_expired(const struct esk_partition *partition, const struct esk_cold_item *item,
+                       uint64_t later_bytes) {
+    const struct esk_topic_config *settings = &partition->settings;
+    int64_t age_ms = settings->retention_ms;
+    return (settings->retention_bytes >= 0 && later_bytes >= (uint64_t)settings->retention_bytes) ||
+           (age_ms >= 0 && item->newest.own_ms < esk_partition_time_ms(partition) - age_ms &&
+            item->newest.wall_ms <
+                esk_tier_horizon_ms(partition->shard->reads.tier, (uint64_t)age_ms));
+}
+
+bool eski_cold_expire(const struct esk_partition *partition, uint64_t *start) {
+    const struct esk_ledger *ledger = eski_ledger_of(partition);
+    if (ledger == NULL || (ledger->is_borrowed && !ESK_MUTATED(COLD_BORROWED_EXPIRES))) {
+        return ledger == NULL;
+    }
+    if (!partition->settings.tiered && partition->settings.remote_log_delete_on_disable) {
+        *start = eski_files_start(partition);
+    }
+    uint64_t bytes, count;
+    esk_ledger_sum(ledger, *start, &bytes, &count);
+    bytes += local_bytes_from(partition, ESK_MUTATED(COLD_COUNTED_TWICE) ? 0 : ledger->end_offset);
+    const struct esk_cold_item *item;
+    while ((item = esk_ledger_item_at(ledger, *start)) != NULL &&
+           is_expired(partition, item, bytes -= item->batch_bytes)) {
+        ESK_REACHED(COLD_EXPIRED);
+        *start = item->end_offset;
+    }
+    uint64_t next = item != NULL ? item->name.base_offset : ledger->end_offset;
+    *start = next > *start ? next : *start; /* over the gap of a restore */
+    return item == NULL;
+}
+
+uint64_t eski_cold_wanted_release(const struct esk_partition *partition) {
+    const struct esk_topic_config *settings = &partition->settings;
+    const struct esk_ledger *ledger = eski_ledger_of(partition);
+    if (ledger == NULL || partition->shard->reads.tier == NULL ||
+        !esk_tier_is_writable(partition->shard->reads.tier) ||
+        (!settings->tiered && settings->remote_log_delete_on_disable)) {
+        return 0;
+    }
+    int64_t age_ms = settings->local_retention_ms, size = settings->local_retention_bytes;
+    age_ms = age_ms == AS_RETENTION ? settings->retention_ms : age_ms;
+    size = size == AS_RETENTION ? settings->retention_bytes : size;
+    uint64_t bytes = local_bytes_from(partition, 0), offset = 0;
+    for (size_t i = 0; i + 1 < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        bool is_due =
+            (size >= 0 && bytes > (uint64_t)size) ||
+            (age_ms >= 0 && esk_partition_time_ms(partition) - segment->timestamp_ms > age_ms);
+        if (!is_due || segment->end_offset > ledger->end_offset) {
+            break;
+        }
+        bytes -= segment->bytes;
+        offset = segment->end_offset;
+    }
+    return offset;
+}

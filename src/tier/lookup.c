@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From an offset to its block: list, page, index, range. The list is in memory and pages are local,
+ * so a first record takes two round trips. Only the list and the index say where a gap is; what
+ * cannot be loaded is an error, never a reason to go on behind it. */
+#include "tier/piece_private.h"
+
+#include "base/mutation.h"
+#include "tier/object.h"
+
+#define RANGE_BYTES_MIN (UINT64_C(1) << 20)
+#define RANGE_BYTES_MAX (UINT64_C(8) << 20)
+#define RANGES_MIN 4 /* that fit into the cache */
+
+struct descent {
+    struct esk_cold_cache *cache;
+    struct esk_cold_lookup *lookup;
+    uint64_t range_bytes; /* of one that is to be loaded; 0: it goes no further than the index */
+    bool is_ahead;
+    struct eski_piece *piece; /* the last one that it came to; NULL: there is no room for it */
+};
+
+static struct eski_piece *new_piece(const struct descent *descent, const struct esk_cold_item *item,
+                                    enum eski_piece_kind kind) {
+    struct eski_piece *piece = esk_alloc(sizeof(*piece));
+    *piece = (struct eski_piece){
+        .kind = kind,
+        .place = descent->lookup->place,
+        .item = *item,
+        .base_offset = item->name.base_offset,
+        .end_offset = item->end_offset,
+        .position = ESK_OBJECT_HEAD_BYTES,
+        .is_restored = item->end_offset <= descent->lookup->ledger->restored_offset,
+        .is_ahead = descent->is_ahead,
+    };
+    return piece;
+}
+
+static bool is_ready(const struct eski_piece *piece) {
+    return piece != NULL && piece->state == ESKI_PIECE_READY;
+}
+
+/* Goes to the item's page or index; false: it is not there yet. */
+static bool open_item(struct descent *descent, const struct esk_cold_item *item) {
+    enum eski_piece_kind kind = item->name.is_page ? ESKI_PIECE_PAGE : ESKI_PIECE_INDEX;
+    descent->piece = eski_cache_get(descent->cache, item, kind, item->name.base_offset);
+    if (descent->piece == NULL) {
+        struct eski_piece *piece = new_piece(descent, item, kind);
+        piece->bytes = item->name.is_page ? item->object_count * sizeof(*item) : item->index_size;
+        descent->piece = eski_cache_add(descent->cache, piece);
+    } else if (is_ready(descent->piece)) {
+        eski_cache_unpin(descent->piece);
+    }
+    return is_ready(descent->piece);
+}
+
+static bool is_too_early(const struct esk_cold_lookup *lookup, int64_t largest_ms) {
+    return lookup->since_ms > 0 && largest_ms < lookup->since_ms;
+}
+
+/* Moves the offset into the next item that may hold what is wanted; NULL: to `end_offset`. */
+static const struct esk_cold_item *
+seek_item(struct esk_cold_lookup *lookup, const struct esk_cold_items *items, uint64_t end_offset) {
+    size_t i = esk_cold_items_find(items, lookup->offset);
+    while (i < items->count && is_too_early(lookup, items->at[i].largest_ms)) {
+        i++;
+    }
+    uint64_t offset = i < items->count ? items->at[i].name.base_offset : end_offset;
+    lookup->offset = offset > lookup->offset ? offset : lookup->offset;
+    return i < items->count && lookup->offset < lookup->end_offset ? &items->at[i] : NULL;
+}
+
+/* The same among a piece's points; false: to its end. */
+static bool seek_point(struct esk_cold_lookup *lookup, const struct eski_piece *piece,
+                       size_t *number) {
+    for (*number = 0; *number < piece->index.size / ESK_OBJECT_POINT_BYTES; ++*number) {
+        struct esk_object_point point = esk_object_point(esk_buffer_slice(&piece->index), *number);
+        if (point.end_offset > lookup->offset && !is_too_early(lookup, point.largest_ms)) {
+            return true;
+        }
+        lookup->offset = point.end_offset > lookup->offset ? point.end_offset : lookup->offset;
+    }
+    lookup->offset = piece->end_offset;
+    return false;
+}
+
+static struct eski_piece *add_range(const struct descent *descent, const struct eski_piece *index,
+                                    size_t first) {
+    struct eski_piece *range = new_piece(descent, &index->item, ESKI_PIECE_RANGE);
+    uint64_t most = descent->cache->ranges.bytes_max / RANGES_MIN + 1;
+    most = descent->range_bytes < most ? descent->range_bytes : most;
+    size_t end = 0;
+    for (; end < index->index.size / ESK_OBJECT_POINT_BYTES && range->bytes < most; end++) {
+        struct esk_object_point point = esk_object_point(esk_buffer_slice(&index->index), end);
+        *(end < first ? &range->position : &range->bytes) += point.size;
+        *(end < first ? &range->base_offset : &range->end_offset) = point.end_offset;
+    }
+    esk_buffer_append(&range->index, index->index.data + first * ESK_OBJECT_POINT_BYTES,
+                      (end - first) * ESK_OBJECT_POINT_BYTES);
+    range->planned_bytes = descent->range_bytes;
+    return eski_cache_add(descent->cache, range);
+}
+
+/* Finds the block, or moves the offset on; false: descent->piece is not ready. */
+static bool descend_into(struct descent *descent, const struct esk_cold_item *object) {
+    struct esk_cold_lookup *lookup = descent->lookup;
+    uint64_t offset = lookup->offset;
+    size_t number;
+    descent->piece = eski_cache_get(descent->cache, object, ESKI_PIECE_RANGE, offset);
+    if (is_ready(descent->piece) && seek_point(lookup, descent->piece, &number)) {
+        lookup->block = descent->piece->blocks[number];
+    }
+    if (descent->piece != NULL) {
+        return is_ready(descent->piece);
+    }
+    if (!open_item(descent, object) || descent->range_bytes == 0) {
+        return false;
+    }
+    if (!seek_point(lookup, descent->piece, &number) || lookup->offset > offset) {
+        return true;
+    }
+    descent->piece = add_range(descent, descent->piece, number);
+    return false;
+}
+
+static bool descend(struct descent *descent) {
+    struct esk_cold_lookup *lookup = descent->lookup;
+    lookup->block = NULL;
+    while (lookup->block == NULL && lookup->offset < lookup->end_offset) {
+        const struct esk_cold_item *item =
+            seek_item(lookup, &lookup->ledger->items, lookup->end_offset);
+        if (item != NULL && item->name.is_page) {
+            if (!open_item(descent, item)) {
+                return false;
+            }
+            item = seek_item(lookup, &descent->piece->objects, item->end_offset);
+        }
+        if (item != NULL && !descend_into(descent, item)) {
+            return false;
+        }
+    }
+    if (lookup->offset >= lookup->end_offset) {
+        lookup->offset = lookup->end_offset;
+        lookup->block = NULL;
+    }
+    return true;
+}
+
+static void load_ahead(struct esk_cold_cache *cache, struct esk_cold_lookup lookup, uint64_t offset,
+                       uint64_t range_bytes) {
+    lookup.offset = offset;
+    descend(&(struct descent){cache, &lookup, range_bytes, .is_ahead = true});
+}
+
+/* A glance at the first block of a range is no reason to load more. */
+static void note_reading(struct eski_piece *range, const struct esk_cold_lookup *lookup) {
+    bool is_last = lookup->block == range->blocks[range->index.size / ESK_OBJECT_POINT_BYTES - 1];
+    if (lookup->since_ms <= 0 &&
+        (range->is_ahead || is_last || lookup->block != range->blocks[0])) {
+        uint64_t bytes = 2 * range->planned_bytes;
+        bytes = bytes < RANGE_BYTES_MAX ? bytes : RANGE_BYTES_MAX;
+        load_ahead(range->cache, *lookup, range->end_offset, bytes);
+        if (range->position + range->bytes + bytes >= range->item.index_position) {
+            load_ahead(range->cache, *lookup, range->item.end_offset, 0);
+        }
+    }
+    if (is_last || lookup->since_ms > 0) {
+        eski_cache_unpin(range);
+    }
+}
+
+enum esk_err esk_cold_cache_find(struct esk_cold_cache *cache, struct esk_cold_lookup *lookup,
+                                 struct esk_error *error) {
+    struct descent descent = {.cache = cache, .lookup = lookup, .range_bytes = RANGE_BYTES_MIN};
+    if (descend(&descent)) {
+        if (lookup->block != NULL) {
+            note_reading(descent.piece, lookup);
+        }
+        return ESK_OK;
+    }
+    if (descent.piece == NULL) {
+        return esk_fail(error, ESK_ERR_COLD_STORAGE, "cold storage: too many reads wait for it");
+    }
+    if (descent.piece->state != ESKI_PIECE_FAILED) {
+        lookup->waiters = &descent.piece->waiters;
+        return ESK_ERR_AGAIN;
+    }
+    if (ESK_MUTATED(COLD_READER_SKIPS)) {
+        lookup->offset = descent.piece->end_offset;
+        return ESK_OK;
+    }
+    return esk_fail(error, ESK_ERR_COLD_STORAGE, "cold storage: %s", descent.piece->error->text);
+}

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A range arrives as one block of memory for each block of the object, so that a slow client holds
+ * on to little more than it was sent. Each is checked as it arrives. */
+#include "tier/piece_private.h"
+
+#include "base/hash.h"
+#include "base/mutation.h"
+#include "tier/object.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct range_call {
+    struct esk_store_call call;
+    struct eski_piece *piece;
+    size_t sound_count; /* of blocks */
+    uint32_t filled;    /* of the next one */
+    bool is_damaged;
+};
+
+static size_t point_count(const struct eski_piece *piece) {
+    return piece->index.size / ESK_OBJECT_POINT_BYTES;
+}
+
+/* Readers walk the batches without checks, so their lengths must hold whoever wrote the list. */
+static bool accept_block(const struct eski_piece *piece, struct esk_block *block,
+                         const struct esk_object_point *point) {
+    struct esk_batch_header header = {0};
+    if (esk_crc32c(0, block->data, block->size) != point->checksum &&
+        !ESK_MUTATED(COLD_BLOCK_UNCHECKED)) {
+        return false;
+    }
+    for (uint32_t at = 0; at < block->size; at += header.size_bytes) {
+        if (block->size - at < ESK_BATCH_HEADER_BYTES ||
+            esk_batch_frame(block->data + at, block->size - at, &header) != NULL) {
+            return false;
+        }
+        if (piece->is_restored) { /* terms begin anew, and epochs must not descend */
+            esk_batch_patch(block->data + at, header.base_offset, 0);
+        }
+    }
+    return (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1 ==
+           point->end_offset;
+}
+
+static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) {
+    struct range_call *range = (struct range_call *)call;
+    struct eski_piece *piece = range->piece;
+    esk_tier_count(&piece->place.tier->metrics.downloaded_bytes, bytes.size);
+    while (bytes.size > 0 && !range->is_damaged) {
+        const struct esk_object_point point =
+            esk_object_point(esk_buffer_slice(&piece->index), range->sound_count);
+        struct esk_block **block = &piece->blocks[range->sound_count];
+        *block = *block != NULL ? *block : esk_block_create(point.size);
+        uint32_t size = point.size - range->filled;
+        size = size < bytes.size ? size : (uint32_t)bytes.size;
+        memcpy((*block)->data + range->filled, bytes.data, size);
+        bytes = esk_slice(bytes.data + size, bytes.size - size);
+        (*block)->size = range->filled += size;
+        if (range->filled == point.size) {
+            range->filled = 0;
+            range->is_damaged = !accept_block(piece, *block, &point);
+            range->sound_count += !range->is_damaged;
+        }
+    }
+    return !range->is_damaged;
+}
+
+static enum esk_err load_range(struct eski_piece *piece, struct esk_error *error) {
+    const struct esk_cold_path path = esk_cold_path(&piece->place.owner, &piece->item.name);
+    struct range_call range;
+    enum esk_err err;
+    unsigned tries = 0;
+    piece->blocks = esk_alloc_zeroed(point_count(piece), sizeof(struct esk_block *));
+    do {
+        range = (struct range_call){.call = {.method = ESK_STORE_GET,
+                                             .name = path.text,
+                                             .object_bytes = piece->item.size,
+                                             .position = piece->position,
+                                             .size = piece->bytes,
+                                             .receive = receive_blocks},
+                                    .piece = piece};
+        err = esk_tier_call(piece->place.tier, &range.call, error);
+    } while (range.sound_count == 0 && esk_tier_retries(err, &tries));
+    if (range.sound_count == 0 && range.is_damaged) {
+        ESK_REACHED(COLD_DAMAGE);
+        err = esk_fail(error, ESK_ERR_CORRUPT,
+                       "%s: damaged: the checksum of offsets %" PRIu64 " to %" PRIu64 " is wrong",
+                       path.text, piece->base_offset,
+                       esk_object_point(esk_buffer_slice(&piece->index), 0).end_offset - 1);
+    }
+    /* What lies before the trouble is good; the next range meets it first. */
+    size_t kept = range.sound_count > 0 ? range.sound_count : 1;
+    for (size_t i = kept; i < point_count(piece); i++) {
+        esk_block_release(piece->blocks[i]);
+    }
+    piece->index.size = kept * ESK_OBJECT_POINT_BYTES;
+    return range.sound_count > 0 ? ESK_OK : err;
+}
+
+void eski_piece_load(struct eski_piece *piece) {
+    struct esk_error error;
+    enum esk_err err;
+    if (piece->kind == ESKI_PIECE_PAGE) {
+        err = esk_cold_get_page(&piece->place, &piece->item, &piece->objects, NULL, &error);
+    } else if (piece->kind == ESKI_PIECE_INDEX) {
+        err = esk_cold_get_index(&piece->place, &piece->item, &piece->index, &error);
+    } else {
+        err = load_range(piece, &error);
+    }
+    if (err != ESK_OK) {
+        piece->error = memcpy(esk_alloc(sizeof(error)), &error, sizeof(error));
+        esk_tier_complain(piece->place.tier, &error);
+    }
+}
+
+void eski_piece_destroy(struct eski_piece *piece) {
+    for (size_t i = 0; piece->blocks != NULL && i < point_count(piece); i++) {
+        esk_block_release(piece->blocks[i]);
+    }
+    free(piece->blocks);
+    free(piece->error);
+    esk_buffer_fini(&piece->index);
+    esk_cold_items_fini(&piece->objects);
+    free(piece);
+}

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tier/tier.h"
+
+#include "base/mutation.h"
+
+#include <stdlib.h>
+
+#define PAUSE_NS_MIN (20 * ESK_TIER_NS_PER_MS)
+#define PAUSE_SLICE_NS (50 * ESK_TIER_NS_PER_MS) /* between looks whether the broker stops */
+#define DATE_MS_ERROR 2000                       /* whole seconds, and the answer's way */
+#define TRIES_MAX 3
+
+struct esk_tier *esk_tier_create(const struct esk_tier_options *options,
+                                 struct esk_platform *platform, const struct esk_log *log) {
+    struct esk_tier *tier = esk_alloc(sizeof(*tier));
+    *tier = (struct esk_tier){.options = *options, .platform = platform, .log = log};
+    tier->uploaders = esk_worker_create(platform, "uploader", ESK_TIER_UPLOADERS);
+    tier->readers = esk_worker_create(platform, "cold reader", ESK_TIER_READERS);
+    return tier;
+}
+
+void esk_tier_destroy(struct esk_tier *tier) {
+    if (tier != NULL) {
+        esk_worker_destroy(tier->platform, tier->uploaders);
+        esk_worker_destroy(tier->platform, tier->readers);
+        free(atomic_load(&tier->trouble));
+        free(tier);
+    }
+}
+
+/* --- clocks --- */
+
+static int64_t steady_ms(const struct esk_tier *tier) {
+    return (int64_t)(esk_monotonic_ns(tier->platform) / ESK_TIER_NS_PER_MS);
+}
+
+static bool read_clocks(const struct esk_tier *tier, int64_t *wall_ms, int64_t *skew_ms) {
+    int64_t clock_ms = atomic_load(&tier->clock_ms);
+    *wall_ms = esk_wall_ms(tier->platform);
+    *skew_ms = *wall_ms - (clock_ms + steady_ms(tier));
+    if (clock_ms == 0 || llabs(*skew_ms) <= DATE_MS_ERROR) {
+        *skew_ms = 0;
+    }
+    return clock_ms != 0;
+}
+
+bool esk_tier_skew(const struct esk_tier *tier, int64_t *skew_ms) {
+    int64_t wall_ms;
+    return read_clocks(tier, &wall_ms, skew_ms);
+}
+
+int64_t esk_tier_stamp_ms(const struct esk_tier *tier) {
+    int64_t wall_ms, skew_ms;
+    read_clocks(tier, &wall_ms, &skew_ms);
+    return esk_cold_later(wall_ms, wall_ms - skew_ms);
+}
+
+int64_t esk_tier_horizon_ms(const struct esk_tier *tier, uint64_t age_ms) {
+    int64_t wall_ms, skew_ms;
+    if (tier == NULL || !read_clocks(tier, &wall_ms, &skew_ms)) {
+        return INT64_MIN;
+    }
+    skew_ms = ESK_MUTATED(COLD_CLOCKS_NOT_COMPARED) ? 0 : skew_ms;
+    int64_t earlier_ms = esk_cold_later(0, wall_ms - esk_cold_later(0, skew_ms));
+    return llabs(skew_ms) > ESK_TIER_SKEW_MS_MAX ? INT64_MIN : earlier_ms - (int64_t)age_ms;
+}
+
+/* --- trouble: whoever takes the pointer out owns it --- */
+
+void esk_tier_complain(struct esk_tier *tier, const struct esk_error *error) {
+    if (esk_tier_is_closing(tier)) {
+        return;
+    }
+    struct esk_tier_trouble *trouble = esk_alloc(sizeof(*trouble));
+    *trouble = (struct esk_tier_trouble){esk_wall_ms(tier->platform), *error};
+    free(atomic_exchange(&tier->trouble, trouble));
+    esk_tier_count(&tier->metrics.errors, 1);
+    uint64_t now_ns = esk_monotonic_ns(tier->platform);
+    if (now_ns >= atomic_load(&tier->silent_until_ns)) {
+        atomic_store(&tier->silent_until_ns,
+                     now_ns + tier->options.interval_ms * ESK_TIER_NS_PER_MS);
+        esk_log_line(tier->log, ESK_LOG_WARN, "tier-failed", error->text, NULL, 0);
+    }
+}
+
+struct esk_tier_trouble esk_tier_last_trouble(struct esk_tier *tier) {
+    struct esk_tier_trouble *trouble = atomic_exchange(&tier->trouble, NULL), *none = NULL;
+    struct esk_tier_trouble copy = trouble != NULL ? *trouble : (struct esk_tier_trouble){0};
+    if (!atomic_compare_exchange_strong(&tier->trouble, &none, trouble)) {
+        free(trouble);
+    }
+    return copy;
+}
+
+/* --- calls --- */
+
+/* Twice the last pause, less up to half. Calls that were refused together count once. */
+static void begin_pause(struct esk_tier *tier) {
+    uint64_t now_ns = esk_monotonic_ns(tier->platform), chance;
+    if (now_ns < atomic_load(&tier->paused_until_ns)) {
+        return;
+    }
+    uint64_t most_ns = tier->options.timeout_ms * ESK_TIER_NS_PER_MS / 2;
+    uint64_t pause_ns = 2 * atomic_load(&tier->pause_ns) + PAUSE_NS_MIN;
+    pause_ns = pause_ns < most_ns ? pause_ns : most_ns;
+    esk_random_bytes(tier->platform, &chance, sizeof(chance));
+    atomic_store(&tier->pause_ns, pause_ns);
+    atomic_store(&tier->paused_until_ns, now_ns + pause_ns - chance % (pause_ns / 2));
+}
+
+enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
+                           struct esk_error *error) {
+    static const char *const verbs[] = {"put", "get", "delete", "list", "list"};
+    uint64_t until_ns = atomic_load(&tier->paused_until_ns), now_ns;
+    while (!esk_tier_is_closing(tier) && (now_ns = esk_monotonic_ns(tier->platform)) < until_ns) {
+        esk_pause(tier->platform,
+                  until_ns - now_ns < PAUSE_SLICE_NS ? until_ns - now_ns : PAUSE_SLICE_NS);
+    }
+    if (esk_tier_is_closing(tier)) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker stops");
+    }
+    enum esk_err err = tier->options.store->call(tier->options.store, call, error);
+    if (call->date_ms > 0 && call->method != ESK_STORE_GET) { /* whose head may be long past */
+        atomic_store(&tier->clock_ms, call->date_ms - steady_ms(tier));
+    }
+    if (err == ESK_OK) {
+        atomic_store(&tier->pause_ns, atomic_load(&tier->pause_ns) / 4);
+        return ESK_OK;
+    }
+    if (err == ESK_ERR_THROTTLED) {
+        begin_pause(tier);
+    }
+    esk_wrap(error, "%s %s", verbs[call->method], call->name);
+    return err;
+}
+
+bool esk_tier_retries(enum esk_err err, unsigned *tries) {
+    return err != ESK_OK && err != ESK_ERR_NOT_FOUND && err != ESK_ERR_TIMEOUT &&
+           ++*tries < TRIES_MAX;
+}

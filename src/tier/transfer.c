@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tier/transfer.h"
+
+#include "base/hash.h"
+#include "tier/object.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define COPY_BYTES_MAX (UINT64_C(1) << 30)
+#define PAGE_BYTES_MAX (1u << 20)
+#define TWINS "ab"
+
+/* A call whose bytes are in memory, or are only summed up. */
+struct simple_call {
+    struct esk_store_call call;
+    struct esk_slice sent;
+    struct esk_buffer *kept; /* or NULL */
+    uint64_t size, size_max;
+    uint32_t checksum;
+};
+
+static bool supply_slice(struct esk_store_call *call, uint64_t position, uint8_t *bytes,
+                         size_t size) {
+    memcpy(bytes, ((struct simple_call *)call)->sent.data + position, size);
+    return true;
+}
+
+static bool receive_bytes(struct esk_store_call *call, struct esk_slice bytes) {
+    struct simple_call *simple = (struct simple_call *)call;
+    simple->size += bytes.size;
+    if (simple->kept != NULL) {
+        esk_buffer_append(simple->kept, bytes.data, bytes.size);
+    } else {
+        simple->checksum = esk_crc32c(simple->checksum, bytes.data, bytes.size);
+    }
+    return simple->size <= simple->size_max;
+}
+
+static enum esk_err report_damage(const char *name, const char *what, struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_CORRUPT, "%s: damaged: %s", name, what);
+}
+
+static enum esk_err get_bytes(struct esk_tier *tier, struct simple_call *simple,
+                              struct esk_error *error) {
+    simple->call.method = ESK_STORE_GET;
+    simple->call.receive = receive_bytes;
+    simple->size = simple->checksum = 0;
+    if (simple->kept != NULL) {
+        simple->kept->size = 0;
+    }
+    enum esk_err err = esk_tier_call(tier, &simple->call, error);
+    esk_tier_count(&tier->metrics.downloaded_bytes, simple->size);
+    return simple->size > simple->size_max ? report_damage(simple->call.name, "too long", error)
+                                           : err;
+}
+
+static enum esk_err compare_whole(struct esk_tier *tier, const char *name, uint64_t size,
+                                  uint32_t checksum, struct esk_error *error) {
+    struct simple_call simple = {.call.name = name, .size_max = size};
+    enum esk_err err;
+    unsigned tries = 0;
+    do {
+        err = get_bytes(tier, &simple, error);
+        if (err == ESK_OK && (simple.size != size || simple.checksum != checksum)) {
+            err = report_damage(name, "not the bytes that were sent", error);
+        }
+    } while (esk_tier_retries(err, &tries));
+    return err;
+}
+
+enum esk_err esk_tier_put(struct esk_tier *tier, const char *name, struct esk_slice bytes,
+                          struct esk_error *error) {
+    struct simple_call simple = {
+        .call = {.method = ESK_STORE_PUT,
+                 .name = name,
+                 .object_bytes = bytes.size,
+                 .checksum = esk_crc32c(0, bytes.data, bytes.size),
+                 .supply = supply_slice},
+        .sent = bytes,
+    };
+    enum esk_err err = esk_tier_call(tier, &simple.call, error);
+    return err != ESK_OK || simple.call.is_checked
+               ? err
+               : compare_whole(tier, name, bytes.size, simple.call.checksum, error);
+}
+
+enum esk_err esk_tier_delete(struct esk_tier *tier, const char *name, struct esk_error *error) {
+    struct esk_store_call call = {.method = ESK_STORE_DELETE, .name = name};
+    return esk_tier_call(tier, &call, error);
+}
+
+static bool receive_name(struct esk_store_call *call, struct esk_slice name) {
+    struct esk_buffer *names = ((struct simple_call *)call)->kept;
+    struct esk_cold_path path = {0};
+    esk_cold_path_append(&path, "%.*s", (int)name.size, (const char *)name.data);
+    if (names->size < ESK_STORE_LIST_MAX * sizeof(path)) {
+        esk_buffer_append(names, &path, sizeof(path));
+    }
+    return true;
+}
+
+enum esk_err esk_tier_list(struct esk_tier *tier, const char *prefix, struct esk_buffer *names,
+                           struct esk_error *error) {
+    struct simple_call simple = {
+        .call = {.method = *prefix != '\0' ? ESK_STORE_LIST : ESK_STORE_LIST_FOLDERS,
+                 .name = prefix,
+                 .receive = receive_name},
+        .kept = names,
+    };
+    names->size = 0;
+    return esk_tier_call(tier, &simple.call, error);
+}
+
+/* --- copies --- */
+
+static struct esk_cold_path twin_path(struct esk_cold_path path, char twin) {
+    esk_cold_path_append(&path, ".%c", twin);
+    return path;
+}
+
+enum esk_err esk_tier_put_copy(struct esk_tier *tier, struct esk_cold_path path, uint64_t serial,
+                               struct esk_slice payload, struct esk_error *error) {
+    struct esk_buffer frame = {0};
+    enum esk_err err = ESK_OK;
+    esk_cold_frame_encode(serial, payload, &frame);
+    for (const char *twin = TWINS; *twin != '\0' && err == ESK_OK; twin++) {
+        err = esk_tier_put(tier, twin_path(path, *twin).text, esk_buffer_slice(&frame), error);
+    }
+    esk_buffer_fini(&frame);
+    return err;
+}
+
+enum esk_err esk_tier_delete_copy(struct esk_tier *tier, struct esk_cold_path path,
+                                  struct esk_error *error) {
+    enum esk_err err = ESK_OK;
+    for (const char *twin = TWINS; *twin != '\0' && err == ESK_OK; twin++) {
+        err = esk_tier_delete(tier, twin_path(path, *twin).text, error);
+    }
+    return err;
+}
+
+/* Replaces the payload if this twin's serial number is at least *newest. */
+static enum esk_err get_twin(struct esk_tier *tier, const char *name, uint64_t *newest,
+                             struct esk_buffer *payload, struct esk_error *error) {
+    struct esk_buffer frame = {0};
+    struct simple_call simple = {.call.name = name, .kept = &frame, .size_max = COPY_BYTES_MAX};
+    struct esk_slice found = {0};
+    uint64_t serial = 0;
+    enum esk_err err;
+    unsigned tries = 0;
+    do {
+        if ((err = get_bytes(tier, &simple, error)) == ESK_OK &&
+            (err = esk_cold_frame_decode(esk_buffer_slice(&frame), &serial, &found, error))) {
+            esk_wrap(error, "%s", name);
+        }
+    } while (esk_tier_retries(err, &tries));
+    if (err == ESK_OK && serial >= *newest) {
+        *newest = serial;
+        payload->size = 0;
+        esk_buffer_append(payload, found.data, found.size);
+    }
+    esk_buffer_fini(&frame);
+    return err;
+}
+
+enum esk_err esk_tier_get_copy(struct esk_tier *tier, struct esk_cold_path path, uint64_t *serial,
+                               struct esk_buffer *payload, struct esk_error *error) {
+    enum esk_err result = ESK_ERR_NOT_FOUND;
+    *serial = 0;
+    for (const char *twin = TWINS; *twin != '\0'; twin++) {
+        struct esk_error reason = {0};
+        enum esk_err err = get_twin(tier, twin_path(path, *twin).text, serial, payload, &reason);
+        bool is_lost = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_CORRUPT;
+        if (!is_lost || result == ESK_ERR_NOT_FOUND) {
+            result = err;
+            *error = reason;
+        }
+        if (err != ESK_OK && !is_lost) {
+            break; /* it may be the newer one */
+        }
+    }
+    return result;
+}
+
+/* --- what a list names --- */
+
+enum esk_err esk_cold_get_index(const struct esk_cold_place *place,
+                                const struct esk_cold_item *item, struct esk_buffer *index,
+                                struct esk_error *error) {
+    const struct esk_cold_path path = esk_cold_path(&place->owner, &item->name);
+    struct simple_call simple = {
+        .call = {.name = path.text,
+                 .object_bytes = item->size,
+                 .position = item->index_position,
+                 .size = item->index_size},
+        .kept = index,
+        .size_max = item->index_size,
+    };
+    enum esk_err err;
+    unsigned tries = 0;
+    do {
+        err = item->index_size > 0 ? get_bytes(place->tier, &simple, error) : ESK_OK;
+        if (err == ESK_OK && !esk_object_index_fits(esk_buffer_slice(index), item)) {
+            err = report_damage(path.text, "the checksum of its index is wrong", error);
+        }
+    } while (esk_tier_retries(err, &tries));
+    return err;
+}
+
+char *esk_cold_page_file(const struct esk_cold_place *place, uint64_t id) {
+    return esk_text_format("%s/%016" PRIx64 "/%016" PRIx64 ".page", place->storage->folder,
+                           place->group_id, id);
+}
+
+static bool load_local_page(const struct esk_cold_place *place, const struct esk_cold_item *head,
+                            struct esk_cold_items *objects) {
+    char *file = esk_cold_page_file(place, head->name.id);
+    uint8_t *bytes = NULL;
+    size_t size;
+    bool is_loaded = esk_file_load(place->storage->platform, file, PAGE_BYTES_MAX, &bytes, &size,
+                                   NULL) == ESK_OK &&
+                     esk_cold_page_decode(esk_slice(bytes, size), head, objects, NULL) == ESK_OK;
+    free(bytes);
+    free(file);
+    return is_loaded;
+}
+
+enum esk_err esk_cold_get_page(const struct esk_cold_place *place, const struct esk_cold_item *head,
+                               struct esk_cold_items *objects, struct esk_buffer *fetched,
+                               struct esk_error *error) {
+    if (place->storage != NULL && load_local_page(place, head, objects)) {
+        return ESK_OK;
+    }
+    const struct esk_cold_path path = esk_cold_path(&place->owner, &head->name);
+    struct esk_buffer own = {0};
+    struct simple_call simple = {
+        .call.name = path.text, .kept = fetched ? fetched : &own, .size_max = PAGE_BYTES_MAX};
+    enum esk_err err;
+    unsigned tries = 0;
+    do {
+        if ((err = get_bytes(place->tier, &simple, error)) == ESK_OK &&
+            (err = esk_cold_page_decode(esk_buffer_slice(simple.kept), head, objects, error))) {
+            esk_wrap(error, "%s", path.text);
+        }
+    } while (esk_tier_retries(err, &tries));
+    esk_buffer_fini(&own);
+    return err;
+}
+
+enum esk_err esk_cold_verify(const struct esk_cold_place *place, const struct esk_cold_item *item,
+                             bool reads_all, struct esk_error *error) {
+    if (reads_all || item->index_size == 0) {
+        return compare_whole(place->tier, esk_cold_path(&place->owner, &item->name).text,
+                             item->size, item->checksum, error);
+    }
+    struct esk_buffer index = {0};
+    enum esk_err err = esk_cold_get_index(place, item, &index, error);
+    esk_buffer_fini(&index);
+    return err;
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An upload reads its segments twice, mostly from the page cache. The first time every batch is
+ * checked, and index, size and checksum become known, which the request's head needs; the second
+ * time the bytes go to the store. So it takes no memory to speak of, whatever the object's size. */
+#include "tier/transfer.h"
+
+#include "base/mutation.h"
+#include "model/limits.h"
+#include "tier/object.h"
+
+#include <inttypes.h>
+
+#define SCAN_BYTES (256u << 10) /* stays in the processor's cache */
+
+struct sending {
+    struct esk_store_call call;
+    const struct esk_cold_place *place;
+    struct esk_cold_upload *upload;
+    struct esk_object_builder builder;
+    bool has_gaps;
+    uint64_t next_offset;
+    const struct esk_cold_source *open; /* one file at a time */
+    struct esk_segment *file;
+    struct esk_error error; /* of the files; code 0: none */
+};
+
+static enum esk_err report_segment(struct sending *sending, const char *what) {
+    return esk_fail(&sending->error, ESK_ERR_CORRUPT,
+                    "segment %" PRIu64 " of group %016" PRIx64 " cannot be uploaded: %s",
+                    sending->open->base_offset, sending->place->group_id, what);
+}
+
+static enum esk_err read_source(struct sending *sending, const struct esk_cold_source *source,
+                                uint64_t position, uint8_t *bytes, size_t size) {
+    const struct esk_cold_place *place = sending->place;
+    enum esk_err err = ESK_OK;
+    size_t got = 0;
+    if (esk_tier_is_closing(place->tier)) {
+        return esk_fail(&sending->error, ESK_ERR_UNAVAILABLE, "the broker stops");
+    }
+    if (sending->open != source || sending->file == NULL) {
+        esk_segment_release(sending->file);
+        sending->file = NULL;
+        sending->open = source;
+        err = esk_segment_open_revision(place->storage, place->group_id, source->base_offset,
+                                        source->revision, &sending->file, &sending->error);
+    }
+    if (err == ESK_OK) {
+        err = esk_segment_read(sending->file, bytes, size, position, source->bytes, 0, &got,
+                               &sending->error);
+    }
+    return err == ESK_OK && got < size ? report_segment(sending, "the file is too short") : err;
+}
+
+/* --- the first reading --- */
+
+/* NULL, or what is wrong with it. */
+static const char *note_batch(struct sending *sending, struct esk_cold_source *source,
+                              const uint8_t *batch, const struct esk_batch_header *header) {
+    const struct esk_cold_item *item = &sending->upload->item;
+    uint64_t base = (uint64_t)header->base_offset;
+    uint64_t end = base + (uint64_t)header->last_offset_delta + 1;
+    if (end <= item->name.base_offset && item->batch_bytes == 0) {
+        source->skipped_bytes += header->size_bytes; /* compaction cut this replica differently */
+        return NULL;
+    }
+    if (base < sending->next_offset || (base > sending->next_offset && !sending->has_gaps) ||
+        end > item->end_offset) {
+        return "a batch out of place";
+    }
+    if (!esk_batch_crc_valid(batch, header)) {
+        return "a batch whose checksum is wrong";
+    }
+    sending->next_offset = end;
+    esk_object_add(&sending->builder, batch, header);
+    return NULL;
+}
+
+static enum esk_err scan_source(struct sending *sending, struct esk_cold_source *source,
+                                struct esk_buffer *held) {
+    source->skipped_bytes = 0;
+    for (uint64_t position = 0; position < source->bytes;) {
+        size_t size = source->bytes - position < SCAN_BYTES ? source->bytes - position : SCAN_BYTES;
+        enum esk_err err =
+            read_source(sending, source, position, esk_buffer_grow(held, size), size);
+        if (err != ESK_OK) {
+            return err;
+        }
+        position += size;
+        held->size += size;
+        struct esk_batch_header header;
+        const uint8_t *at = held->data;
+        for (; held->size >= ESK_BATCH_HEADER_BYTES; at += header.size_bytes) {
+            const char *fault = esk_batch_frame(at, ESK_ENTRY_BYTES_MAX, &header);
+            if (fault == NULL && header.size_bytes > held->size) {
+                break;
+            }
+            if (fault != NULL || (fault = note_batch(sending, source, at, &header)) != NULL) {
+                return report_segment(sending, fault);
+            }
+            held->size -= header.size_bytes;
+        }
+        memmove(held->data, at, held->size);
+    }
+    return held->size > 0 ? report_segment(sending, "the file ends within a batch") : ESK_OK;
+}
+
+static enum esk_err build_object(struct sending *sending) {
+    struct esk_cold_upload *upload = sending->upload;
+    struct esk_buffer held = {0};
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < upload->source_count; i++) {
+        sending->has_gaps |= upload->sources[i].revision > 0;
+    }
+    sending->next_offset = upload->item.name.base_offset;
+    esk_object_begin(&sending->builder, &upload->item, &sending->place->owner, upload->topic_name,
+                     sending->has_gaps);
+    for (size_t i = 0; i < upload->source_count && err == ESK_OK; i++) {
+        err = scan_source(sending, &upload->sources[i], &held);
+    }
+    esk_object_end(&sending->builder, esk_buffer_slice(&upload->aborted));
+    esk_buffer_fini(&held);
+    return err;
+}
+
+/* --- the second --- */
+
+/* The object is a row of stretches: the head, each source, the tail. */
+static bool supply_object(struct esk_store_call *call, uint64_t position, uint8_t *bytes,
+                          size_t size) {
+    struct sending *sending = (struct sending *)call;
+    const struct esk_cold_upload *upload = sending->upload;
+    for (size_t i = 0; size > 0; i++) {
+        const struct esk_cold_source *source =
+            i > 0 && i <= upload->source_count ? &upload->sources[i - 1] : NULL;
+        struct esk_slice made = i == 0 ? esk_slice(sending->builder.head, ESK_OBJECT_HEAD_BYTES)
+                                       : esk_buffer_slice(&sending->builder.tail);
+        uint64_t length = source != NULL ? source->bytes - source->skipped_bytes : made.size;
+        if (position >= length) {
+            position -= length;
+            continue;
+        }
+        size_t part = length - position < size ? length - position : size;
+        if (source == NULL) {
+            memcpy(bytes, made.data + position, part);
+        } else if (read_source(sending, source, source->skipped_bytes + position, bytes, part)) {
+            return false;
+        }
+        bytes += part;
+        size -= part;
+        position = 0;
+    }
+    return true;
+}
+
+enum esk_err esk_cold_upload(const struct esk_cold_place *place, struct esk_cold_upload *upload,
+                             struct esk_error *error) {
+    const struct esk_cold_path path = esk_cold_path(&place->owner, &upload->item.name);
+    struct sending sending = {.place = place, .upload = upload};
+    enum esk_err err = build_object(&sending);
+    if (err == ESK_OK) {
+        sending.error.code = ESK_OK;
+        sending.call = (struct esk_store_call){.method = ESK_STORE_PUT,
+                                               .name = path.text,
+                                               .object_bytes = upload->item.size,
+                                               .checksum = upload->item.checksum,
+                                               .supply = supply_object};
+        err = esk_tier_call(place->tier, &sending.call, error);
+    }
+    if (err != ESK_OK && sending.error.code != ESK_OK) {
+        *error = sending.error;
+    }
+    esk_segment_release(sending.file);
+    esk_object_builder_fini(&sending.builder);
+    if (err == ESK_OK && !ESK_MUTATED(COLD_NOT_READ_BACK)) {
+        err = esk_cold_verify(place, &upload->item, !sending.call.is_checked, error);
+    }
+    upload->item.uploaded_ms = esk_wall_ms(place->tier->platform);
+    return err;
+}

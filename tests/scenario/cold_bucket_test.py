@@ -1,0 +1,206 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cold storage in a bucket that hangs, refuses, loses answers and lies."""
+import concurrent.futures
+
+import pytest
+
+from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, refusal, status, until, value
+
+FIRST = "/topics/t/consume?partition=0&offset=0"
+
+
+@pytest.fixture
+def bucket():
+    with Bucket() as made:
+        yield made
+
+
+@pytest.fixture
+def start(bucket, make_broker):
+    return lambda *options, **more: make_broker(*bucket.options, *QUICK, *options,
+                                                environment=bucket.environment, **more)
+
+
+@pytest.fixture
+def broker(start):
+    made = start("--tier-timeout", "10m", "--tier-delete-delay", "50ms")
+    made.client().create_topic("t", **COLD)
+    return made
+
+
+def on_records(bucket, method, behave):
+    bucket.behave = lambda call: (behave if call.command == method and ".records" in call.name
+                                  else bucket.honestly)(call)
+
+
+def last_error(client, word):
+    return until(lambda: word in (text := status(client)["last_error"] or "") and text)
+
+
+@pytest.mark.parametrize("has_checksums", [False, True])
+def test_an_upload_is_read_back_and_a_read_takes_two_requests(bucket, client, has_checksums):
+    bucket.has_checksums = has_checksums
+    freeze(client, 0, 8)
+    assert [(method, bool(part)) for method, name, part in bucket.calls if ".records" in name] == [
+        ("PUT", False), ("GET", has_checksums)]
+    bucket.calls.clear()
+    assert client.values("t") == client.values("t") == [value(n) for n in range(8)]
+    assert bucket.count("GET", ".records") == 2
+
+
+def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
+    broker = start()
+    client = broker.client()
+    client.create_topic("t", **COLD | {"segment_bytes": 16 << 20})
+    values = [f"{n:03}" * 60000 for n in range(100)]
+    for text in values:
+        client.produce("t", text)
+    until(lambda: figures(client)["local_start_offset"] > 0)
+    bucket.calls.clear()
+    assert client.values("t") == values
+    ranges = [part[6:].split("-") for _, _, part in bucket.calls if part]
+    assert [(int(last) - int(first)) >> 20 for first, last in ranges][:5] == [0, 1, 2, 4, 8]
+    broker.restart("--memory", "32MiB")
+    with concurrent.futures.ThreadPoolExecutor(12) as readers:
+        assert values[::4] == list(readers.map(
+            lambda n: broker.client().consume("t", offset=n, max_records=1)["records"][0]["value"],
+            range(0, 100, 4)))
+    held = broker.client().get("/metrics").body.split(b"\nesker_tier_cache_bytes ")[1].split()[0]
+    assert 0 < int(held) <= 4 << 20
+
+
+def test_a_store_that_hangs_stalls_nothing_and_a_read_outlives_its_request(broker, bucket, client):
+    client.create_topic("hot", 2)
+    freeze(client, 0, 8)
+    bucket.behave = bucket.hanging
+    fill(client, 8, 40)
+    client.produce("hot", "a", "b")
+    kafka = broker.kafka()
+    answer = kafka.call("Fetch", 12, MaxWaitMs=600000, MinBytes=1, Topics=[
+        {"Topic": name, "Partitions": [{"Partition": n, "PartitionMaxBytes": 999} for n in numbers]}
+        for name, numbers in [("t", [0]), ("hot", [0, 1])]])
+    assert [(p["ErrorCode"], bool(p["Records"])) for topic in answer["Responses"]
+            for p in topic["Partitions"]] == [(0, False), (0, True), (0, True)]
+    first = kafka.call("ListOffsets", 7, Topics=[{"Name": "t", "Partitions": [{"Timestamp": -2}]}])
+    assert first["Topics"][0]["Partitions"][0]["Offset"] == 0
+    client.post("/admin/run-retention")
+    assert figures(client)["local_start_offset"] == 4 and figures(client)["pending_bytes"] > 30000
+    client = broker.restart("--tier-timeout", "100ms").client()
+    assert client.get(FIRST).status == 503
+    bucket.thaw.set()
+    kafka = broker.restart().kafka()
+    until(lambda: kafka.fetch("t")["Records"])
+    freeze(broker.client(), 40, 44)
+
+
+def test_a_reader_whose_object_goes_away_gets_the_next_offset(broker, bucket, client):
+    freeze(client, 0, 8)
+    on_records(bucket, "GET", bucket.hanging)
+    bucket.calls.clear()
+    with concurrent.futures.ThreadPoolExecutor() as readers:
+        reading = readers.submit(broker.client().consume, "t", offset=2)
+        until(lambda: bucket.count("GET", ".records"))
+        client.post("/topics/t/trim", {"offset": 4})
+        until(lambda: not bucket.names(".records"))
+        bucket.thaw.set()
+        assert reading.result()["records"][0]["offset"] == 4
+
+
+def test_failed_uploads_go_again_with_the_same_name_and_bytes(broker, bucket, client):
+    def spoil(call):
+        call.body = call.body[:-1] + b"?"
+        return bucket.honestly(call)
+
+    sent = []
+    faults = [lambda _: refusal(503, "SlowDown"), lambda call: bucket.honestly(call) and None,
+              spoil, lambda _: refusal(501, "NotImplemented"), bucket.honestly]
+    on_records(bucket, "PUT",
+               lambda call: sent.append((call.name, call.body)) or faults.pop(0)(call))
+    freeze(client, 0, 8)
+    assert sent == [sent[0]] * 5 and bucket.objects[sent[0][0]] == sent[0][1]
+    assert "503 SlowDown, request id R42" in broker.wait_for_event("tier-failed")["text"]
+    assert "not for the log" not in broker.log_text() and bucket.secret not in broker.log_text()
+
+
+def test_a_name_that_was_given_up_is_deleted_twice_and_no_other(broker, bucket, client):
+    on_records(bucket, "PUT", lambda call: bucket.honestly(call) and None)
+    fill(client, 0, 8)
+    name, = until(lambda: bucket.names(".records"))
+    broker.kill9()
+    bucket.objects[stranger := name + "2"] = b"of a later life"
+    bucket.behave = bucket.honestly
+    broker.start()
+    until(lambda: bucket.calls.count(("DELETE", name, None)) == 2)
+    assert stranger in bucket.objects and len(broker.client().values("t")) == 8
+
+
+def test_wrong_answers_to_a_read_are_never_served(bucket, client):
+    freeze(client, 0, 8)
+    for lie in [lambda code, head, body: (200, {}, body),
+                lambda code, head, body: (code, {name: head[name] + "0" for name in head}, body),
+                lambda code, head, body: (code, head, body[:-1]),
+                lambda code, head, body: (code, head, body + body),
+                lambda code, head, body: (code, head, body.replace(b"0002", b"0003"))]:
+        on_records(bucket, "GET", lambda call, lie=lie: lie(*bucket.honestly(call)))
+        bucket.calls.clear()
+        while not bucket.count("GET", ".records"):
+            assert bucket.names(".records")[0] in client.get(FIRST).error
+    bucket.behave = bucket.honestly
+    until(lambda: client.get(FIRST).status == 200)
+
+
+def test_nothing_expires_while_the_clocks_differ(bucket, broker, client):
+    freeze(client, 0, 8)
+    bucket.clock_s = 1000
+    client = broker.restart().client()
+    broker.wait_for_event("tier-claimed")
+    client.put("/topics/t/config", {"retention_ms": 0})
+    client.post("/admin/run-retention")
+    assert figures(client)["start_offset"] == 0
+    assert "behind the store's" in broker.esk("tier", "status").stdout
+    bucket.clock_s = 0
+    until(lambda: figures(client)["start_offset"] == 4)
+
+
+def test_keys_are_read_again_and_redirects_are_reported(start, bucket, data_root):
+    keys = data_root / "keys"
+    keys.write_text("export AWS_ACCESS_KEY_ID=id\nexport AWS_SECRET_ACCESS_KEY='old'\n")
+    keys.chmod(0o644)
+    broker = start("--tier-keys", str(keys), start=False)
+    assert broker.start(ready=False).wait_exit() != 0 and "chmod 600" in broker.log_text()
+    keys.chmod(0o600)
+    client = broker.start().client()
+    last_error(client, "403 SignatureDoesNotMatch")
+    keys.write_text("\ufeff[default]\r\n\r\naws_access_key_id = id\r\naws_secret_access_key = "
+                    f"{bucket.secret}\r\n[other]\r\naws_secret_access_key = no", encoding="utf-8")
+    broker.wait_for_event("tier-claimed")
+    moved = {"Location": bucket.endpoint + "/bucket/moved", "x-amz-bucket-region": "eu-west-3"}
+    bucket.behave = lambda _: refusal(301, "PermanentRedirect", **moved)
+    last_error(client, "--tier-region eu-west-3")
+    assert not bucket.count("GET", "moved")
+
+
+def test_a_restore_that_was_cut_off_hides_its_topics_and_goes_on(start, bucket, broker, client):
+    client.post("/subjects/s/versions", {"schema": '"string"'})
+    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 0})
+    freeze(client, 0, 8)
+    until(lambda: bucket.names("list.b"))
+    broker.kill9()
+    heir = start()
+    bucket.behave = lambda call: None if "list." in call.name else bucket.honestly(call)
+    assert "topic t" in heir.esk("tier", "restore", check=False).stderr
+    client = heir.restart().client()
+    assert client.post("/topics/t/produce", {"records": [{"value": "early"}]}).status == 404
+    assert "esk tier restore" in client.post("/topics", {"name": "other"}).error
+    for path in ("/topics", "/topics?totals=1", "/groups", "/metrics", "/raft"):
+        assert client.get(path).status == 200
+    heir.kafka().call("Metadata", 12, Topics=None)
+    bucket.behave = bucket.honestly
+    heir.esk("tier", "restore")
+    assert client.values("t") == [value(n) for n in range(4)]
+
+
+def test_only_a_bucket_loads_libcurl(broker, make_broker):
+    for each, has_it in [(broker, True), (make_broker(), False)]:
+        with open(f"/proc/{each.pid}/maps", encoding="utf-8") as maps:
+            assert ("libcurl" in maps.read()) == has_it

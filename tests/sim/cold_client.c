@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The one client of the scenario with cold storage. It waits for each answer, so it knows the log.
+ */
+#include "cold.h"
+
+#include "broker/consume/walk.h"
+#include "broker/offsets/queries.h"
+
+#include <inttypes.h>
+
+#define VALUE_BYTES 900
+#define STORED_BYTES_MAX (VALUE_BYTES + 80) /* of a record in a batch of its own */
+#define PATIENCE_NS (20 * SIM_S)
+#define TOPIC esk_slice_text("t")
+
+struct errand {
+    union { /* first, so that each `done` finds the errand */
+        struct esk_topic_operation topic;
+        struct esk_produce produce;
+        struct esk_consume consume;
+        struct esk_offset_queries queries;
+        struct esk_tier_operation tier;
+    };
+    enum { CREATE, DELETE, PRODUCE, CONSUME, QUERY, TIER } kind;
+    struct esk_broker_shard *shard;
+    struct esk_mail mail;
+    enum esk_err err;
+    bool is_done;
+};
+
+static void end_errand(void *errand, enum esk_err err) {
+    ((struct errand *)errand)->err = err;
+    ((struct errand *)errand)->is_done = true;
+}
+static void topic_done(struct esk_topic_operation *errand, enum esk_err err) {
+    end_errand(errand, err);
+}
+static void produce_done(struct esk_produce *errand, enum esk_err err) {
+    end_errand(errand, err);
+}
+static void consume_done(struct esk_consume *errand, enum esk_err err) {
+    end_errand(errand, err);
+}
+static void queries_done(struct esk_offset_queries *errand) {
+    end_errand(errand, errand->items[0].err);
+}
+static void tier_done(struct esk_tier_operation *errand, enum esk_err err) {
+    end_errand(errand, err);
+}
+
+static void begin_errand(struct esk_mail *mail) {
+    struct errand *errand = ESK_CONTAINER(mail, struct errand, mail);
+    switch (errand->kind) {
+    case CREATE:
+        esk_broker_topic_create(errand->shard, &errand->topic);
+        break;
+    case DELETE:
+        esk_broker_topic_delete(errand->shard, &errand->topic);
+        break;
+    case PRODUCE:
+        esk_broker_produce(errand->shard, &errand->produce);
+        break;
+    case CONSUME:
+        esk_broker_consume(errand->shard, &errand->consume);
+        break;
+    case QUERY:
+        esk_broker_query_offsets(errand->shard, &errand->queries);
+        break;
+    case TIER:
+        esk_broker_tier(errand->shard, &errand->tier);
+        break;
+    }
+}
+
+static enum esk_err run_errand(struct cold_client *client, struct errand *errand) {
+    errand->shard = client->shard;
+    errand->mail.run = begin_errand;
+    esk_post(&esk_broker_shard_loop(client->shard)->executor, &errand->mail);
+    for (uint64_t pause_ns = 100 * SIM_US; !errand->is_done; pause_ns += pause_ns / 2) {
+        COLD_REQUIRE(client->run, pause_ns < PATIENCE_NS / 2, "a call of kind %d stalls",
+                     errand->kind);
+        esk_pause(&client->run->world.platform, pause_ns);
+    }
+    sim_trace(&client->run->world, "ANSWER", "", errand->kind, errand->err);
+    return errand->err;
+}
+
+void cold_create_topic(struct cold_client *client) {
+    struct esk_topic_config_change config = {0};
+    esk_setting_give(&config.values, ESK_SETTING_TIERED, true);
+    esk_setting_give(&config.values, ESK_SETTING_SEGMENT_BYTES, 4096);
+    esk_setting_give(&config.values, ESK_SETTING_RETENTION_MS, client->retention_ms);
+    esk_setting_give(&config.values, ESK_SETTING_RETENTION_BYTES, client->retention_bytes);
+    esk_setting_give(&config.values, ESK_SETTING_LOCAL_RETENTION_BYTES,
+                     (int64_t)sim_below(&client->run->random, 20000));
+    struct errand errand = {
+        .kind = CREATE,
+        .topic = {.name = TOPIC, .partition_count = 1, .config = &config, .done = topic_done}};
+    enum esk_err err = run_errand(client, &errand);
+    COLD_REQUIRE(client->run, !err || err == ESK_ERR_CONFLICT, "create: %s",
+                 errand.topic.error.text);
+}
+
+void cold_delete_topic(struct cold_client *client) {
+    struct errand errand = {.kind = DELETE, .topic = {.name = TOPIC, .done = topic_done}};
+    COLD_REQUIRE(client->run, !run_errand(client, &errand), "delete: %s", errand.topic.error.text);
+}
+
+static struct esk_slice value_of(uint64_t offset, uint8_t bytes[VALUE_BYTES]) {
+    memset(bytes, (int)(offset % 251), VALUE_BYTES);
+    esk_store_u64(bytes, offset);
+    return esk_slice(bytes, VALUE_BYTES);
+}
+
+void cold_produce(struct cold_client *client) {
+    uint8_t bytes[VALUE_BYTES];
+    struct esk_produce_record record = {.value = value_of(client->end_offset, bytes),
+                                        .sequence = ESK_SEQUENCE_NONE};
+    struct errand errand = {
+        .kind = PRODUCE,
+        .produce = {.topic = TOPIC, .records = &record, .record_count = 1, .done = produce_done}};
+    ESK_ASSERT(client->count < COLD_RECORDS_MAX);
+    client->records[client->count++] =
+        (struct cold_record){client->end_offset, client->run->world.now_ns};
+    COLD_REQUIRE(client->run, !run_errand(client, &errand), "produce: %s",
+                 errand.produce.error.text);
+    COLD_REQUIRE(client->run, record.written_offset == client->end_offset,
+                 "a record gets offset %" PRIu64, record.written_offset);
+    client->end_offset++;
+}
+
+void cold_trim(struct cold_client *client, uint64_t offset) {
+    struct esk_offset_query query = {
+        .topic = TOPIC, .kind = ESK_OFFSET_TRIM, .value = (int64_t)offset};
+    struct errand errand = {.kind = QUERY,
+                            .queries = {.items = &query, .count = 1, .done = queries_done}};
+    client->excused_offset = offset > client->excused_offset ? offset : client->excused_offset;
+    COLD_REQUIRE(client->run, !run_errand(client, &errand), "a trim fails with %d", errand.err);
+}
+
+static size_t count_below(const struct cold_client *client, uint64_t offset) {
+    size_t count = 0;
+    while (count < client->count && client->records[count].offset < offset) {
+        count++;
+    }
+    return count;
+}
+
+/* By size, a local segment goes even if a part of it would have fitted. */
+static void check_start(struct cold_client *client, uint64_t start) {
+    size_t gone = count_below(client, start);
+    if (gone <= count_below(client, client->excused_offset)) {
+        return;
+    }
+    uint64_t age_ms = (client->run->world.now_ns - client->records[gone - 1].sent_ns) / SIM_MS;
+    uint64_t kept_bytes = (client->count - gone) * STORED_BYTES_MAX + 4096;
+    COLD_REQUIRE(client->run, !client->start_rests, "retention should rest, and goes to %" PRIu64,
+                 start);
+    COLD_REQUIRE(client->run,
+                 age_ms >= (uint64_t)client->retention_ms ||
+                     kept_bytes >= (uint64_t)client->retention_bytes,
+                 "the log starts at %" PRIu64 ", within retention", start);
+    client->excused_offset = start;
+}
+
+bool cold_consume(struct cold_client *client, uint64_t *offset, struct esk_error *error) {
+    struct errand errand = {
+        .kind = CONSUME,
+        .consume = {.topic = TOPIC,
+                    .offset = *offset,
+                    .records_max = (uint32_t)sim_scaled(&client->run->random, 60),
+                    .bytes_max = 1u << 20,
+                    .done = consume_done}};
+    struct esk_consume *consume = &errand.consume;
+    if (run_errand(client, &errand) != ESK_OK) {
+        *error = consume->error;
+        COLD_REQUIRE(client->run, errand.err == ESK_ERR_COLD_STORAGE, "consume: %s", error->text);
+        return false;
+    }
+    check_start(client, consume->start_offset);
+    size_t next =
+        count_below(client, *offset > consume->start_offset ? *offset : consume->start_offset);
+    struct esk_consume_walk walk;
+    uint8_t bytes[VALUE_BYTES];
+    esk_consume_walk_begin(&walk, consume);
+    for (bool found; esk_consume_walk_next(&walk, &found, error) == ESK_OK && found; next++) {
+        COLD_REQUIRE(client->run, walk.record_offset == client->records[next].offset,
+                     "offset %" PRIu64 " is read in the place of %" PRIu64, walk.record_offset,
+                     client->records[next].offset);
+        COLD_REQUIRE(client->run,
+                     esk_slice_equal(walk.record.value, value_of(walk.record_offset, bytes)),
+                     "offset %" PRIu64 " has other bytes", walk.record_offset);
+    }
+    *offset = walk.next_offset;
+    COLD_REQUIRE(client->run, count_below(client, *offset) == next,
+                 "a reader is sent on to %" PRIu64, *offset);
+    esk_consume_walk_end(&walk);
+    esk_consume_fini(consume);
+    return true;
+}
+
+enum esk_err cold_operate(struct cold_client *client, struct esk_tier_operation *operation) {
+    struct errand errand = {.kind = TIER, .tier = *operation};
+    errand.tier.name = operation->verb == ESK_TIER_RESTORE ? operation->name : TOPIC;
+    errand.tier.done = tier_done;
+    run_errand(client, &errand);
+    *operation = errand.tier;
+    return errand.err;
+}
+
+struct esk_cold_figures cold_look(struct cold_client *client, struct esk_tier_status *status) {
+    struct esk_tier_operation operation = {.verb = ESK_TIER_STATUS};
+    struct esk_cold_figures figures = {0};
+    COLD_REQUIRE(client->run, !cold_operate(client, &operation), "status: %s",
+                 operation.error.text);
+    if (operation.rows.size > 0) {
+        figures = ((struct esk_tier_partition *)(void *)operation.rows.data)->figures;
+    }
+    *status = operation.status;
+    client->cluster = operation.cluster;
+    esk_tier_operation_fini(&operation);
+    check_start(client, figures.start_offset);
+    return figures;
+}
