@@ -121,6 +121,10 @@ static void pursue_hand_over(struct esk_partition *partition) {
 void esk_partition_place(struct esk_partition *partition, const struct esk_configuration *wanted) {
     eski_assert_in_loop(partition->shard);
     struct eski_leading *leadership = &partition->leadership;
+    if (wanted != NULL && leadership->wanted != NULL &&
+        memcmp(wanted, leadership->wanted, sizeof(*wanted)) == 0) {
+        return; /* `placed` is told once, also to who answers it with the same wish */
+    }
     free(leadership->wanted);
     leadership->wanted = NULL;
     leadership->told_placed = false;
