@@ -39,6 +39,13 @@
     X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
     X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")                         \
+    X(STALL_UNNOTICED, "a node whose disk hangs counts as alive")                                  \
+    X(SILENCE_UNNOTICED, "a node that does not answer counts as alive")                            \
+    X(REFUSAL_UNNOTICED, "a killed node is found dead by its silence only")                        \
+    X(START_AWAITS_LEADER, "a start waits until the catalogue has a leader")                       \
+    X(JOINER_FOUNDS, "a replica that a move adds takes itself for a founder")                      \
+    X(DELETED_BEFORE_REPLACED, "a replica is deleted while its group still counts on it")          \
+    X(CATALOGUE_GOES_BACK, "a start deletes replicas by a catalogue older than they are")          \
     X(INSTALL_KEEPS_ENTRIES, "entries from before an install come back at a start")
 
 #define ESK_CLUSTER_REACHED_TABLE(X)                                                               \

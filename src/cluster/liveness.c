@@ -4,6 +4,8 @@
  * process is gone. Nothing that is stored depends on a verdict: a wrong one costs an election. */
 #include "cluster/cluster_private.h"
 
+#include "base/mutation.h"
+
 #include <stdio.h>
 
 #define SILENT_BEATS (ESK_SILENCE_MS / ESK_HEARTBEAT_MS)
@@ -47,7 +49,7 @@ static void send_heartbeat(struct esk_cluster *cluster, struct eski_watched *wat
 }
 
 static void beat_for(struct esk_cluster *cluster, struct eski_watched *watched) {
-    if (++watched->silent_beats > SILENT_BEATS) {
+    if (++watched->silent_beats > SILENT_BEATS && !ESK_MUTATED(SILENCE_UNNOTICED)) {
         declare_dead(cluster, watched, "a node does not answer");
     }
     if (++watched->channel_beats > CHANNEL_BEATS) {
@@ -79,7 +81,8 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *wa
                             const struct eski_node_frame *frame) {
     watched->channel_beats = 0;
     if (frame->type == ESKI_FRAME_ECHO) {
-        bool is_stalled = frame->echo.vitals.write_ms > ESK_STALL_MS;
+        bool is_stalled =
+            frame->echo.vitals.write_ms > ESK_STALL_MS && !ESK_MUTATED(STALL_UNNOTICED);
         const struct esk_node_status status = {is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE,
                                                frame->echo.start,
                                                frame->echo.vitals.is_willing && !is_stalled};
@@ -103,7 +106,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *wa
 void eski_liveness_ended(struct esk_cluster *cluster, struct eski_watched *watched,
                          enum esk_channel_end why, const char *detail) {
     watched->channel_beats = 0;
-    if (why != ESK_CHANNEL_BROKEN) {
+    if (why != ESK_CHANNEL_BROKEN && !ESK_MUTATED(REFUSAL_UNNOTICED)) {
         declare_dead(cluster, watched, detail);
     } else if (watched->has_echoed) {
         send_heartbeat(cluster, watched);

@@ -29,6 +29,7 @@ struct cs_node {
     bool is_to_stop;
     bool has_ended; /* its main thread */
     bool may_fail;  /* a fault of its disk was planned in this life, or it is being removed */
+    uint64_t counted_ns, counted_points; /* see check_spinning */
     unsigned peeks; /* reads of its replicas, of which its stop knows nothing */
 };
 
@@ -40,6 +41,7 @@ struct cs_actor {
     struct cm_log *log;
     uint64_t pause_ns;         /* at most, between two acts */
     bool is_client;            /* it acts again and again, and has to be served */
+    bool seeks_leader;         /* by itself: it is refused elsewhere */
     bool rests;                /* for now */
     struct cs_node *favourite; /* where it goes next, if it can */
     struct cs_node *node;      /* NULL: idle */
@@ -63,8 +65,12 @@ struct cs {
     struct cm_log logs[CS_LOGS];
     bool is_alone; /* the first node has no network yet */
     bool is_stormy;
+    enum esk_reached ambushed; /* in this storm, who reaches that state may end soon after */
+    unsigned ambushed_count, ambushes_left;
     bool may_relax; /* flushing: no log that counts has only one replica */
     bool had_disk_faults;
+    uint64_t patience_ns; /* of actors; 0: as long as any deadline of a broker */
+    bool forbids_errors;  /* for those that any node has to serve */
 };
 
 #define CS_EACH_NODE(cs, node)                                                                     \

@@ -90,7 +90,7 @@ static void take_assignment(struct esk_member_operation *operation, enum esk_err
         member->id[0] = '\0';
     }
     esk_member_operation_fini(operation);
-    cs_actor_done(&member->actor, err);
+    cs_actor_done(&member->actor, err == ESK_ERR_NOT_FOUND ? ESK_OK : err);
 }
 
 static void take_part(struct cs_actor *actor) {

@@ -6,6 +6,8 @@
 #include "broker/shards/place.h"
 
 #define LOOK_NS (2 * SIM_MS)
+#define SPIN_NS (100 * SIM_MS)
+#define SPIN_POINTS 20000      /* calls of the platform in that time */
 #define ANSWER_NS (40 * SIM_S) /* whatever the others do, a node that is well answers */
 
 void cs_note(struct cs *cs, const char *what, const struct cs_node *node, uint64_t number) {
@@ -22,6 +24,15 @@ static void note_failure(void *context, const struct esk_error *error) {
         sim_run_fail(node->cs->run, "%s fails by itself: %s", node->host->address, error->text);
     }
     node->has_ended = true;
+}
+
+/* No disk here loses what is durable, so what a broker would survive is a fault of ours. */
+static void read_log_line(void *world, const char *line, size_t size) {
+    static const char event[] = "replica-lost";
+    sim_log_of(world).write(world, line, size);
+    if (memmem(line, size, event, sizeof(event) - 1) != NULL) {
+        esk_abort("%.*s", (int)size - 1, line);
+    }
 }
 
 static void run_process(void *argument) {
@@ -80,6 +91,8 @@ static void start_node(struct cs_node *node) {
     options->loops = host->loops;
     options->shard_count = host->loop_count;
     options->data_folder = "data";
+    node->log = sim_log_of(&host->world);
+    node->log.write = read_log_line;
     options->log = &node->log;
     options->network = cs->is_alone ? NULL : &host->network;
     options->cluster_address = host->address;
@@ -154,7 +167,8 @@ void cs_actor_done(struct cs_actor *actor, enum esk_err err) {
     bool is_of_disk = err == ESK_ERR_IO || err == ESK_ERR_NO_SPACE;
     if (err == ESK_OK) {
         actor->served_ns = actor->begun_ns;
-    } else if (!is_passing(err) && !(is_of_disk && cs->had_disk_faults)) {
+    } else if ((!is_passing(err) && !(is_of_disk && cs->had_disk_faults)) ||
+               (cs->forbids_errors && !actor->seeks_leader)) {
         sim_run_fail(cs->run, "%s at %s: %s", actor->name, actor->node->host->address,
                      esk_err_name(err));
     }
@@ -186,6 +200,14 @@ static void begin_act(struct cs_actor *actor, struct cs_node *node, uint64_t gro
     sim_host_post(node->host, shard, &actor->mail);
 }
 
+/* One whose disk is full still leads until somebody wants to write there. */
+static struct cs_node *choose_node(struct cs_actor *actor) {
+    struct cs_node *node = actor->favourite;
+    bool is_open = node != NULL && node->serves &&
+                   (!node->is_shunned || node->host->world.image.pages_foreign > 0);
+    return is_open ? node : cs_any_node(actor->cs);
+}
+
 enum esk_err cs_actor_call(struct cs_actor *actor, struct cs_node *node, uint64_t group_id) {
     if (actor->cs->run->failed) {
         return ESK_ERR_UNAVAILABLE;
@@ -209,6 +231,28 @@ bool cs_actor_find_group(struct cs_actor *actor, uint64_t *group_id) {
 
 /* --- time --- */
 
+static void check_spinning(struct cs_node *node) {
+    uint64_t points = node->host->world.points;
+    if (!node->serves || cs_now_ns(node->cs) > node->counted_ns + SPIN_NS) {
+        node->counted_ns = cs_now_ns(node->cs);
+        node->counted_points = points;
+    } else if (points > node->counted_points + SPIN_POINTS) {
+        sim_run_fail(node->cs->run, "%s spins", node->host->address);
+    }
+}
+
+/* Chance alone seldom ends a process within the few calls behind a rare state. */
+static void ambush(struct cs *cs, struct sim_world *world) {
+    if (cs->ambushed_count == esk_reached_count[cs->ambushed]) {
+        return;
+    }
+    cs->ambushed_count = esk_reached_count[cs->ambushed];
+    if (cs->ambushes_left > 0 && cs->is_stormy && sim_one_in(cs->random, 2)) {
+        cs->ambushes_left--;
+        world->crash_at = world->points + sim_scaled(cs->random, 300);
+    }
+}
+
 static void look_around(struct cs *cs) {
     uint64_t now = cs_now_ns(cs);
     CS_EACH_NODE(cs, node) {
@@ -219,15 +263,13 @@ static void look_around(struct cs *cs) {
     }
     for (size_t i = 0; i < cs->actor_count; i++) {
         struct cs_actor *actor = cs->actors[i];
-        if (actor->node != NULL && now > actor->begun_ns + ANSWER_NS) {
+        if (actor->node != NULL &&
+            now > actor->begun_ns + (cs->patience_ns ? cs->patience_ns : ANSWER_NS)) {
             sim_run_fail(cs->run, "%s has no answer of %s", actor->name,
                          actor->node->host->address);
         } else if (actor->node == NULL && actor->is_client && !actor->rests &&
                    actor->next_ns <= now) {
-            struct cs_node *node = actor->favourite;
-            begin_act(actor,
-                      node != NULL && node->serves && !node->is_shunned ? node : cs_any_node(cs),
-                      sim_random_u64(cs->random));
+            begin_act(actor, choose_node(actor), sim_random_u64(cs->random));
         }
     }
 }
@@ -239,6 +281,8 @@ void cs_pass_time(struct cs *cs, uint64_t ns) {
         look_around(cs);
         while (!cs->run->failed && (host = sim_network_step(&cs->network, look_ns)) != NULL) {
             struct cs_node *node = &cs->nodes[host - cs->network.hosts];
+            check_spinning(node);
+            ambush(cs, &host->world);
             if (node->has_ended || host->world.crashed) {
                 cs_node_end(node, cs->is_stormy && sim_one_in(cs->random, 2));
             }

@@ -52,7 +52,7 @@ static void consume_some(struct cs_actor *actor) {
         .offset = reader->reading.next,
         .records_max = 20,
         .bytes_max = 20000,
-        .wait_ms = (uint32_t)sim_scaled(actor->cs->random, 500) - 1,
+        .wait_ms = (uint32_t)sim_scaled(actor->cs->random, 200) - 1,
         .done = take_consumed,
     };
     esk_broker_consume(actor->shard, &reader->consume);
@@ -73,7 +73,8 @@ static void take_read(struct esk_read *read, enum esk_err err) {
     }
     esk_read_release(read);
     reader->actor.node->peeks--;
-    cs_actor_done(&reader->actor, err);
+    bool installs = err == ESK_ERR_UNAVAILABLE && reader->actor.is_client;
+    cs_actor_done(&reader->actor, installs ? ESK_OK : err);
 }
 
 static void read_replica(struct cs_actor *actor) {

@@ -74,11 +74,8 @@ static struct cs_node *add_node(struct cs *cs) {
         node++;
     }
     struct sim_host *host = &cs->network.hosts[node - cs->nodes];
-    *node = (struct cs_node){.cs = cs,
-                             .host = host,
-                             .log = sim_log_of(&host->world),
-                             .joins = count_members(cs) > 0,
-                             .is_member = true};
+    *node =
+        (struct cs_node){.cs = cs, .host = host, .joins = count_members(cs) > 0, .is_member = true};
     sim_image_init(&host->world.image, sim_random_u64(cs->random), host->world.image.page_limit);
     host->world.direct_refused = sim_one_in(cs->random, 4);
     return node;
@@ -140,7 +137,7 @@ static void calm_down(struct cs *cs) {
 
 static void strike(struct cs *cs, struct cs_node *node) {
     struct sim_world *world = &node->host->world;
-    uint64_t drawn = sim_below(cs->random, 20);
+    uint64_t drawn = sim_below(cs->random, 21);
     if (drawn < HARM_COUNT) {
         do_harm(node, (enum harm)drawn);
     } else if (drawn < 12) { /* in the middle of something */
@@ -159,15 +156,27 @@ static void strike(struct cs *cs, struct cs_node *node) {
         while ((node = cs_any_node(cs)) != NULL) {
             do_harm(node, POWER_LOSS);
         }
+    } else if (drawn == 17) {
+        cs_note(cs, "CLOCK STEP", node, 0);
+        world->faults[SIM_FAULT_CLOCK_STEP] = 1;
     } else {
         mend_all(cs);
     }
 }
 
 static void weather_storm(struct cs *cs) {
+    static const enum esk_reached delicate[] = {
+        ESK_REACHED_INSTALL_REPLACES, ESK_REACHED_INSTALL_CONTINUES, ESK_REACHED_INSTALL_GIVEN_UP,
+        ESK_REACHED_ENTRIES_REPLACED, ESK_REACHED_ENTRIES_CARRIED,   ESK_REACHED_HAND_OVER,
+        ESK_REACHED_GROUP_GETS_PEERS, ESK_REACHED_TOPIC_DELETED,     ESK_REACHED_RETENTION,
+        ESK_REACHED_SHARDS_CHANGED,
+    };
     struct sim_random *random = cs->random;
     cs_note(cs, "STORM", NULL, 0);
     cs->is_stormy = true;
+    cs->ambushed = delicate[sim_below(random, sizeof(delicate) / sizeof(*delicate))];
+    cs->ambushed_count = esk_reached_count[cs->ambushed];
+    cs->ambushes_left = 4;
     cs->network.late_one_in = sim_one_in(random, 2) ? 0 : 10 * sim_scaled(random, 50);
     cs->network.stray_one_in = sim_one_in(random, 3) ? 0 : 4 * sim_scaled(random, 30);
     cs->network.break_one_in = sim_one_in(random, 2) ? 0 : 50 * sim_scaled(random, 30);
@@ -183,18 +192,22 @@ static void weather_storm(struct cs *cs) {
 
 /* --- ordeals --- */
 
-static void wake_clients_of(struct cs *cs, bool single_log) {
+/* Those that one node's absence must not trouble. */
+static void wake_replicated_clients(struct cs *cs) {
     for (size_t i = 0; i < cs->actor_count; i++) {
-        cs->actors[i]->rests = (cs->actors[i]->log == &cs->logs[CS_SINGLE_LOG]) != single_log;
+        cs->actors[i]->rests = cs->actors[i]->log == &cs->logs[CS_SINGLE_LOG];
     }
 }
 
 static void lose_one_node(struct cs *cs, struct cs_node *node) {
+    enum harm harm = (enum harm)sim_below(cs->random, HARM_COUNT);
     node->is_shunned = node->stays_down = true;
-    do_harm(node, (enum harm)sim_below(cs->random, HARM_COUNT));
-    wake_clients_of(cs, false);
+    do_harm(node, harm);
+    wake_replicated_clients(cs);
+    cs->patience_ns = harm == KILL ? SIM_S : 0;
     cs_pass_time(cs, sim_below(cs->random, 3 * SIM_S));
     await_service(cs, FAILOVER_NS, "beside one node that fails");
+    cs->patience_ns = 0;
 }
 
 /* No group waits behind another's missing majority, while more is written than a journal holds. */
@@ -207,6 +220,10 @@ static void lose_majority(struct cs *cs, struct cs_node *survivor) {
         }
     }
     cs_pass_time(cs, SIM_S);
+    if (sim_one_in(cs->random, 2)) {
+        do_harm(survivor, (enum harm)sim_below(cs->random, STOP + 1));
+        await_node(survivor);
+    }
     rest_clients(cs, true);
     for (size_t i = 0; i < cs->actor_count; i++) {
         struct cs_actor *actor = cs->actors[i];
@@ -241,14 +258,21 @@ static void replace_node(struct cs *cs, struct cs_node *node) {
     }
 }
 
+/* Clients of the other nodes see no error. */
 static void restart_in_turn(struct cs *cs) {
-    wake_clients_of(cs, false);
+    cs->forbids_errors = true;
     CS_EACH_NODE(cs, node) {
         if (node->is_member) {
+            node->is_shunned = true;
+            wake_replicated_clients(cs);
+            cs_pass_time(cs, sim_below(cs->random, 300 * SIM_MS));
             do_harm(node, STOP);
             await_node(node);
+            rest_clients(cs, true);
+            node->is_shunned = false;
         }
     }
+    cs->forbids_errors = false;
 }
 
 static void meet_trouble(struct cs *cs) {
@@ -256,13 +280,13 @@ static void meet_trouble(struct cs *cs) {
     bool has_single = cs->log_count > CS_SINGLE_LOG;
     struct cs_node *node =
         drawn < 2 && has_single ? cs_leader_of(cs, &cs->logs[CS_SINGLE_LOG]) : cs_any_node(cs);
-    if (drawn >= 7 || node == NULL) {
+    if (drawn >= 8 || node == NULL) {
         weather_storm(cs);
     } else if (drawn < 2 && has_single) {
         lose_majority(cs, node);
-    } else if (drawn < 4) {
+    } else if (drawn < 5) {
         lose_one_node(cs, node);
-    } else if (drawn < 6) {
+    } else if (drawn < 7) {
         replace_node(cs, node);
     } else {
         restart_in_turn(cs);
@@ -291,7 +315,7 @@ static void grow_cluster(struct cs *cs) {
     for (uint64_t wanted = 2 + sim_scaled(cs->random, 3); count_members(cs) < wanted;) {
         add_node(cs);
     }
-    cs_pass_time(cs, sim_below(cs->random, 2 * SIM_S));
+    cs_pass_time(cs, sim_scaled(cs->random, 31) * 50 * SIM_MS);
 }
 
 void sim_cluster_scenario(struct sim_run *run) {

@@ -164,6 +164,7 @@ void cs_add_writers(struct cs *cs) {
             cs_actor_create(cs, sizeof(*writer), name, kind == 1 ? append_batches : produce_records,
                             100u << sim_below(cs->random, 4));
         writer->actor.log = log;
+        writer->actor.seeks_leader = kind == 1;
         writer->repeats = kind < 2;
     }
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/cluster/housing_private.h"
 
+#include "base/mutation.h"
 #include "broker/cluster/steward_private.h"
 #include "broker/shards/tenure.h"
 
@@ -87,7 +88,7 @@ bool eski_housing_spec(struct esk_broker_shard *owner, const struct esk_catalogu
     if (own != NULL) {
         spec->replica = esk_replica_id(own->node, own->serial);
     }
-    if (own != NULL && placement.is_founding) {
+    if (own != NULL && (placement.is_founding || ESK_MUTATED(JOINER_FOUNDS))) {
         spec->founders = eski_placement_configuration(&placement);
         spec->leads_first = own == &placement.replicas[0];
     }

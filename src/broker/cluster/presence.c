@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/cluster/presence_private.h"
 
+#include "base/mutation.h"
 #include "broker/cluster/placer_private.h"
 #include "partition/replicas.h"
 
@@ -152,7 +153,8 @@ static void presence_tick(struct esk_timer *timer) {
     bool serves = atomic_load(&presence->has_doors) && !atomic_load(&presence->is_leaving);
     atomic_store(&zero->broker->is_willing, serves && esk_broker_has_room(zero->broker));
     presence->leader_seen_ns = leader != 0 ? now_ns : presence->leader_seen_ns;
-    if (!atomic_load(&presence->has_caught_up)) {
+    if (!atomic_load(&presence->has_caught_up) &&
+        (leader != 0 || !ESK_MUTATED(START_AWAITS_LEADER))) {
         check_catching_up(presence, now_ns);
     }
     if (serves && presence->change.done == NULL) {

@@ -4,6 +4,7 @@
  * followers that fell behind. */
 #include "broker/cluster/steward_private.h"
 
+#include "base/mutation.h"
 #include "broker/cluster/housing_private.h"
 #include "broker/shards/leaders_private.h"
 #include "broker/shards/tenure.h"
@@ -179,7 +180,7 @@ static bool look_as_leader(struct eski_steward *steward, struct esk_partition *p
     bool moves = !standing.is_ahead && (placement->is_moving || !standing.is_as_placed);
     esk_partition_place(partition, moves ? &wanted : NULL);
     if (moves && placement->is_moving && !placement->is_turning && !standing.awaits_copy &&
-        esk_partition_is_placed(partition)) {
+        (esk_partition_is_placed(partition) || ESK_MUTATED(DELETED_BEFORE_REPLACED))) {
         add_report(steward, placement, false);
     }
     return moves || hand_back(steward, partition, placement->replicas[0].node) ||
