@@ -10,7 +10,7 @@
 #define TURN_NS (200 * ESKI_MS)      /* between two voters */
 #define RETRY_NS (50 * ESKI_MS)      /* of a campaign that nobody followed */
 #define ELECTION_NS (400 * ESKI_MS)  /* for one that raised the term: votes are being stored */
-#define FOUNDING_NS (1000 * ESKI_MS) /* for the first leader of a new group */
+#define FOUNDING_NS (3000 * ESKI_MS) /* for the first leader of a new group */
 #define DOUBLINGS 5                  /* of RETRY_NS */
 #define DOUBT_NS (1500 * ESKI_MS)
 
