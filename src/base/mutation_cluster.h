@@ -30,6 +30,8 @@
     X(OPEN_ENTRIES_HOLD_JOURNAL, "entries that wait for a majority keep their journal files")      \
     X(WAITS_FOR_QUORUM, "submits wait for a majority without end")                                 \
     X(INSTALL_UNSYNCED, "the journal has an install before its segments are durable")              \
+    X(INSTALL_OVER_RANGE, "an install writes over batches that the journal refers to")             \
+    X(CUT_RANGE_COUNTS, "the bytes of a range count for the entries that replace it")              \
     X(INSTALL_NOT_FINISHED, "a start discards the folder of an install that counts")               \
     X(INSTALL_WITHOUT_WINDOWS, "an install leaves the windows of producers out")                   \
     X(INSTALL_OUTRUN, "a leader forgets the entries that follow the image that it sends")          \
@@ -54,6 +56,8 @@
     X(NO_QUORUM, "a leader gives up waiting for a majority")                                       \
     X(FOLLOWER_FULL, "a follower has no room for an append")                                       \
     X(LEADER_DROPPED, "a follower stops trusting its leader")                                      \
+    X(RANGE_REPLACED, "entries are cut whose batches are in their segment")                        \
+    X(PENDING_FROM_RANGE, "a start reads the batch of an entry that stays pending")                \
     X(HAND_OVER, "a leader hands over")                                                            \
     X(INSTALL_CONTINUES, "an install continues a follower's files")                                \
     X(INSTALL_REPLACES, "an install replaces a follower's files")                                  \

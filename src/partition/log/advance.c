@@ -223,6 +223,9 @@ void eski_partition_advance(struct esk_partition *partition, struct esk_link *ar
     ESK_ASSERT(partition->busy > 0); /* an answer may remove it */
     take_update(partition, arrived);
     apply_committed(partition);
+    if (partition->replica != NULL) { /* here entries are durable first */
+        eski_tail_drop_placed(partition);
+    }
     if (!partition->leadership.leads) {
         eski_leadership_claim(partition);
     }

@@ -22,6 +22,8 @@ void eski_pending_store(struct eski_pending *pending);
 void eski_pending_cut(struct esk_partition *partition, uint64_t index);
 /* Those that are not applied: owned, free(); their payloads are borrowed. */
 struct esk_entry *eski_pending_entries(const struct esk_partition *partition, size_t *count);
+/* Has the journal store them again, with their batches. false: they are too many. */
+bool eski_pending_carry(struct esk_partition *partition);
 
 static inline struct eski_pending *eski_pending_at(const struct esk_partition *partition,
                                                    struct esk_link *link) {

@@ -39,8 +39,6 @@ void eski_partners_renew(struct esk_partition *partition) {
 void eski_replica_create(struct esk_partition *partition) {
     ESK_ASSERT(partition->replica == NULL);
     struct eski_replica *replica = esk_alloc_zeroed(1, sizeof(*replica));
-    eski_placer_flush(partition); /* a range would write what may be cut */
-    partition->placing.streaming = false;
     partition->replica = replica;
     replica->partition = partition;
     replica->id = esk_group_replica(partition->group);

@@ -24,8 +24,9 @@ struct eski_pending *eski_pending_copy(struct esk_partition *partition,
                                        const struct esk_entry *entry) {
     struct esk_batch_header header = {0};
     bool has_batch = esk_entry_has_batch(entry->kind);
-    if (has_batch && (esk_batch_parse(entry->payload, &header, NULL) != ESK_OK ||
-                      header.last_offset_delta < 0)) {
+    if (has_batch &&
+        (partition->machine != NULL || esk_batch_parse(entry->payload, &header, NULL) != ESK_OK ||
+         header.last_offset_delta < 0)) {
         return NULL;
     }
     struct esk_block *block = esk_block_copy(entry->payload);
@@ -99,8 +100,20 @@ static void on_durable(struct esk_journal_append *append) {
     eski_mover_kick(shard);
 }
 
+/* Where the next batch will lie in its segment. */
+static uint64_t end_position(const struct esk_partition *partition) {
+    if (partition->unapplied == NULL) {
+        return partition->machine == NULL ? eski_segment_open_one(partition)->bytes : 0;
+    }
+    const struct eski_pending *last =
+        ESK_CONTAINER(partition->pending.previous, struct eski_pending, link);
+    return last->entry.entry.kind == ESK_ENTRY_SEGMENT_ROLL ? 0
+                                                            : last->position + last->batch_bytes;
+}
+
 void eski_pending_link(struct eski_pending *pending) {
     struct esk_partition *partition = pending->partition;
+    pending->position = end_position(partition);
     esk_list_append(&partition->pending, &pending->link);
     if (partition->unapplied == NULL) {
         partition->unapplied = &pending->link;
@@ -117,7 +130,6 @@ void eski_pending_store(struct eski_pending *pending) {
     eski_pending_link(pending);
     if (partition->replica != NULL) {
         pending->append.strict = !ESK_MUTATED(REPLICA_COUNTS_UNDURABLE);
-        pending->append.commit_index = partition->commit_index;
         eski_backlog_add(partition->replica, &pending->entry);
         eski_partition_touch(partition);
     }
@@ -126,6 +138,10 @@ void eski_pending_store(struct eski_pending *pending) {
 
 void eski_pending_cut(struct esk_partition *partition, uint64_t index) {
     struct eski_pending *pending;
+    if (eski_backlog_at(&partition->replica->backlog, index) == NULL) {
+        return;
+    }
+    eski_placer_cut(partition, index);
     while ((pending = eski_pending_at(partition, partition->pending.previous)) != NULL &&
            pending->entry.entry.index >= index) {
         ESK_ASSERT(!pending->applied);
@@ -155,4 +171,14 @@ struct esk_entry *eski_pending_entries(const struct esk_partition *partition, si
     }
     *count = entries.size / sizeof(struct esk_entry);
     return (struct esk_entry *)(void *)entries.data;
+}
+
+bool eski_pending_carry(struct esk_partition *partition) {
+    size_t count;
+    struct esk_entry *entries = eski_pending_entries(partition, &count);
+    eski_placer_flush(partition);
+    bool fits = count == 0 ||
+                esk_journal_carry(partition->shard->journal, partition->group_id, entries, count);
+    free(entries);
+    return fits;
 }

@@ -10,7 +10,9 @@
  * - A range is a move (move.c), so a partition's files have one writer at a time.
  * - Entries reach the journal in the order of their indexes.
  * - Where a batch lies does not depend on its way. So whatever is held may take the journal after
- *   all: when it is too little, the mover has the partition, or the range found no room. */
+ *   all: when it is too little, the mover has the partition, or the range found no room.
+ * - With other replicas, what is placed may be cut. Its bytes are overwritten only when the journal
+ *   no longer refers to them, durably. */
 #include "partition/log/log.h"
 
 #include "base/mutation.h"
@@ -47,6 +49,9 @@ static void to_journal(struct eski_pending *pending) {
         placing->held = next_pending(pending) == NULL ? NULL : pending->link.next;
     }
     placing->journal_bytes += pending->batch_bytes;
+    if (pending->partition->replica != NULL) { /* so a start has applied a reference's roll */
+        pending->append.commit_index = pending->partition->commit_index;
+    }
     eski_partition_append(pending->partition, &pending->append);
 }
 
@@ -179,7 +184,8 @@ static bool is_caught_up(const struct esk_partition *partition) {
             return false;
         }
     }
-    return partition->durable_index == partition->applied_index;
+    return partition->durable_index >= partition->applied_index &&
+           partition->durable_index >= partition->placing.cut_index;
 }
 
 /* The last of the held batches that one range takes. */
@@ -216,7 +222,9 @@ static void take_turn(struct esk_partition *partition) {
             if (is_caught_up(partition)) {
                 start_range(partition, last);
             }
-            return;
+            if (placing->out || partition->replica == NULL) { /* a commit may need what is held */
+                return;
+            }
         }
         while (first_held(partition) != next_pending(last)) {
             to_journal(first_held(partition));
@@ -241,9 +249,9 @@ static bool may_begin_range(const struct eski_pending *pending) {
     const struct eski_placing *placing = &partition->placing;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    return least > 0 && partition->replica == NULL && bytes * RANGE_BATCHES_MAX >= least &&
+    return least > 0 && partition->serving && bytes * RANGE_BATCHES_MAX >= least &&
            (placing->streaming || placing->journal_bytes + bytes >= least) &&
-           partition->submit_segment_limit >= SEGMENT_RANGES_MIN * least &&
+           eski_segment_open_one(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least &&
            !partition->shard->stopping && !partition->removed;
 }
 
@@ -268,4 +276,20 @@ void eski_placer_durable(struct eski_pending *pending) {
         eski_tail_drop_placed(pending->partition);
     }
     line_up(pending->partition);
+}
+
+void eski_placer_cut(struct esk_partition *partition, uint64_t index) {
+    ESK_ASSERT(!partition->placing.out || partition->removed);
+    const struct eski_pending *pending = pending_at(partition, partition->unapplied);
+    eski_placer_flush(partition);
+    while (pending != NULL && pending->batch_bytes > 0 && pending->entry.entry.index < index) {
+        pending = next_pending(pending);
+    }
+    if (pending != NULL && pending->batch_bytes > 0 &&
+        pending->position < eski_segment_open_one(partition)->placed &&
+        !ESK_MUTATED(CUT_RANGE_COUNTS)) {
+        ESK_REACHED(RANGE_REPLACED);
+        eski_segment_open_one(partition)->placed = pending->position;
+    }
+    partition->placing.cut_index = index;
 }

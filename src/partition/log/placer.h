@@ -18,6 +18,7 @@ struct eski_placing {
     struct esk_link *held;    /* first of its pending entries that the journal does not have yet */
     struct esk_link turn;     /* in the shard's line */
     uint64_t journal_bytes;   /* of batches whose entries the journal has, until they are durable */
+    uint64_t cut_index;       /* no range before the entry that replaces this one is durable */
     uint64_t ended_ns;        /* when its last range did */
     uint64_t read_bytes;      /* what readers had got by its last range */
     uint64_t cached_until_ns; /* its ranges go through the page cache */
@@ -43,6 +44,8 @@ struct eski_placer {
 void eski_placer_take(struct eski_pending *pending);
 /* The journal is done with an entry that was taken. */
 void eski_placer_durable(struct eski_pending *pending);
+/* Entries from index on are about to be replaced in the journal. No range is out. */
+void eski_placer_cut(struct esk_partition *partition, uint64_t index);
 /* Gives all that is held to the journal, whole; before a stop, or the removal of the partition. */
 void eski_placer_flush(struct esk_partition *partition);
 /* Gives back the memory that it keeps for the next ranges. */

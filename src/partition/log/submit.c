@@ -157,7 +157,6 @@ void eski_submit_now(struct esk_submit *submit) {
         esk_batch_patch(pending->entry.block->data, (int64_t)partition->submit_offset,
                         (int32_t)esk_group_term(partition->group));
         partition->submit_offset += submit->record_count;
-        pending->position = partition->submit_segment_bytes;
         pending->batch_bytes = pending->entry.block->size;
         partition->submit_segment_bytes += pending->batch_bytes;
         esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recovery of batches that were placed (log/placer.c). A group's last reference proves that all
  * batches up to it are durable in segments. They are booked as they are replayed, and are neither
- * read nor written: like those below a checkpoint, they are checked when somebody reads them. */
+ * read nor written: like those below a checkpoint, they are checked when somebody reads them. Only
+ * those that stay pending are read. */
 #include "partition/recovery/recovery.h"
 
 #include "base/assert.h"
@@ -9,6 +10,54 @@
 #include "partition/log/log.h"
 #include "partition/log/reference.h"
 #include "storage/range.h"
+
+static void note_edge(struct esk_partition *partition, const struct eski_reference *reference,
+                      const struct esk_batch_header *header) {
+    if (reference->edge.size < header->size_bytes || reference->position == 0) {
+        partition->cut.edge.size = 0; /* else batches of one block follow each other */
+    }
+    esk_buffer_append(&partition->cut.edge, reference->edge.data, reference->edge.size);
+    partition->cut.edge_end_offset =
+        (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
+}
+
+enum esk_err eski_placed_load(struct esk_partition *partition, struct esk_entry *entry,
+                              struct esk_buffer *payload, struct esk_error *error) {
+    struct eski_reference reference;
+    struct esk_batch_header header;
+    struct esk_segment *file;
+    size_t got;
+    enum esk_err err = eski_reference_decode(entry->payload, &reference, error);
+    if (err == ESK_OK) {
+        err = esk_segment_open(partition->shard->options.storage, partition->group_id,
+                               reference.segment_offset, &file, error);
+    }
+    if (err != ESK_OK) {
+        return err;
+    }
+    ESK_ASSERT(esk_batch_frame(reference.head.data, UINT32_MAX, &header) == NULL);
+    size_t size = header.size_bytes - reference.edge.size;
+    err = esk_segment_read(file, esk_buffer_grow(payload, size), size, reference.position,
+                           UINT64_MAX, 0, &got, error);
+    esk_segment_release(file);
+    if (err != ESK_OK) {
+        return err;
+    }
+    payload->size = size;
+    esk_buffer_append(payload, reference.edge.data, reference.edge.size);
+    esk_buffer_append(payload, reference.trailer.data, reference.trailer.size);
+    if (memcmp(payload->data, reference.head.data, reference.head.size) != 0 ||
+        !esk_batch_crc_valid(payload->data, &header)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "segment %llu: the batch at byte %llu is damaged",
+                        (unsigned long long)reference.segment_offset,
+                        (unsigned long long)reference.position);
+    }
+    ESK_REACHED(PENDING_FROM_RANGE);
+    note_edge(partition, &reference, &header);
+    entry->kind = reference.kind;
+    entry->payload = esk_buffer_slice(payload);
+    return ESK_OK;
+}
 
 enum esk_err eski_placed_resolve(struct esk_partition *partition, struct esk_entry *entry,
                                  struct esk_batch_header *header, struct esk_error *error) {
@@ -25,32 +74,27 @@ enum esk_err eski_placed_resolve(struct esk_partition *partition, struct esk_ent
                         (unsigned long long)reference.segment_offset);
     }
     ESK_ASSERT(esk_batch_frame(reference.head.data, UINT32_MAX, header) == NULL);
-    if (reference.edge.size < header->size_bytes || reference.position == 0) {
-        partition->cut.edge.size = 0; /* else batches of one block follow each other */
-    }
-    esk_buffer_append(&partition->cut.edge, reference.edge.data, reference.edge.size);
-    partition->cut.edge_end_offset =
-        partition->next_offset + (uint64_t)header->last_offset_delta + 1;
+    note_edge(partition, &reference, header);
     entry->kind = reference.kind;
     entry->payload = esk_slice(reference.head.data, reference.head.size + reference.trailer.size);
     ESK_REACHED(REPLAY_REFERENCE);
     return ESK_OK;
 }
 
-void eski_placed_keep(struct esk_partition *partition) {
+void eski_placed_keep(struct esk_partition *partition, uint64_t bytes, uint64_t end_offset) {
     struct eski_segment *segment = eski_segment_open_one(partition);
-    segment->placed = segment->bytes;
+    segment->placed = bytes;
     segment->on_disk |= !ESK_MUTATED(RANGE_FILE_AS_VOID);
     if (ESK_MUTATED(RANGE_CUT_TO_CHECKPOINT)) {
         partition->cut.edge.size = 0;
         return;
     }
-    if (partition->cut.edge_end_offset != partition->next_offset) {
+    if (partition->cut.edge_end_offset != end_offset) {
         partition->cut.edge.size = 0;
     }
     partition->cut.due = true;
     partition->cut.segment_offset = segment->base_offset;
-    partition->cut.bytes = segment->bytes;
+    partition->cut.bytes = bytes;
 }
 
 enum esk_err eski_placed_verify(const struct esk_partition *partition, struct esk_error *error) {

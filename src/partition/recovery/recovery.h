@@ -20,8 +20,11 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
 /* Makes of a reference the entry that it stands for, with the batch's head for the batch. */
 enum esk_err eski_placed_resolve(struct esk_partition *partition, struct esk_entry *entry,
                                  struct esk_batch_header *header, struct esk_error *error);
-/* The batch that was applied last is in its file, which is kept up to there. */
-void eski_placed_keep(struct esk_partition *partition);
+/* The same with the whole batch, which it reads into an empty buffer. */
+enum esk_err eski_placed_load(struct esk_partition *partition, struct esk_entry *entry,
+                              struct esk_buffer *payload, struct esk_error *error);
+/* The batch that ends there is in the open segment's file, which is kept so far. */
+void eski_placed_keep(struct esk_partition *partition, uint64_t bytes, uint64_t end_offset);
 /* ESK_ERR_CORRUPT: a file that references name is missing or too short. Changes nothing. */
 enum esk_err eski_placed_verify(const struct esk_partition *partition, struct esk_error *error);
 

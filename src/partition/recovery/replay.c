@@ -119,7 +119,16 @@ static bool is_committed(const struct esk_partition *partition, uint64_t index) 
 
 static enum esk_err keep_pending(struct esk_partition *partition, const struct esk_entry *entry,
                                  struct esk_error *error) {
-    struct eski_pending *pending = eski_pending_copy(partition, entry);
+    struct esk_entry whole = *entry;
+    struct esk_buffer payload = {0};
+    enum esk_err err = entry->kind == ESK_ENTRY_PLACED
+                           ? eski_placed_load(partition, &whole, &payload, error)
+                           : ESK_OK;
+    struct eski_pending *pending = err == ESK_OK ? eski_pending_copy(partition, &whole) : NULL;
+    esk_buffer_fini(&payload);
+    if (err != ESK_OK) {
+        return err;
+    }
     if (pending == NULL) {
         return esk_fail(error, ESK_ERR_CORRUPT, "entry %llu has no batch",
                         (unsigned long long)entry->index);
@@ -127,6 +136,10 @@ static enum esk_err keep_pending(struct esk_partition *partition, const struct e
     ESK_REACHED(REPLAY_KEEPS_PENDING);
     pending->durable = true;
     eski_pending_link(pending);
+    if (entry->index <= partition->cut.placed_index && pending->batch_bytes > 0) {
+        eski_placed_keep(partition, pending->position + pending->batch_bytes,
+                         pending->entry.base_offset + pending->entry.record_count);
+    }
     return make_room(partition, pending->batch_bytes, error);
 }
 
@@ -165,7 +178,8 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
     partition->durable_index = entry->index;
     partition->durable_term = entry->term;
     if (applied.placed_bytes > 0) {
-        eski_placed_keep(partition);
+        eski_placed_keep(partition, eski_segment_open_one(partition)->bytes,
+                         partition->next_offset);
     }
     /* Before its last reference a partition has no tail, and a move would cut its file. */
     if (entry->index >= partition->cut.placed_index || ESK_MUTATED(REPLAY_MOVES_OVER_RANGE)) {
@@ -253,6 +267,7 @@ enum esk_err esk_shard_settle(struct esk_shard *shard, struct esk_group_state **
 /* Its payload follows it; they never leave the process. */
 struct packed_entry {
     uint64_t group_id;
+    uint64_t placed_index; /* the old journals need those bytes until the new ones count */
     struct esk_entry entry;
 };
 
@@ -263,7 +278,8 @@ void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffe
            !ESK_MUTATED(LAYOUT_DROPS_OPEN_ENTRIES)) {
         for (struct eski_pending *pending = eski_pending_at(partition, partition->unapplied);
              pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
-            const struct packed_entry packed = {partition->group_id, pending->entry.entry};
+            const struct packed_entry packed = {partition->group_id, partition->cut.placed_index,
+                                                pending->entry.entry};
             esk_buffer_append(entries, &packed, sizeof(packed));
             esk_buffer_append(entries, packed.entry.payload.data, packed.entry.payload.size);
         }
@@ -278,7 +294,9 @@ enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_s
         memcpy(&packed, entries.data + at, sizeof(packed));
         packed.entry.payload.data = entries.data + at + sizeof(packed);
         at += sizeof(packed) + packed.entry.payload.size;
-        if (esk_shard_find(shard, packed.group_id) != NULL) {
+        struct esk_partition *partition = esk_shard_find(shard, packed.group_id);
+        if (partition != NULL) {
+            partition->cut.placed_index = packed.placed_index;
             esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);
             err = replay_entry(shard, packed.group_id, &packed.entry, error);
         }

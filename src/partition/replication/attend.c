@@ -126,10 +126,7 @@ static void carry_open_entries(struct esk_partition *partition) {
     struct esk_journal *journal = partition->shard->journal;
     if (partition->unapplied != NULL && !ESK_MUTATED(OPEN_ENTRIES_HOLD_JOURNAL) &&
         esk_journal_should_carry(journal, partition->group_id, partition->applied_index + 1)) {
-        size_t count;
-        struct esk_entry *entries = eski_pending_entries(partition, &count);
-        (void)esk_journal_carry(journal, partition->group_id, entries, count);
-        free(entries);
+        (void)eski_pending_carry(partition);
     }
 }
 

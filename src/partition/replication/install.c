@@ -30,7 +30,7 @@ struct eski_install {
     enum stage stage;
     uint64_t leader, term;
     uint64_t session, image; /* our name for it, and the leader's */
-    bool is_hurried, is_leader_busy;
+    bool is_hurried, is_leader_busy, has_carried;
     uint64_t position;
     uint64_t pulled_ns;
     unsigned pulls; /* of this piece */
@@ -298,20 +298,39 @@ static void take_piece(struct eski_install *install, const struct eski_letter *p
     }
 }
 
+/* One step; returns whether the partition's files are the install's now. The image will be written
+ * over batches that are placed and not applied, for which the replica still vouches: the journal
+ * gets them whole, and behind them a state, which holds the partition until both are durable. */
+static bool settle_for_install(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    eski_reads_end(partition, ESK_OK);
+    if (partition->applied_index > partition->checkpoint.applied_index) {
+        eski_mover_settle(partition);
+        return false;
+    }
+    if (partition->busy > 1 || partition->machine != NULL) {
+        return partition->busy == 1;
+    }
+    struct eski_segment *open = eski_segment_open_one(partition);
+    if (open->placed <= open->bytes || install->has_carried || ESK_MUTATED(INSTALL_OVER_RANGE)) {
+        open->placed = open->bytes;
+        return true;
+    }
+    install->has_carried = eski_pending_carry(partition);
+    install->pulls = install->has_carried ? 0 : PULLS_MAX;
+    eski_commit_store(partition, UINT64_MAX);
+    return false;
+}
+
 static void install_is_due(struct esk_timer *timer) {
     struct eski_install *install = ESK_CONTAINER(timer, struct eski_install, timer);
     struct esk_partition *partition = install->partition;
-    bool is_dirty = partition->applied_index > partition->checkpoint.applied_index;
     if (is_outdated(install) || install->pulls == PULLS_MAX) {
         give_up(install);
-    } else if (install->stage == SETTLING && (is_dirty || partition->busy > 1)) {
-        if (is_dirty) {
-            eski_mover_settle(partition);
-        }
-        eski_reads_end(partition, ESK_OK);
-        esk_timer_start(partition->shard->loop, timer, eski_now_ns(partition) + SETTLE_LOOK_NS);
-    } else {
+    } else if (install->stage == PULLING || settle_for_install(install)) {
         pull_piece(install);
+    } else {
+        esk_timer_start(partition->shard->loop, timer, eski_now_ns(partition) + SETTLE_LOOK_NS);
     }
 }
 
@@ -334,6 +353,7 @@ static void begin_install(struct esk_partition *partition) {
     install->timer.run = install_is_due;
     replica->install = install;
     partition->serving = false;
+    eski_placer_flush(partition);
     shard->replicas.installs += partition->machine == NULL;
     eski_partition_retain(partition);
     esk_timer_start(shard->loop, &install->timer, now_ns);

@@ -22,6 +22,11 @@ static enum esk_err admit_entries(struct esk_partition *partition, struct esk_me
     while (i < message->count && has_entry(partition, &entries[i])) {
         i++;
     }
+    if (i < message->count && entries[i].index <= esk_group_last_index(partition->group) &&
+        partition->placing.out) { /* it may be writing what is to be cut */
+        message->count = 0;
+        return ESK_ERR_AGAIN;
+    }
     for (; i < message->count; i++) {
         struct eski_pending *pending = eski_pending_copy(partition, &entries[i]);
         enum esk_err err = pending == NULL ? ESK_ERR_CORRUPT : eski_admit_arrived(pending);

@@ -169,5 +169,7 @@ int main(void) {
         ON_THREE(a_change_of_layout_keeps_what_a_follower_confirmed),
         ON_THREE(a_follower_that_missed_a_tombstone_loses_the_record_too),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    range_bytes_min = 64;
+    return failed + cmocka_run_group_tests_name("written once", tests, NULL, NULL);
 }

@@ -26,6 +26,8 @@ static struct {
     uint64_t piece_bytes;
 } net;
 
+static uint64_t range_bytes_min; /* of the nodes that start next */
+
 static struct world *on_node(uint32_t node) {
     return the_world = net.worlds[node];
 }
@@ -162,6 +164,7 @@ static struct esk_configuration all_nodes(void) {
 static void start_node(uint32_t node, struct esk_configuration founders) {
     struct world *world = net.worlds[node] = world_create(true);
     world->options.node = node;
+    world->options.range_bytes_min = range_bytes_min;
     world->options.peers = &net_ops;
     world->options.peers_context = world;
     world->membership = (struct esk_partition_spec){.replica = node, .founders = founders};

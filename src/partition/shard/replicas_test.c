@@ -5,6 +5,8 @@ static void all_replicas_get_a_record_and_then_rest(void **state) {
     (void)state;
     write_numbers(0, 30);
     expect_everywhere(0, 30);
+    assert_int_equal(esk_counter_get(&on_node(3)->shard->metrics.placed_bytes) > 10000,
+                     range_bytes_min > 0);
     pass_ms(3000);
     net.letters = 0;
     pass_ms(10000);
@@ -226,7 +228,8 @@ static void a_follower_far_behind_gets_only_later_batches(void **state) {
     set_dead(3, false);
     expect_everywhere(0, 200);
     assert_in_range(net.piece_bytes, bytes, bytes + 1000);
-    assert_false(fake_disk_dirty(&on_node(3)->storage.disk, "/data/groups/0000000000000065"));
+    assert_false(fake_disk_dirty(&on_node(3)->storage.disk,
+                                 "/data/groups/0000000000000065/00000000000000000192.segment"));
     write_numbers(200, 220);
     crash(3);
     expect_everywhere(0, 220);
@@ -264,9 +267,15 @@ static void an_install_brings_the_windows_of_producers(void **state) {
 
 /* Returns whether the install was still going on. */
 static bool crash_within_install(uint64_t log_start, unsigned events) {
+    struct write cut;
     start_nodes(true);
     write_numbers(0, 12);
+    lead_at(3);
+    /* It fills its block, so that a reference has none of its bytes. */
+    uint64_t left = ESK_FILE_ALIGNMENT - eski_segment_open_one(records_at(3))->bytes;
+    write_begin(on_node(3), RECORDS, &cut, 999, left - (records_at(3)->bytes_in / 12 - 400));
     set_dead(3, true);
+    pass_ms(0);
     write_numbers(12, 50);
     trim_to(log_start);
     set_dead(3, false);
@@ -375,5 +384,7 @@ int main(void) {
         cmocka_unit_test(a_group_grows_from_one_voter_and_shrinks_to_another),
         ON_THREE(a_machine_that_others_act_on_never_goes_back),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    range_bytes_min = 64;
+    return failed + cmocka_run_group_tests_name("written once", tests, NULL, NULL);
 }
