@@ -147,6 +147,8 @@ void eski_mover_settle(struct esk_partition *partition);
 bool eski_mover_idle(const struct esk_shard *shard); /* nothing left to checkpoint */
 /* Stores the partition's state again when its clock's mark is outdated, for the next life. */
 void eski_mover_mark_clock(struct esk_partition *partition);
+/* A follower's clock takes the leader's time when they differ much, and the journal hears of it. */
+void eski_mover_follow_clock(struct esk_partition *partition, int64_t leader_ms);
 /* A follower whose disk is full takes a committed log start ahead of its entry, so that files go.
  */
 void eski_mover_raise_log_start(struct esk_partition *partition, uint64_t offset);

@@ -10,13 +10,6 @@
 
 #include <stdlib.h>
 
-/* Ages stay as they are, whatever the two clocks show. */
-static void shift_time(int64_t *time_ms, int64_t by_ms) {
-    if (*time_ms > 0) {
-        *time_ms = *time_ms + by_ms > 0 ? *time_ms + by_ms : 1;
-    }
-}
-
 bool eski_copy_init(struct eski_log_copy *copy, const struct esk_partition *partition,
                     struct esk_slice description) {
     struct eski_log_image *image = &copy->image;
@@ -24,12 +17,6 @@ bool eski_copy_init(struct eski_log_copy *copy, const struct esk_partition *part
         image->snapshot.index <= partition->applied_index ||
         (image->segment_count == 0) != (partition->machine != NULL)) {
         return false;
-    }
-    int64_t ahead_ms = esk_partition_time_ms(partition) - image->time_ms;
-    shift_time(&image->begun_ms, ahead_ms);
-    for (size_t i = 0; i < image->segment_count; i++) {
-        shift_time(&image->segments[i].timestamp_ms, ahead_ms);
-        shift_time(&image->segments[i].horizon_ms, ahead_ms);
     }
     if (image->log_start < partition->log_start) {
         image->log_start = partition->log_start;

@@ -10,8 +10,8 @@ struct eski_log_copy {
     const struct esk_storage *storage;
     struct esk_storage target; /* the same, or the incoming folders */
     uint64_t group_id;
-    struct eski_log_image image; /* its times by this replica's clock */
-    bool has_first_file;         /* the follower's open segment, which is continued */
+    struct eski_log_image image;
+    bool has_first_file; /* the follower's open segment, which is continued */
     bool has_begun, has_new_names;
     size_t segment; /* that is being written, */
     uint64_t segment_position;

@@ -14,7 +14,7 @@
 
 /* The numbers that each kind has, in their order; 0 ends them. */
 static const size_t fields[][FIELDS_MAX] = {
-    [ESKI_LETTER_CONSENSUS] = {FIELD(shared_index), FIELD(log_start)},
+    [ESKI_LETTER_CONSENSUS] = {FIELD(shared_index), FIELD(log_start), FIELD(time_ms)},
     [ESKI_LETTER_QUERY] = {ADDRESS},
     [ESKI_LETTER_FULL] = {ADDRESS},
     [ESKI_LETTER_OFFER] = {ADDRESS, FIELD(shared_index)},
@@ -88,7 +88,7 @@ bool eski_letter_read(struct esk_slice bytes, struct eski_letter *letter,
     } else if (letter->kind == ESKI_LETTER_PIECE) {
         letter->bytes = esk_read_bytes(&reader, esk_reader_left(&reader));
     }
-    return !reader.failed && esk_reader_left(&reader) == 0;
+    return !reader.failed && esk_reader_left(&reader) == 0 && letter->time_ms <= TIME_MS_MAX;
 }
 
 /* --- images --- */
@@ -102,7 +102,6 @@ void eski_description_write(struct esk_buffer *buffer, const struct eski_log_ima
     esk_buffer_u8(buffer, image->replaces);
     esk_buffer_uvarint(buffer, image->held_bytes);
     esk_buffer_uvarint(buffer, image->log_start);
-    esk_buffer_varint(buffer, image->time_ms);
     esk_buffer_varint(buffer, image->begun_ms);
     esk_buffer_uvarint(buffer, image->limit_bytes);
     esk_buffer_uvarint(buffer, image->segment_count);
@@ -152,7 +151,6 @@ bool eski_description_read(struct esk_slice bytes, struct eski_log_image *image)
     image->replaces = esk_read_u8(&reader) != 0;
     image->held_bytes = esk_read_uvarint(&reader);
     image->log_start = esk_read_uvarint(&reader);
-    image->time_ms = read_time_ms(&reader);
     image->begun_ms = read_time_ms(&reader);
     image->limit_bytes = esk_read_uvarint(&reader);
     uint64_t count = esk_read_uvarint(&reader);

@@ -22,6 +22,7 @@ struct eski_letter {
     struct esk_message message; /* other kinds than CONSENSUS have only from, to and term */
     uint64_t shared_index;      /* CONSENSUS of a leader, OFFER: it sends no entry up to this one */
     uint64_t log_start;         /* CONSENSUS of a leader */
+    uint64_t time_ms;           /* likewise: the partition's clock */
     uint64_t session;           /* PULL, PIECE, GONE: the follower's name for one install */
     uint64_t position;          /* PULL, PIECE: in the image */
     uint64_t size;              /* PULL: at most so much; PIECE: of the image's description */
@@ -39,13 +40,12 @@ bool eski_letter_read(struct esk_slice bytes, struct eski_letter *letter,
                       struct esk_entry entries[ESK_MESSAGE_ENTRIES_MAX]);
 
 /* A partition's applied state at one index. It travels as this description, followed by the batches
- * of its segments. Times are by the leader's clock. */
+ * of its segments. */
 struct eski_log_image {
     struct esk_group_snapshot snapshot;
     bool replaces;       /* the follower's files; else it continues them, */
     uint64_t held_bytes; /* and so much of the first segment is left out */
     uint64_t log_start;
-    int64_t time_ms;
     int64_t begun_ms;                     /* of the last segment, the open one, */
     uint64_t limit_bytes;                 /* likewise */
     struct esk_segment_summary *segments; /* owned, free(); a machine has none */

@@ -59,6 +59,9 @@ static void hear_consensus(struct esk_partition *partition, struct eski_letter *
     if (message->kind == ESK_RAFT_TAKE_OVER && partition->shard->replicas.is_leaving) {
         return;
     }
+    if (letter->time_ms != 0 && message->term >= esk_group_term(partition->group)) {
+        eski_mover_follow_clock(partition, (int64_t)letter->time_ms);
+    }
     enum esk_err err = admit_entries(partition, message, entries, &arrived);
     if (err != ESK_OK && message->count == 0) {
         ESK_REACHED(FOLLOWER_FULL);

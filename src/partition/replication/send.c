@@ -74,6 +74,7 @@ void eski_messages_send(struct esk_partition *partition) {
         .kind = ESKI_LETTER_CONSENSUS,
         .shared_index = replica->shared_index,
         .log_start = partition->log_start,
+        .time_ms = eski_is_elected(partition) ? (uint64_t)esk_partition_time_ms(partition) : 0,
     };
     const struct esk_message *message = &letter.message;
     while (esk_group_message(partition->group, &letter.message)) {

@@ -127,10 +127,7 @@ static void list_segments(const struct esk_partition *partition, const struct es
 
 static struct eski_source *create_source(struct esk_partition *partition,
                                          const struct eski_letter *pull) {
-    struct eski_log_image image = {
-        .log_start = partition->log_start,
-        .time_ms = esk_partition_time_ms(partition),
-    };
+    struct eski_log_image image = {.log_start = partition->log_start};
     if (pull->applied_index >= partition->applied_index ||
         !lacks_entry(partition, pull->message.from, eski_forgotten_index(partition)) ||
         !esk_group_snapshot(partition->group, partition->applied_index, partition->applied_term,

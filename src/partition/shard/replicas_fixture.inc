@@ -163,6 +163,7 @@ static struct esk_configuration all_nodes(void) {
 
 static void start_node(uint32_t node, struct esk_configuration founders) {
     struct world *world = net.worlds[node] = world_create(true);
+    world->wall_ahead_ms = (int64_t)node * 172800000; /* their clocks are days apart */
     world->options.node = node;
     world->options.range_bytes_min = range_bytes_min;
     world->options.peers = &net_ops;

@@ -172,6 +172,16 @@ static void a_follower_flushes_whatever_its_option_says(void **state) {
     assert_int_equal(records_at(2)->durable_index, records_at(1)->applied_index);
 }
 
+static void a_group_has_one_clock(void **state) {
+    (void)state;
+    int64_t time_ms = esk_partition_time_ms(records_at(1));
+    for (uint32_t node = 2; node <= NODES; node++) {
+        set_dead(node, true);
+        crash(node);
+        assert_in_range(esk_partition_time_ms(records_at(node)), time_ms, time_ms + 1000);
+    }
+}
+
 static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
     confirmation->done = NULL;
     assert_int_equal(confirmation->err, err);
@@ -374,6 +384,7 @@ int main(void) {
         ON_THREE(a_start_applies_as_far_as_the_windows_of_its_checkpoint),
         ON_THREE(a_follower_flushes_whatever_its_option_says),
         ON_THREE(what_is_written_during_an_install_follows_as_entries),
+        ON_THREE(a_group_has_one_clock),
         ON_THREE(a_deposed_leader_confirms_no_read),
         ON_THREE(a_replica_that_lost_its_disk_is_given_up),
         ON_THREE(a_survivor_goes_on_alone_with_all_that_it_stored),
