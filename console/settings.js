@@ -25,6 +25,7 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config) {
 
   function read() {
     const text = control.value.trim();
+    if (!unit && unlimited && text === row.default) return null;
     if (!unit) return /^(\d+(\.\d+)?|true|false)$/.test(text) ? JSON.parse(text) : text;
     const amount = unit.read(text);
     if (amount !== null || unlimited && ['unlimited', '-1'].includes(text)) return amount;

@@ -16,6 +16,20 @@ groups:
       severity: critical
     annotations:
       summary: "The disk is full: produces are refused. Make room, or lower retention."
+  - alert: EskerLeaderless
+    expr: "esker_cluster_partitions_leaderless > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Partitions have no leader and take no writes. See esk cluster nodes."
+  - alert: EskerUnderReplicated
+    expr: "esker_cluster_partitions_under_replicated > 0"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Replicas are dead or behind: one more failure may stop writes. See esk cluster nodes."
   - alert: EskerDiskNearlyFull
     expr: "esker_disk_free_bytes / esker_disk_size_bytes < 0.1"
     for: 10m

@@ -28,7 +28,7 @@ def setting_table(definitions: str) -> bytes:
     for setting in tomllib.loads(definitions)["setting"]:
         if not setting.get("kept"):
             fields = {name: setting[name] for name in SETTING_FIELDS if name in setting}
-            fields["default"] = json.dumps(setting["default"]).strip('"')
+            fields["default"] = json.dumps(setting.get("null", setting["default"])).strip('"')
             lines += f"  {json.dumps(fields)},\n"
     return f"export const SETTINGS = [\n{lines}];\n".encode()
 

@@ -160,8 +160,27 @@ static void a_snapshot_makes_the_same_keys(void **state) {
     esk_buffer_fini(&second);
 }
 
+static void an_install_revokes_just_the_keys_that_it_lacks(void **state) {
+    struct esk_catalogue *catalogue = *state;
+    const struct esk_key_description stays = described(1, &reads), goes = described(2, &reads);
+    assert_int_equal(create(catalogue, &stays), ESK_OK);
+    assert_int_equal(create(catalogue, &goes), ESK_OK);
+    struct esk_key *kept = esk_keys_find(&catalogue->keys, 1);
+    struct esk_key *lost = esk_key_retain(esk_keys_find(&catalogue->keys, 2));
+    catalogue->machine.ops->clear(&catalogue->machine);
+    assert_int_equal(create(catalogue, &stays), ESK_OK);
+    catalogue->machine.ops->restored(&catalogue->machine);
+    assert_ptr_equal(esk_keys_find(&catalogue->keys, 1), kept);
+    assert_false(kept->revoked);
+    assert_true(lost->revoked);
+    assert_null(esk_keys_find(&catalogue->keys, 2));
+    esk_key_release(lost);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_install_revokes_just_the_keys_that_it_lacks, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_key_is_found_by_its_hash_until_it_is_revoked, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(what_does_not_fit_is_damage, setup, teardown),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The frames between nodes; docs/format-cluster.md has their bytes. Pure. */
+/* The frames between nodes; docs/protocol-peers.md has their bytes. Pure. */
 #ifndef ESK_CLUSTER_FRAMES_PRIVATE_H
 #define ESK_CLUSTER_FRAMES_PRIVATE_H
 

@@ -48,9 +48,9 @@ static void channel_ended(struct esk_port *port, struct esk_peer_channel *channe
                           enum esk_channel_end why, const char *detail) {
     struct attempt *attempt = ESK_CONTAINER(port, struct attempt, port);
     if (channel->context == attempt) {
-        esk_fail(&attempt->error,
-                 why == ESK_CHANNEL_DENIED ? ESK_ERR_PERMISSION : ESK_ERR_UNAVAILABLE, "%s",
-                 detail);
+        bool is_denied = why == ESK_CHANNEL_DENIED;
+        esk_fail(&attempt->error, is_denied ? ESK_ERR_PERMISSION : ESK_ERR_UNAVAILABLE, "%s",
+                 is_denied ? ESKI_DENIED_TEXT : detail);
         end_attempt(attempt);
     }
 }

@@ -107,7 +107,7 @@ void eski_liveness_ended(struct esk_cluster *cluster, struct eski_watched *watch
                          enum esk_channel_end why, const char *detail) {
     watched->channel_beats = 0;
     if (why != ESK_CHANNEL_BROKEN && !ESK_MUTATED(REFUSAL_UNNOTICED)) {
-        declare_dead(cluster, watched, detail);
+        declare_dead(cluster, watched, why == ESK_CHANNEL_DENIED ? ESKI_DENIED_TEXT : detail);
     } else if (watched->has_echoed) {
         send_heartbeat(cluster, watched);
     }

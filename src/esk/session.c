@@ -98,6 +98,12 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
         return esk_complain(ESK_EXIT_FAILED, "the broker's answer: %s",
                             err == ESK_OK ? "not a JSON object" : error.text);
     }
+    struct esk_json_iterator missing = esk_json_field_elements(root, "missing_nodes");
+    for (struct esk_json_value node; esk_json_next_element(&missing, &node);) {
+        esk_complain(ESK_EXIT_DONE,
+                     "node %lld has not confirmed this; it learns of it when it is back",
+                     node.type == ESK_JSON_INT64 ? (long long)node.int64 : 0);
+    }
     return ESK_EXIT_DONE;
 }
 

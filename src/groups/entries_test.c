@@ -158,6 +158,13 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check("catalogue.cluster_identified");
     check("catalogue.topic_deleted");
     check("catalogue.topic_gone");
+    check("catalogue.revised");
+    check("catalogue.node_described");
+    check("catalogue.node_removed");
+    check("catalogue.revision_reached");
+    check("catalogue.level_raised");
+    check("catalogue.groups_placed");
+    check("catalogue.cluster_refounded");
     check("catalogue.next_group");
     check_in(GOLDEN_2, "catalogue.key_created");
     check("catalogue.key_edited");

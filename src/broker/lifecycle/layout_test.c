@@ -15,7 +15,8 @@
 #define META "/data/esker.meta"
 #define META_BYTES 32
 
-static const struct eski_layout layout = {0x0102030405060708, 3, 16, 1};
+static const struct eski_layout layout = {
+    .layout = 0x0102030405060708, .shard_count = 3, .offset_partitions = 16, .node = 1};
 
 static int setup(void **state) {
     struct fake_disk *disk = esk_alloc_zeroed(1, sizeof(*disk));
@@ -61,6 +62,22 @@ static void an_identity_comes_back_and_has_its_golden_bytes(void **state) {
     assert_int_equal(node->size, META_BYTES);
     assert_memory_equal(node->bytes, golden, sizeof(golden));
     assert_int_equal(esk_load_u32(node->bytes + 28), esk_crc32c(0, golden, sizeof(golden)));
+}
+
+static void the_identity_of_a_node_names_its_cluster(void **state) {
+    struct fake_disk *disk = *state;
+    static const char golden[] = "ESKM\0\0\0\2\1\2\3\4\5\6\7\10\0\0\0\3\0\0\0\20\0\0\0\4"
+                                 "\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\6\0\0\0\7\0\0\0\4\0\0\0\1";
+    const struct eski_layout member = {layout.layout, 3, 16, 4, esk_uuid(5, 6), 0x700000004, true};
+    struct eski_layout found;
+    struct esk_error error;
+    assert_int_equal(eski_layout_store(&disk->platform, "/data", &member, &error), ESK_OK);
+    assert_int_equal(fake_find(disk, META)->size, sizeof(golden) - 1 + 4);
+    assert_memory_equal(fake_find(disk, META)->bytes, golden, sizeof(golden) - 1);
+    assert_int_equal(load(disk, &found), ESK_OK);
+    assert_memory_equal(&found.cluster, &member.cluster, sizeof(member.cluster));
+    assert_int_equal(found.catalogue_replica, member.catalogue_replica);
+    assert_true(found.is_refounding);
 }
 
 static void every_flipped_bit_and_every_other_length_is_refused(void **state) {
@@ -141,6 +158,7 @@ static void journals_of_other_layouts_go_and_nothing_else(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_identity_comes_back_and_has_its_golden_bytes),
+        TEST(the_identity_of_a_node_names_its_cluster),
         TEST(every_flipped_bit_and_every_other_length_is_refused),
         TEST(numbers_that_would_divide_by_zero_are_refused),
         TEST(a_folder_without_identity_is_new_only_when_it_is_empty),

@@ -10,6 +10,7 @@
 #include "broker/shards/leaders_private.h"
 
 #define POLL_MS 2
+#define REMINDER_MS 10000
 #define QUEUE_SHARE 4              /* of a shard's memory for requests, */
 #define QUEUE_BYTES_MIN (8u << 20) /* but enough for the windows of some groups */
 
@@ -100,8 +101,13 @@ void eski_node_create(struct esk_broker *broker) {
 /* --- start --- */
 
 static bool wait_for_flag(struct esk_broker *broker, const atomic_bool *flag) {
-    while (!atomic_load(flag) && !atomic_load(&broker->failed)) {
+    for (uint64_t polls = 1; !atomic_load(flag) && !atomic_load(&broker->failed); polls++) {
         esk_pause(broker->options.platform, POLL_MS * ESKI_NS_PER_MS);
+        if (polls % (REMINDER_MS / POLL_MS) == 0) {
+            ESK_LOG(broker->options.log, ESK_LOG_WARN, "start-waits",
+                    "this node waits for the catalogue: the others must reach it at this address",
+                    esk_field_text("address", broker->options.cluster_address));
+        }
     }
     return !atomic_load(&broker->failed);
 }

@@ -113,6 +113,13 @@ static enum esk_err recover_replica(struct esk_broker *broker, struct esk_partit
                                        find_carried(carried, spec->group_id), NULL, error);
 }
 
+static bool is_being_added(const struct esk_catalogue *catalogue, uint64_t group_id,
+                           uint64_t replica) {
+    const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
+    const struct esk_placed_replica *own = esk_placement_on(&placement, esk_replica_node(replica));
+    return own != NULL && own->is_adding;
+}
+
 /* A replica that a move adds, or one that takes the place of another, is made behind the start,
  * when the files of its predecessor are gone. */
 static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
@@ -122,8 +129,10 @@ static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
     uint64_t stored =
         state != NULL ? state->replica : esk_shard_stored_replica(owner->log, group_id);
     struct esk_partition_spec spec;
-    bool is_here = eski_housing_spec(owner, &broker->shards[0].catalogue, group_id, &spec) &&
-                   (stored != 0 ? stored == spec.replica : spec.founders.count > 0);
+    const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
+    bool is_here =
+        eski_housing_spec(owner, catalogue, group_id, &spec) &&
+        (stored != 0 ? stored == spec.replica : !is_being_added(catalogue, group_id, spec.replica));
     return is_here || broker->is_refounding ? recover_replica(broker, &spec, carried, error)
                                             : ESK_OK;
 }
@@ -213,9 +222,12 @@ static void report_missing_replicas(struct esk_broker *broker) {
         if (topic != NULL) {
             esk_group_partition(&topic->groups, id, &partition);
         }
-        if (!esk_shard_knows(eski_owner(broker, id)->log, id)) {
+        uint64_t stored = esk_shard_stored_replica(eski_owner(broker, id)->log, id);
+        if (id != ESK_CATALOGUE_GROUP && (stored == 0 || is_being_added(catalogue, id, stored))) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "partition-lost",
-                    "this node had no replica of a partition: it begins empty",
+                    stored == 0
+                        ? "this node had no replica of a partition: it begins empty"
+                        : "this node was still copying a partition: any part may be missing",
                     esk_field_text("topic", topic != NULL ? topic->name : "$offsets"),
                     esk_field_u64("partition", partition));
         }

@@ -111,7 +111,7 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
         !eski_run_in_shards(broker, follow_catalogue_run) ||
         (broker->cluster != NULL && !eski_node_start(broker)) ||
         (broker->options.auth_required && !eski_run_in_shards(broker, count_keys_run))) {
-        return esk_fail(error, ESK_ERR_IO, "the disk failed during the start");
+        return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
     }
     atomic_store(&broker->serving, true);
     return ESK_OK;

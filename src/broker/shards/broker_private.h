@@ -87,10 +87,11 @@ struct esk_broker {
     uint64_t memory_share;          /* of requests, a shard's */
     atomic_uint_fast64_t active_ns; /* when any shard persisted an entry */
     atomic_bool serving;
-    atomic_bool failed;
-    atomic_uint waiting;    /* shards that start or stop has not heard of */
-    atomic_uint operations; /* that a stop has heard of */
-    atomic_uint full;       /* and shards whose disk is full */
+    atomic_bool is_failing, failed;
+    struct esk_error failure; /* written between these two */
+    atomic_uint waiting;      /* shards that start or stop has not heard of */
+    atomic_uint operations;   /* that a stop has heard of */
+    atomic_uint full;         /* and shards whose disk is full */
 };
 
 static inline void eski_operation_begin(struct esk_broker_shard *shard) {

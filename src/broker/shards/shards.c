@@ -56,8 +56,10 @@ bool esk_broker_ready(const struct esk_broker *broker) {
 }
 
 void eski_broker_fail(struct esk_broker *broker, const char *event, const struct esk_error *error) {
-    if (!atomic_exchange(&broker->failed, true)) {
+    if (!atomic_exchange(&broker->is_failing, true)) {
         ESK_LOG(broker->options.log, ESK_LOG_ERROR, event, error->text);
+        broker->failure = *error;
+        atomic_store(&broker->failed, true);
         if (broker->options.failed != NULL) {
             broker->options.failed(broker->options.context, error);
         }

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The input as a frame between nodes, which must come back from its encoding; and as an entry of
+ * the catalogue, whose snapshot must be readable. */
+#include "fuzz.h"
+
+#include "catalogue/groups_private.h"
+#include "cluster/frames_private.h"
+
+static void restore(void *copy, struct esk_slice payload) {
+    ESK_ASSERT(esk_catalogue_apply(copy, payload, NULL, NULL) == ESK_OK);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct eski_node_frame frame;
+    uint8_t head[ESKI_FRAME_HEAD_BYTES_MAX];
+    if (eski_node_frame_decode(esk_slice(data, size), &frame)) {
+        size_t head_size = eski_node_frame_encode(&frame, head);
+        ESK_ASSERT(head_size <= size);
+        ESK_ASSERT(memcmp(head, data, head_size - (frame.type == ESKI_FRAME_ECHO)) ==
+                   0); /* a flag */
+    }
+    if (size == 0 || data[0] < ESK_CATALOGUE_REVISED || data[0] > ESK_CATALOGUE_CLUSTER_REFOUNDED) {
+        return 0;
+    }
+    struct esk_catalogue made, copy;
+    struct esk_error error;
+    esk_catalogue_init(&made, 17);
+    esk_catalogue_init(&copy, 17);
+    if (esk_catalogue_apply(&made, esk_slice(data, size), NULL, &error) == ESK_OK &&
+        made.by_id.count == 0) {
+        eski_cluster_snapshot(&made, restore, &copy);
+        ESK_ASSERT(copy.placements.count == made.placements.count);
+        ESK_ASSERT(copy.nodes.count == made.nodes.count);
+    }
+    esk_catalogue_fini(&made);
+    esk_catalogue_fini(&copy);
+    return 0;
+}
