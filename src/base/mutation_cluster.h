@@ -39,6 +39,7 @@
     X(IN_FLIGHT_KEPT, "a leader that resigns keeps what was in flight in its windows")             \
     X(DEAD_LEADER_TRUSTED, "followers keep a leader whose node is dead")                           \
     X(REPLICA_KEEPS_OWN_CLOCK, "a new leader takes the ages of windows by its machine's clock")    \
+    X(REFUSES_UNCONFIRMED, "a deposed leader refuses a submit by its old state")                   \
     X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
     X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")                         \

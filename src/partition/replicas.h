@@ -76,6 +76,10 @@ struct esk_confirmation {
 };
 /* Those of one turn of the loop share a round. */
 void esk_partition_confirm(struct esk_partition *partition, struct esk_confirmation *confirmation);
+/* Ends a submit that does not fit the partition's state. That is a read too: a deposed leader would
+ * find gaps that are none. So `done` gets `why` once that is confirmed, else the reason why not. */
+void esk_partition_refuse(struct esk_partition *partition, struct esk_submit *submit,
+                          enum esk_err why);
 
 /* --- members --- */
 

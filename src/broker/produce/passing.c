@@ -4,6 +4,7 @@
  */
 #include "broker/produce/produce_private.h"
 #include "broker/shards/ask.h"
+#include "partition/replicas.h"
 
 #include <stdlib.h>
 
@@ -118,8 +119,8 @@ static void turn_taken(struct esk_sequences *sequences, enum esk_err err) {
               ? ESK_ERR_NOT_LEADER
               : eski_sequences_judge(sequences, batch->partition, &batch->ask.error);
     if (err != ESK_OK) {
+        esk_partition_refuse(sequences->partition, &batch->submit, err);
         esk_sequences_release(sequences);
-        esk_ask_return(&batch->ask, err);
         return;
     }
     if (sequences->new_count == 0) {

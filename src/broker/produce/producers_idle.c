@@ -26,7 +26,6 @@ struct round {
     struct esk_broker_shard *zero;
     struct esk_change change;
     struct eski_forgetting forgetting;
-    int64_t now_ms;
     uint64_t *ids; /* told, then forgotten */
     size_t count, capacity;
     uint8_t *id_bytes;
@@ -77,8 +76,8 @@ static enum esk_err decide_forgotten(struct esk_change *change,
                                      struct esk_catalogue_change *entry, struct esk_error *error) {
     struct round *round = ESK_CONTAINER(change, struct round, change);
     const struct esk_broker *broker = round->zero->broker;
-    int64_t oldest_ms =
-        round->now_ms - (int64_t)broker->options.producer_idle_ms - eski_producer_tell_ms(broker);
+    int64_t oldest_ms = eski_producers_time_ms(broker) - (int64_t)broker->options.producer_idle_ms -
+                        eski_producer_tell_ms(broker);
     const struct esk_link *head = &catalogue->producers.recent;
     (void)error;
     round->count = 0;
@@ -140,7 +139,7 @@ static enum esk_err decide_used(struct esk_change *change, const struct esk_cata
     round->count = kept;
     if (kept > 0) {
         entry->kind = ESK_CATALOGUE_PRODUCERS_USED;
-        entry->producers_used.used_ms = round->now_ms;
+        entry->producers_used.used_ms = eski_producers_time_ms(round->zero->broker);
         entry->producers_used.ids = encode_ids(round);
     }
     return ESK_OK;
@@ -189,7 +188,6 @@ static void timer_run(struct esk_timer *timer) {
         esk_alloc_zeroed(1, sizeof(*round) + broker->shard_count * sizeof(struct share));
     eski_operation_begin(zero);
     round->zero = zero;
-    round->now_ms = eski_producers_time_ms(broker);
     round->visits.home = zero;
     round->visits.visit = take_touched;
     round->visits.done = tell_used;

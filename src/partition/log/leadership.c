@@ -7,6 +7,8 @@
 
 #include "base/mutation.h"
 
+#include <stdlib.h>
+
 void eski_partition_touch(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
     if (!esk_list_empty(&partition->leadership.touched) || partition->removed || shard->stopping ||
@@ -103,6 +105,47 @@ void eski_confirmation_end(struct esk_partition *partition, struct esk_confirmat
     confirmation->err = err;
     confirmation->mail.run = tell_confirmation;
     esk_post(&partition->shard->loop->executor, &confirmation->mail);
+}
+
+void esk_partition_confirm(struct esk_partition *partition, struct esk_confirmation *confirmation) {
+    eski_assert_in_loop(partition->shard);
+    esk_list_init(&confirmation->link);
+    confirmation->round = 0;
+    if (!partition->leadership.leads) {
+        eski_confirmation_end(partition, confirmation, eski_leadership_refusal(partition));
+    } else if (partition->replica == NULL) {
+        eski_confirmation_end(partition, confirmation, ESK_OK);
+    } else {
+        esk_list_append(&partition->replica->confirmations, &confirmation->link);
+        eski_partition_touch(partition);
+    }
+}
+
+struct refusal {
+    struct esk_confirmation confirmation;
+    struct esk_submit *submit;
+};
+
+static void tell_refusal(struct esk_confirmation *confirmation, enum esk_err err) {
+    struct refusal *refusal = ESK_CONTAINER(confirmation, struct refusal, confirmation);
+    struct esk_submit *submit = refusal->submit;
+    free(refusal);
+    submit->done(submit, err == ESK_OK ? submit->err : err);
+}
+
+void esk_partition_refuse(struct esk_partition *partition, struct esk_submit *submit,
+                          enum esk_err why) {
+    submit->partition = partition;
+    esk_block_release(submit->block);
+    submit->block = NULL;
+    if (partition->replica == NULL || why == ESK_OK || ESK_MUTATED(REFUSES_UNCONFIRMED)) {
+        eski_submit_end(submit, why);
+        return;
+    }
+    struct refusal *refusal = esk_alloc(sizeof(*refusal));
+    *refusal = (struct refusal){.confirmation.done = tell_refusal, .submit = submit};
+    submit->err = why;
+    esk_partition_confirm(partition, &refusal->confirmation);
 }
 
 static void abandon_in_flight(struct esk_partition *partition) {

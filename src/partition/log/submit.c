@@ -118,7 +118,7 @@ static bool admit_numbered(struct esk_submit *submit, size_t *trailer_bytes) {
         submit->block = NULL;
         eski_await_original(submit);
     } else {
-        eski_submit_fail(submit, eski_batch_verdict_err(verdict));
+        esk_partition_refuse(partition, submit, eski_batch_verdict_err(verdict));
     }
     return false;
 }
@@ -186,7 +186,8 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         return;
     }
     if (offset > partition->next_offset || offset <= partition->log_start) {
-        eski_submit_fail(submit, offset > partition->next_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK);
+        esk_partition_refuse(partition, submit,
+                             offset > partition->next_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK);
         return;
     }
     ESK_REACHED(TRIM);

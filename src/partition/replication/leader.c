@@ -38,20 +38,6 @@ void eski_leader_hear(struct esk_partition *partition, const struct eski_letter 
 
 /* --- confirmed reads --- */
 
-void esk_partition_confirm(struct esk_partition *partition, struct esk_confirmation *confirmation) {
-    eski_assert_in_loop(partition->shard);
-    esk_list_init(&confirmation->link);
-    confirmation->round = 0;
-    if (!partition->leadership.leads) {
-        eski_confirmation_end(partition, confirmation, eski_leadership_refusal(partition));
-    } else if (partition->replica == NULL) {
-        eski_confirmation_end(partition, confirmation, ESK_OK);
-    } else {
-        esk_list_append(&partition->replica->confirmations, &confirmation->link);
-        eski_partition_touch(partition);
-    }
-}
-
 static struct esk_confirmation *confirmation_at(struct eski_replica *replica,
                                                 struct esk_link *link) {
     return link == &replica->confirmations ? NULL

@@ -182,6 +182,19 @@ static void a_group_has_one_clock(void **state) {
     }
 }
 
+static void a_deposed_leader_calls_no_offset_out_of_range(void **state) {
+    (void)state;
+    struct write stale = {.submit.done = write_done};
+    struct write beyond = stale;
+    set_dead(1, true);
+    pass_ms(0);
+    write_numbers(0, 2);
+    esk_partition_trim(records_at(1), 1, &stale.submit);
+    esk_partition_trim(records_at(2), 3, &beyond.submit);
+    assert_int_equal(outcome_of(&stale), ESK_ERR_NO_QUORUM);
+    assert_int_equal(outcome_of(&beyond), ESK_ERR_OUT_OF_RANGE);
+}
+
 static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
     confirmation->done = NULL;
     assert_int_equal(confirmation->err, err);
@@ -385,6 +398,7 @@ int main(void) {
         ON_THREE(a_follower_flushes_whatever_its_option_says),
         ON_THREE(what_is_written_during_an_install_follows_as_entries),
         ON_THREE(a_group_has_one_clock),
+        ON_THREE(a_deposed_leader_calls_no_offset_out_of_range),
         ON_THREE(a_deposed_leader_confirms_no_read),
         ON_THREE(a_replica_that_lost_its_disk_is_given_up),
         ON_THREE(a_survivor_goes_on_alone_with_all_that_it_stored),
