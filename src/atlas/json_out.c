@@ -260,6 +260,26 @@ void esk_atlas_json_problem(const struct esk_atlas_problem *problem, struct esk_
     esk_atlas_text(sink, "\n");
 }
 
+static void print_members(const struct esk_atlas_input *input, const struct check *check,
+                          struct esk_atlas_sink *sink) {
+    struct printer printer = {input, sink, 0, check->tags_repeated};
+    struct esk_kafka_visitor visitor = {.context = &printer,
+                                        .measure = true,
+                                        .opaque_records = true,
+                                        .open = on_open,
+                                        .close = on_close,
+                                        .value = on_value};
+    esk_atlas_walk(input, &visitor, NULL);
+}
+
+void esk_atlas_json_members(const struct esk_atlas_input *input, struct esk_atlas_sink *sink) {
+    struct check check = {0, false};
+    struct esk_kafka_visitor checker = {
+        .context = &check, .opaque_records = true, .warn = count_warning};
+    if (esk_atlas_walk(input, &checker, NULL) && !check.tags_repeated)
+        print_members(input, &check, sink);
+}
+
 bool esk_atlas_json_line(const struct esk_atlas_input *input, struct esk_atlas_sink *sink) {
     struct check check = {0, false};
     struct esk_kafka_visitor checker = {.context = &check, .warn = count_warning};
@@ -268,13 +288,6 @@ bool esk_atlas_json_line(const struct esk_atlas_input *input, struct esk_atlas_s
         esk_atlas_json_problem(&problem, sink);
         return false;
     }
-    struct printer printer = {input, sink, 0, check.tags_repeated};
-    struct esk_kafka_visitor visitor = {.context = &printer,
-                                        .measure = true,
-                                        .opaque_records = true,
-                                        .open = on_open,
-                                        .close = on_close,
-                                        .value = on_value};
     sink->comma = false;
     esk_atlas_json_open(sink, '{');
     esk_atlas_json_key(sink, "ok");
@@ -283,7 +296,7 @@ bool esk_atlas_json_line(const struct esk_atlas_input *input, struct esk_atlas_s
         esk_atlas_json_key(sink, "body");
         eski_json_batches(input, sink);
     } else {
-        esk_atlas_walk(input, &visitor, &problem);
+        print_members(input, &check, sink);
     }
     if (check.warnings > 0 ||
         (input->message != NULL && input->message->type <= ESK_KAFKA_RESPONSE)) {

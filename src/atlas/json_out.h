@@ -12,6 +12,10 @@
  * line end. Data has no header, and warnings only where there are any. Returns ok. */
 bool esk_atlas_json_line(const struct esk_atlas_input *input, struct esk_atlas_sink *sink);
 
+/* Only "header" and "body", into an object that is open, in linear time: records are not looked
+ * into, and a message that is damaged or has its tags out of order gives nothing. */
+void esk_atlas_json_members(const struct esk_atlas_input *input, struct esk_atlas_sink *sink);
+
 /* The line of a failure. */
 void esk_atlas_json_problem(const struct esk_atlas_problem *problem, struct esk_atlas_sink *sink);
 

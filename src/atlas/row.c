@@ -166,6 +166,14 @@ static bool printable(struct esk_slice bytes) {
     return true;
 }
 
+/* Of one character: C0, DEL, C1, and those that set the direction of writing. */
+static bool steers_terminal(const uint8_t *at, unsigned length) {
+    if (length == 3 && at[0] == 0xe2)
+        return (at[1] == 0x80 && at[2] >= 0xaa && at[2] <= 0xae) ||
+               (at[1] == 0x81 && at[2] >= 0xa6 && at[2] <= 0xa9);
+    return at[0] < 0x20 || at[0] == 0x7f || (length == 2 && at[0] == 0xc2 && at[1] < 0xa0);
+}
+
 /* In quotes, at most chars_max characters; what is not printable as \xNN. */
 static void put_text(struct esk_buffer *text, struct esk_slice bytes, size_t chars_max) {
     const uint8_t *end = bytes.data + bytes.size;
@@ -182,7 +190,9 @@ static void put_text(struct esk_buffer *text, struct esk_slice bytes, size_t cha
             esk_buffer_append_text(text, "...");
             break;
         }
-        if (length == 0 || (length == 1 && (*at < 0x20 || *at == 0x7f)))
+        if (steers_terminal(at, length))
+            length = 0;
+        if (length == 0)
             esk_buffer_format(text, "\\x%02x", *at);
         else
             esk_buffer_append(text, at, length);

@@ -12,6 +12,7 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     eski_topics_fini(catalogue);
     esk_owners_fini(&catalogue->owners);
     esk_group_settings_fini(&catalogue->group_settings);
+    esk_subscriptions_fini(&catalogue->subscriptions);
     esk_producers_fini(&catalogue->producers);
     esk_keys_fini(&catalogue->keys);
     esk_archive_fini(&catalogue->archive);
@@ -71,6 +72,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
         return esk_owners_apply_released(&catalogue->owners, change->group_released.group, error);
     case ESK_CATALOGUE_GROUP_SETTINGS:
         return esk_group_settings_apply(&catalogue->group_settings, &change->group_settings, error);
+    case ESK_CATALOGUE_METRICS_SUBSCRIBED:
+        return esk_subscriptions_apply(&catalogue->subscriptions, change, error);
     case ESK_CATALOGUE_PRODUCER_BLOCK:
     case ESK_CATALOGUE_PRODUCER_IDS:
     case ESK_CATALOGUE_PRODUCER_CREATED:
@@ -177,6 +180,7 @@ static void machine_snapshot(struct esk_machine *machine,
     eski_cluster_snapshot(catalogue, emit, context);
     esk_owners_snapshot(&catalogue->owners, emit, context);
     esk_group_settings_snapshot(&catalogue->group_settings, emit, context);
+    esk_subscriptions_snapshot(&catalogue->subscriptions, emit, context);
     esk_producers_snapshot(&catalogue->producers, emit, context);
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_archive_snapshot(&catalogue->archive, emit, context);

@@ -15,6 +15,7 @@
 #include "catalogue/placement.h"
 #include "catalogue/producers.h"
 #include "catalogue/schemas.h"
+#include "catalogue/subscriptions.h"
 #include "model/entries.h"
 #include "model/topic_config.h"
 #include "model/topic_groups.h"
@@ -83,6 +84,7 @@ struct esk_catalogue {
     struct esk_keys keys;
     struct esk_archive archive;
     struct esk_schemas schemas;
+    struct esk_subscriptions subscriptions;
 };
 
 void esk_catalogue_init(struct esk_catalogue *catalogue, uint64_t first_topic_group);

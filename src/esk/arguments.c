@@ -246,7 +246,9 @@ static const char *find_command(struct esk_arguments *arguments, int argc, char 
     for (int i = 1; i < argc && found < 2; i++) {
         if (!is_option(argv[i])) {
             words[found++] = i;
-            if (found == 1 && esk_command_find(argv[i], NULL)) {
+            const struct esk_tool_command *command =
+                esk_command_find(argv[i], i + 1 < argc ? argv[i + 1] : NULL);
+            if (found == 1 && command && !strchr(command->name, ' ')) {
                 break;
             }
             continue;

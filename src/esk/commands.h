@@ -56,6 +56,7 @@ esk_command_function esk_bench_produce;
 esk_command_function esk_bench_consume;
 esk_command_function esk_topic_export;
 esk_command_function esk_topic_import;
+esk_command_function esk_kafka_trace;
 esk_command_function esk_backup_command;
 esk_command_function esk_status_command;
 esk_command_function esk_ping_command;

@@ -114,6 +114,10 @@ static void print_help(const struct command *command) {
     for (size_t i = 0; i < COMMAND_COUNT; i++)
         if (!command || command == &commands[i])
             fputs(commands[i].usage, stdout);
+    if (!command) /* it needs a broker, so it is a command of the tool's table */
+        fputs("  trace [--api NAME] [--client ID] [--topic TOPIC] [--brief]\n"
+              "      what running clients and the broker say to each other\n",
+              stdout);
 }
 
 int esk_kafka_command(int argc, char **argv) {

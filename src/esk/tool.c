@@ -67,6 +67,7 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_BENCH_CONSUME] = esk_bench_consume,
     [ESK_TOOL_TOPIC_EXPORT] = esk_topic_export,
     [ESK_TOOL_TOPIC_IMPORT] = esk_topic_import,
+    [ESK_TOOL_KAFKA_TRACE] = esk_kafka_trace,
     [ESK_TOOL_BACKUP] = esk_backup_command,
     [ESK_TOOL_STATUS] = esk_status_command,
     [ESK_TOOL_PING] = esk_ping_command,

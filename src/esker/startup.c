@@ -20,6 +20,8 @@
 #include "server/http/http.h"
 #include "server/kafka/apis.h"
 #include "server/peers/peers.h"
+#include "server/telemetry/telemetry.h"
+#include "server/trace/trace.h"
 #include "store/store.h"
 #include "tier/tier.h"
 
@@ -32,6 +34,7 @@
 #define MEMORY_BYTES_MIN (UINT64_C(32) << 20) /* as --memory has it */
 #define SHARDS_MAX 256                        /* as --shards has it */
 #define KAFKA_ADDRESS "127.0.0.1:9092"        /* where clients look when they are told nothing */
+#define TELEMETRY_BYTES_MAX (8u << 20)        /* some 25,000 series */
 
 struct startup {
     const struct esk_options *options;
@@ -54,6 +57,8 @@ struct startup {
     struct esk_kafka *kafka;                  /* NULL: off */
     const struct esk_metrics **other_metrics; /* of these two, for HTTP to show */
     uint32_t other_metrics_count;
+    struct esk_trace *trace; /* from the Kafka door to HTTP, as the next */
+    struct esk_telemetry *telemetry;
     char *origins_text;   /* of --cors-origin, */
     const char **origins; /* and where in it they begin */
     struct esk_server *server;
@@ -283,6 +288,8 @@ static void make_http(struct startup *startup) {
     options.certificate_expiry_ns = &startup->certificate_expiry_ns;
     options.other_metrics = startup->other_metrics;
     options.other_metrics_count = startup->other_metrics_count;
+    options.trace = startup->trace;
+    options.telemetry = startup->telemetry;
     startup->http = esk_http_create(&options);
 }
 
@@ -311,6 +318,8 @@ static void make_kafka(struct startup *startup) {
     if (where && strcmp(where, "none") == 0) {
         return;
     }
+    startup->trace = esk_trace_create();
+    startup->telemetry = esk_telemetry_create(TELEMETRY_BYTES_MAX);
     const struct esk_kafka_options options = {
         .platform = startup->platform,
         .broker = startup->broker,
@@ -323,6 +332,9 @@ static void make_kafka(struct startup *startup) {
             (uint32_t)number(startup, ESK_OPTION_KAFKA_MAX_CONNECTIONS_PER_IP),
         .idle_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_IDLE_TIMEOUT),
         .session_ms = (uint32_t)number(startup, ESK_OPTION_KAFKA_SESSION_LIFETIME),
+        .trace = startup->trace,
+        .telemetry = startup->telemetry,
+        .client_metrics_ms = (uint32_t)number(startup, ESK_OPTION_CLIENT_METRICS_INTERVAL),
     };
     startup->kafka = esk_kafka_create(&options);
     for (uint32_t i = 0; i < startup->shard_count; i++) {
@@ -527,6 +539,8 @@ static void end(struct startup *startup) {
     if (startup->kafka) {
         esk_kafka_destroy(startup->kafka);
     }
+    esk_trace_destroy(startup->trace);
+    esk_telemetry_destroy(startup->telemetry);
     free(startup->other_metrics);
     free(startup->origins);
     free(startup->origins_text);

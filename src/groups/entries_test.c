@@ -3,6 +3,9 @@
  * kind there and back, every version read, and every shorter, longer or newer payload refused. */
 #include "model/entries.h"
 
+#include "groups/queue_rows.h"
+#include "queues/window.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -92,6 +95,25 @@ static void offset_committed_has_its_golden_bytes(void **state) {
     assert_int_equal(change.offset_committed.partition, 9999);
     assert_true(change.offset_committed.offset == INT64_MAX);
     assert_true(esk_slice_equal(change.offset_committed.group, esk_slice_text("grüße")));
+}
+
+static void a_window_has_its_golden_bytes(void **state) {
+    (void)state;
+    uint8_t bytes[PAYLOAD_BYTES_MAX];
+    size_t size = golden(GOLDEN_1, "offsets.queue_stored", bytes);
+    struct esk_offsets_change change;
+    struct esk_buffer rows = {0};
+    struct esk_queue_window window;
+    assert_int_equal(esk_offsets_decode(esk_slice(bytes, size), &change, NULL), ESK_OK);
+    assert_int_equal(esk_queue_rows_decode(change.queue_stored.windows, &rows, NULL), ESK_OK);
+    const struct esk_committed *row = (const void *)rows.data;
+    assert_true(row->topic == 17 && row->partition == 1 && row->time_ms == 500);
+    assert_int_equal(esk_queue_window_decode(row->offset, row->metadata, 3, &window), ESK_OK);
+    assert_true(esk_queue_window_holds(&window, 6, 40, 42) && window.runs[0].until_ms == 1000);
+    assert_true(window.runs[1].first == 43 && window.runs[1].deliveries == 2);
+    assert_int_equal(window.next_offset, 44);
+    esk_queue_window_fini(&window);
+    esk_buffer_fini(&rows);
 }
 
 /* Either family's decoder, and what it decoded encoded again. */
@@ -187,6 +209,8 @@ static void every_kind_goes_there_and_back_and_nothing_else_passes(void **state)
     check("catalogue.group_released");
     check("catalogue.schema_registered");
     check("offsets.group_assigned");
+    check("offsets.queue_stored");
+    check("catalogue.metrics_subscribed");
     check("offsets.group_deleted");
     check("offsets.commits_reset");
 }
@@ -196,6 +220,7 @@ int main(void) {
         cmocka_unit_test(topic_created_has_its_golden_bytes),
         cmocka_unit_test(topic_configured_has_its_golden_bytes),
         cmocka_unit_test(offset_committed_has_its_golden_bytes),
+        cmocka_unit_test(a_window_has_its_golden_bytes),
         cmocka_unit_test(every_kind_goes_there_and_back_and_nothing_else_passes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "base/mutation.h"
 #include "groups/edit.h"
+#include "groups/queue_rows.h"
 #include "groups/roster.h"
 #include "groups/seat.h"
 #include "model/names.h"
@@ -19,8 +20,9 @@
 #define GROUP_BYTES 1024 /* of one without commits: name, protocol type, its rows in maps */
 
 static size_t bytes_of(const struct esk_consumer_group *group) {
-    return GROUP_BYTES + group->commits.count * sizeof(struct esk_committed) +
-           group->commits.metadata_bytes;
+    return GROUP_BYTES +
+           (group->commits.count + group->windows.count) * sizeof(struct esk_committed) +
+           group->commits.metadata_bytes + group->windows.metadata_bytes;
 }
 
 static void forget_members(struct esk_offsets *offsets, struct esk_consumer_group *group) {
@@ -33,6 +35,7 @@ static void forget_members(struct esk_offsets *offsets, struct esk_consumer_grou
 static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group *group) {
     forget_members(offsets, group);
     esk_commits_fini(&group->commits);
+    esk_commits_fini(&group->windows);
     free(group);
 }
 
@@ -45,7 +48,7 @@ static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
 }
 
 static bool has_nothing(const struct esk_consumer_group *group) {
-    return group->commits.count == 0 && group->generation == 0;
+    return group->commits.count == 0 && group->generation == 0 && !group->is_queue;
 }
 
 static struct esk_consumer_group *find_or_add(struct esk_offsets *offsets, struct esk_slice name) {
@@ -69,6 +72,7 @@ static enum esk_err change_commits(struct esk_offsets *offsets, struct esk_slice
     struct esk_consumer_group *group = find_or_add(offsets, name);
     offsets->bytes -= bytes_of(group);
     esk_commits_change(&group->commits, changes, count);
+    esk_queue_rows_forget(&group->windows, changes, count);
     offsets->bytes += bytes_of(group);
     if (has_nothing(group)) {
         apply_deleted(offsets, name);
@@ -107,6 +111,25 @@ static void commit_stage(struct esk_staged *staged, const struct esk_stage *stag
                          stage->commits.count, NULL);
 }
 
+static enum esk_err apply_queue(struct esk_offsets *offsets,
+                                const struct esk_offsets_queue_stored *change,
+                                struct esk_error *error) {
+    if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a share group has no valid name");
+    }
+    struct esk_buffer rows = {0};
+    enum esk_err err = esk_queue_rows_decode(change->windows, &rows, error);
+    if (err == ESK_OK) {
+        struct esk_consumer_group *group = find_or_add(offsets, change->group);
+        offsets->bytes -= bytes_of(group);
+        group->is_queue = true;
+        esk_queue_rows_apply(&group->commits, &group->windows, &rows);
+        offsets->bytes += bytes_of(group);
+    }
+    esk_buffer_fini(&rows);
+    return err;
+}
+
 /* Groups that are left with nothing go. */
 static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
     struct esk_consumer_group **empty = NULL;
@@ -117,6 +140,7 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
         struct esk_consumer_group *group = value;
         offsets->bytes -= bytes_of(group);
         esk_commits_drop_topic(&group->commits, topic);
+        esk_commits_drop_topic(&group->windows, topic);
         offsets->bytes += bytes_of(group);
         group->generation += esk_membership_drop_topic(&group->membership, topic);
         if (has_nothing(group)) {
@@ -219,6 +243,9 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
     void *value;
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
         struct esk_consumer_group *group = value;
+        offsets->bytes -= bytes_of(group);
+        esk_commits_drop_topic(&group->windows, change->topic);
+        offsets->bytes += bytes_of(group);
         for (size_t i = esk_commits_position(&group->commits, change->topic, 0);
              i < group->commits.count && group->commits.items[i].topic == change->topic &&
              group->commits.items[i].partition < change->starts.size / 8;
@@ -244,6 +271,8 @@ static enum esk_err machine_apply(struct esk_machine *machine, const struct esk_
         return apply_commit(offsets, &change.offset_committed, error);
     case ESK_OFFSETS_OFFSETS_COMMITTED:
         return apply_commits(offsets, &change.offsets_committed, error);
+    case ESK_OFFSETS_QUEUE_STORED:
+        return apply_queue(offsets, &change.queue_stored, error);
     case ESK_OFFSETS_CLASSIC_STORED:
         return apply_roster(offsets, &change.classic_stored, error);
     case ESK_OFFSETS_TRANSACTION_CHANGED:
@@ -295,6 +324,21 @@ static void emit_block(struct esk_block *block,
     esk_block_release(block);
 }
 
+/* Behind the group's commits, which would end its windows. The last payload has no row. */
+static void emit_queue(const struct esk_consumer_group *group,
+                       void (*emit)(void *context, struct esk_slice payload), void *context) {
+    struct esk_buffer row = {0};
+    for (size_t i = 0; i <= group->windows.count && group->is_queue; i++) {
+        row.size = 0;
+        if (i < group->windows.count) {
+            esk_queue_row_encode(&group->windows.items[i], &row);
+        }
+        emit_block(esk_queue_rows_payload(esk_consumer_group_name(group), esk_buffer_slice(&row)),
+                   emit, context);
+    }
+    esk_buffer_fini(&row);
+}
+
 static void emit_group(const struct esk_consumer_group *group,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
     struct esk_slice name = esk_consumer_group_name(group);
@@ -333,6 +377,7 @@ static void machine_snapshot(struct esk_machine *machine,
     qsort(groups, count, sizeof(groups[0]), compare_groups);
     for (size_t i = 0; i < count; i++) {
         emit_group(groups[i], emit, context);
+        emit_queue(groups[i], emit, context);
     }
     free(groups);
     esk_register_snapshot(&offsets->transactions, emit, context);

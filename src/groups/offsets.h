@@ -22,6 +22,8 @@ struct esk_consumer_group {
     struct esk_block *roster;         /* of a classic one (roster.h); else NULL */
     int64_t roster_ms;                /* when that, or a seat, was made */
     struct esk_commits commits;
+    bool is_queue;              /* a share group */
+    struct esk_commits windows; /* of one: queue_rows.h */
     size_t name_size;
     uint8_t name[];
 };

@@ -23,6 +23,9 @@ DELIBERATE = {
                        "*/Fetch in old/NodeEndpoints"],
     "Commit of -1": ["commits/OffsetFetch negative/*/Partitions/1"],
     "AllocateProducerIds": ["*/AllocateProducerIds block"],
+    "Telemetry": ["*/DeltaTemporality"],
+    "Share groups": ["*/OffsetFetch a share group v7/Topics", "*/ShareFetch unknown topic/*",
+                     "*/ShareAcknowledge never fetched/*/ErrorCode"],
     "ACLs": ["acls/CreateAcls deny/*/ErrorCode"],
     "SASL out of order": ["*/SaslAuthenticate too early"],
     "Fields beside an error": [

@@ -119,6 +119,8 @@ class Session:
 
     def plain(self, value, field=""):
         if isinstance(value, dict):
+            if value.get("LeaderId") == 0 or value.get("StartOffset") == -1:  # 0 is no epoch there
+                return {name: part for name, part in value.items() if name not in WORDS}
             return {name: self.plain(part, name) for name, part in value.items()
                     if name not in WORDS}
         if isinstance(value, list):

@@ -63,6 +63,9 @@ def properties(folder, door, controller):
         "transaction.state.log.num.partitions": 1,
         "transaction.abort.timed.out.transaction.cleanup.interval.ms": 200,
         "offsets.topic.num.partitions": 1,
+        "share.coordinator.state.topic.replication.factor": 1,
+        "share.coordinator.state.topic.min.isr": 1,
+        "share.coordinator.state.topic.num.partitions": 1,
         "group.initial.rebalance.delay.ms": 0,
     }
 

@@ -11,15 +11,18 @@ from interop.clients import JAVA, jars
 TOOLS = "org.apache.kafka.tools."
 CLASSES = {
     "acls": TOOLS + "AclCommand",
+    "client-metrics": TOOLS + "ClientMetricsCommand",
     "configs": TOOLS + "ConfigCommand",
     "console-consumer": TOOLS + "consumer.ConsoleConsumer",
     "console-producer": TOOLS + "ConsoleProducer",
+    "console-share-consumer": TOOLS + "consumer.ConsoleShareConsumer",
     "consumer-groups": TOOLS + "consumer.group.ConsumerGroupCommand",
     "consumer-perf-test": TOOLS + "ConsumerPerformance",
     "delete-records": TOOLS + "DeleteRecordsCommand",
     "get-offsets": TOOLS + "GetOffsetShell",
     "log-dirs": TOOLS + "LogDirsCommand",
     "producer-perf-test": TOOLS + "ProducerPerformance",
+    "share-groups": TOOLS + "consumer.group.ShareGroupCommand",
     "topics": TOOLS + "TopicCommand",
     "transactions": TOOLS + "TransactionsCommand",
 }

@@ -11,6 +11,8 @@
 #include "runtime/platform.h"
 #include "server/connection/server.h"
 #include "server/kafka/apis.h"
+#include "server/telemetry/telemetry.h"
+#include "server/trace/trace.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -29,6 +31,9 @@ static struct {
     struct esk_loop *loop;
     struct esk_broker *broker;
     struct esk_kafka *kafka;
+    struct esk_telemetry *telemetry;
+    struct esk_trace *trace;
+    struct esk_trace_filter filter;
     struct esk_server *server;
     uint16_t port;
 } world;
@@ -49,6 +54,10 @@ static void open_door(void) {
     options.shard_count = 1;
     options.broker = world.broker;
     ESK_ASSERT(esk_server_create(&options, &world.server, &error) == ESK_OK);
+    world.telemetry = esk_telemetry_create(1 << 16);
+    world.trace = esk_trace_create();
+    world.filter = (struct esk_trace_filter){.api_key = -1, .topic = "t", .rate = 100000};
+    ESK_ASSERT(esk_trace_open(world.trace, &world.filter));
     world.kafka = esk_kafka_create(&(struct esk_kafka_options){
         .platform = world.platform,
         .broker = world.broker,
@@ -57,6 +66,8 @@ static void open_door(void) {
         .auto_create_partitions = 2,
         .connections_per_address_max = 100,
         .idle_ms = 60000,
+        .trace = world.trace,
+        .telemetry = world.telemetry,
     });
     ESK_ASSERT(esk_server_listen(world.server, esk_kafka_door(world.kafka), "127.0.0.1:0",
                                  &addresses, &error) == ESK_OK);
@@ -90,6 +101,9 @@ static void end_world(void) {
     struct esk_error error;
     esk_server_stop(world.server);
     esk_kafka_destroy(world.kafka);
+    esk_trace_close(world.trace, world.filter.tap);
+    esk_trace_destroy(world.trace);
+    esk_telemetry_destroy(world.telemetry);
     ESK_ASSERT(esk_broker_stop(world.broker, &error) == ESK_OK);
     esk_loop_stop(world.loop);
     esk_loop_join(world.loop);

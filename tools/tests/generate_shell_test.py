@@ -46,7 +46,7 @@ ESK_CASES = [
     (["help", "gro"], {"group"}),
     (["help", "group", ""], {"list", "describe", "offsets", "commit", "seek", "delete"}),
     (["topic", "d"], {"describe", "delete"}),
-    (["kafka", ""], {"list", "show", "decode", "encode", "export"}),
+    (["kafka", ""], {"list", "show", "decode", "encode", "export", "trace"}),
     (["topic", "create", "--part"], {"--partitions"}),
     (["consume", "orders", "--enc"], {"--encoding"}),
     (["consume", "--encoding", ""], {"utf8", "base64", "raw"}),

@@ -188,6 +188,9 @@ static enum esk_err check_join(const struct eski_errand *errand, const struct es
                         "the session time-out must be %" PRIu64 " to %" PRIu64 " ms",
                         options->session_timeout_ms_min, options->session_timeout_ms_max);
     }
+    if (eski_is_queue(state, group)) {
+        return eski_queue_conflict(ESK_ERR_GROUP_PROTOCOL, error);
+    }
     if (group != NULL && group->busy && !eski_has_classic_members(group) && !is_served(errand)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed");
     }

@@ -70,6 +70,9 @@ static enum esk_err check_rule(const struct plan *plan) {
     struct esk_group_request *request = &plan->batch->request;
     enum esk_commit_rule rule = plan->batch->rule;
     bool has_classic = eski_has_classic_members(plan->group);
+    if (rule != ESK_COMMIT_SEEK && eski_is_queue(plan->state, plan->group)) {
+        return eski_queue_conflict(ESK_ERR_GROUP_KIND, &request->error);
+    }
     if (rule == ESK_COMMIT_FENCED) {
         return plan->batch->serial > 0 ? check_staging_member(plan) : check_member(plan);
     }
@@ -85,7 +88,8 @@ static enum esk_err check_rule(const struct plan *plan) {
                                             esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE));
         return is_opaque ? eski_classic_conflict(&request->error) : ESK_OK;
     }
-    if (has_classic || plan->state->membership.member_count > 0) {
+    if (has_classic || plan->state->membership.member_count > 0 ||
+        (plan->group != NULL && plan->group->queue_members != NULL)) {
         return esk_fail(&request->error, ESK_ERR_CONFLICT,
                         "the group has members: stop them before it is moved");
     }

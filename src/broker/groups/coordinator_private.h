@@ -31,6 +31,8 @@ struct eski_group {
     bool busy;                   /* one is on its way */
     struct esk_classic *classic; /* NULL: no classic members, and none expected */
     unsigned commits_out;        /* entries on their way */
+    /* Of a share group (queues/members.h); NULL unless broker/queues is at work on it. */
+    struct esk_map *queue_members;
     bool deleting;
     bool is_adopting;                       /* a round takes its classic members over */
     const struct esk_membership *submitted; /* by a round, and not applied yet */
@@ -93,7 +95,13 @@ static inline bool eski_has_classic_members(const struct eski_group *group) {
     return group != NULL && group->classic != NULL && esk_classic_is_occupied(group->classic);
 }
 static inline bool eski_group_is_idle(const struct eski_group *group) {
-    return !group->busy && group->commits_out == 0 && group->classic == NULL;
+    return !group->busy && group->commits_out == 0 && group->classic == NULL &&
+           group->queue_members == NULL;
+}
+/* Either may be NULL. */
+static inline bool eski_is_queue(const struct esk_consumer_group *state,
+                                 const struct eski_group *group) {
+    return (state != NULL && state->is_queue) || (group != NULL && group->queue_members != NULL);
 }
 static inline struct esk_partition *eski_offsets_log(const struct esk_broker_shard *shard,
                                                      uint32_t partition) {

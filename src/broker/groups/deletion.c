@@ -73,6 +73,10 @@ static enum esk_err check_deletion(const struct eski_group *group, struct eski_m
         return esk_fail(&job->error, ESK_ERR_CONFLICT, "the group has %u members",
                         state->membership.member_count);
     }
+    if (group->queue_members != NULL) {
+        return esk_fail(&job->error, ESK_ERR_CONFLICT,
+                        "the share group has members or is being worked on");
+    }
     if (eski_has_classic_members(group)) {
         return eski_classic_conflict(&job->error);
     }

@@ -68,7 +68,7 @@ static void sweep_group(void *context, const struct esk_consumer_group *state) {
     const struct eski_group *group = eski_coordinated_group(sweep->shard, name);
     bool was_http_last =
         state->generation > 0 && state->roster == NULL && state->membership.charter == NULL;
-    if (was_http_last || state->membership.member_count > 0 ||
+    if (was_http_last || state->is_queue || state->membership.member_count > 0 ||
         (group != NULL && !eski_group_is_idle(group)) || sweep->acted == GROUPS_PER_TURN) {
         return;
     }

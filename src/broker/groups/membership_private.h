@@ -22,6 +22,7 @@ enum eski_ownership eski_group_ownership(const struct esk_broker_shard *shard,
 enum esk_err eski_foreign_group(struct esk_slice group, struct esk_error *error);
 enum esk_err eski_unknown_group(struct esk_slice group, struct esk_error *error);
 /* ESK_ERR_CONFLICT, for what a group with classic members does not allow. */
+enum esk_err eski_queue_conflict(enum esk_err err, struct esk_error *error);
 enum esk_err eski_classic_conflict(struct esk_error *error);
 /* ESK_ERR_GROUP_NAME: a valid name that no new group gets. */
 enum esk_err eski_check_new_name(struct esk_slice group, struct esk_error *error);

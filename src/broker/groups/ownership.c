@@ -30,6 +30,10 @@ enum esk_err eski_unknown_group(struct esk_slice group, struct esk_error *error)
                     (const char *)group.data);
 }
 
+enum esk_err eski_queue_conflict(enum esk_err err, struct esk_error *error) {
+    return esk_fail(error, err, "it is a share group: its records are taken and acknowledged");
+}
+
 enum esk_err eski_classic_conflict(struct esk_error *error) {
     return esk_fail(error, ESK_ERR_CONFLICT,
                     "the group has members that joined by Kafka's protocol");

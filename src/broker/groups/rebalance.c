@@ -62,6 +62,9 @@ static enum esk_err check_join(const struct eski_group *group, struct eski_membe
     if (ownership == ESKI_FOREIGN) {
         return eski_foreign_group(job->group, &job->error);
     }
+    if (eski_is_queue(eski_group_state(group), group)) {
+        return eski_queue_conflict(ESK_ERR_GROUP_KIND, &job->error);
+    }
     if (eski_has_classic_members(group) && check_adoption(group->classic, job) != ESK_OK) {
         return job->error.code;
     }

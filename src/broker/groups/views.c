@@ -8,6 +8,7 @@
 #include "broker/groups/served_private.h"
 #include "broker/shards/visits_private.h"
 #include "groups/consumer_protocol.h"
+#include "queues/members.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -139,6 +140,30 @@ static void view_stored(const struct viewing *viewing) {
     }
 }
 
+static void view_queue(const struct viewing *viewing) {
+    const struct esk_map *members = viewing->group == NULL ? NULL : viewing->group->queue_members;
+    struct esk_group_view *view = viewing->view;
+    view->kind = ESK_GROUP_SHARE;
+    view->type = ESK_GROUP_TYPE_SHARE;
+    view->protocol_type = esk_slice_text("share");
+    view->member_count = members == NULL ? 0 : (uint32_t)members->count;
+    view->phase = view->member_count > 0 ? ESK_GROUP_STABLE : ESK_GROUP_EMPTY;
+    if (view->member_count == 0 || !viewing->scope->members) {
+        return;
+    }
+    struct esk_member_view *shown = view->members =
+        esk_arena_alloc_array(viewing->arena, view->member_count, sizeof(*view->members));
+    void *value;
+    for (size_t position = 0; esk_map_next(members, &position, NULL, &value);) {
+        const struct esk_queue_member *member = value;
+        *shown++ = (struct esk_member_view){
+            .id = keep_bytes(viewing, member->id),
+            .client_id = keep_bytes(viewing, member->client_id),
+            .host = keep_bytes(viewing, member->host),
+        };
+    }
+}
+
 /* --- topics and offsets --- */
 
 static void add_topic(struct esk_u64_map *topics, struct esk_topic *topic) {
@@ -244,6 +269,8 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
     viewing->group = eski_coordinated_group(viewing->shard, name);
     if (eski_has_classic_members(viewing->group)) {
         view_classic(viewing);
+    } else if (eski_is_queue(viewing->state, viewing->group)) {
+        view_queue(viewing);
     } else if (viewing->state != NULL) {
         view_stored(viewing);
     }

@@ -13,6 +13,7 @@ enum esk_group_kind {
     ESK_GROUP_NO_MEMBERS,
     ESK_GROUP_CLASSIC, /* one of the members assigns */
     ESK_GROUP_SERVED,  /* the broker does */
+    ESK_GROUP_SHARE,   /* nobody does; also without members */
 };
 
 /* As Kafka's tools tell groups apart; a group without members has that of its last ones. */

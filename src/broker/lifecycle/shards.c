@@ -5,6 +5,7 @@
 #include "broker/cluster/steward_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
+#include "broker/queues/call.h"
 #include "broker/shards/ask.h"
 #include "broker/shards/leaders_private.h"
 #include "broker/transactions/clerk_private.h"
@@ -35,6 +36,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         esk_keys_share(&shard->catalogue.keys, broker->usages);
     }
     eski_asks_register(broker);
+    esk_queues_register(broker);
 }
 
 void eski_shards_destroy(struct esk_broker *broker) {

@@ -12,6 +12,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
+#include "broker/queues/call.h"
 #include "broker/report/history_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/ask.h"
@@ -253,6 +254,7 @@ static void drain_run(struct esk_mail *mail) {
     eski_membership_stop(shard);
     eski_clerks_stop(shard);
     esk_tenures_stop(shard);
+    esk_queues_stop(shard);
     esk_asks_stop(shard);
     esk_shard_end_waits(shard->log);
     atomic_fetch_add(&shard->broker->operations, shard->operations);

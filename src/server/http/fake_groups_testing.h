@@ -5,7 +5,9 @@
 #define ESK_SERVER_HTTP_FAKE_GROUPS_TESTING_H
 
 #include "broker/groups/membership.h"
+#include "broker/groups/settings.h"
 #include "broker/progress/progress.h"
+#include "broker/queues/take.h"
 #include "broker/topics/topics.h"
 #include "server/http/fake_broker_testing.h"
 
@@ -78,6 +80,42 @@ void esk_broker_group_totals(struct esk_broker_shard *shard, struct esk_group_to
 }
 void esk_group_listing_fini(struct esk_group_listing *listing) {
     (void)listing;
+}
+
+/* Queues are empty. */
+const struct esk_group_settings *esk_broker_group_settings(const struct esk_broker_shard *shard) {
+    static const struct esk_group_settings none;
+    (void)shard;
+    return &none;
+}
+static inline void group_request_done(void *context, enum esk_err err) {
+    struct esk_group_request *request = context;
+    request->done(request, err);
+}
+void esk_broker_take(struct esk_broker_shard *shard, struct esk_take *take) {
+    answer_later(shard, &take->request, ESK_OK, group_request_done);
+}
+void esk_broker_group_configure(struct esk_broker_shard *shard,
+                                struct esk_group_configuration *configuration) {
+    answer_later(shard, &configuration->request, ESK_OK, group_request_done);
+}
+uint64_t esk_broker_group_owner(const struct esk_broker_shard *shard, struct esk_slice group) {
+    (void)shard, (void)group;
+    return 0;
+}
+void esk_broker_memory_count(struct esk_broker_shard *shard, uint64_t bytes) {
+    (void)shard;
+    __atomic_add_fetch(&fake.taken, bytes, __ATOMIC_RELAXED);
+}
+void esk_take_hurry(struct esk_take *take) {
+    (void)take;
+}
+static inline void queue_call_done(void *context, enum esk_err err) {
+    struct esk_ask *ask = context;
+    ask->done(ask, err);
+}
+void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
+    answer_later(shard, &call->ask, ESK_OK, queue_call_done);
 }
 
 static inline void reset_done(void *context, enum esk_err err) {

@@ -7,6 +7,8 @@
 #include "server/kafka/offsets/handlers.h"
 #include "server/kafka/records/handlers.h"
 #include "server/kafka/served/handlers.h"
+#include "server/kafka/shares/handlers.h"
+#include "server/kafka/telemetry/handlers.h"
 #include "server/kafka/topics/handlers.h"
 #include "server/kafka/transactions/handlers.h"
 
@@ -64,6 +66,19 @@ const struct esk_kafka_api esk_kafka_apis[] = {
     {"ConsumerGroupDescribe", 0, 1, ESK_KAFKA_KEY, esk_kafka_consumer_group_describe},
     {"StreamsGroupHeartbeat", 0, 1, ESK_KAFKA_KEY, esk_kafka_streams_group_heartbeat},
     {"StreamsGroupDescribe", 0, 1, ESK_KAFKA_KEY, esk_kafka_streams_group_describe},
+
+    /* shares */
+    {"ShareGroupHeartbeat", 1, 1, ESK_KAFKA_KEY, esk_kafka_share_group_heartbeat},
+    {"ShareGroupDescribe", 1, 1, ESK_KAFKA_KEY, esk_kafka_share_group_describe},
+    {"ShareFetch", 1, 2, ESK_KAFKA_KEY, esk_kafka_share_fetch},
+    {"ShareAcknowledge", 1, 2, ESK_KAFKA_KEY, esk_kafka_share_acknowledge},
+    {"DescribeShareGroupOffsets", 0, 1, ESK_KAFKA_KEY, esk_kafka_describe_share_group_offsets},
+    {"AlterShareGroupOffsets", 0, 0, ESK_KAFKA_KEY, esk_kafka_alter_share_group_offsets},
+    {"DeleteShareGroupOffsets", 0, 0, ESK_KAFKA_KEY, esk_kafka_delete_share_group_offsets},
+
+    /* telemetry */
+    {"GetTelemetrySubscriptions", 0, 0, ESK_KAFKA_KEY, esk_kafka_get_telemetry_subscriptions},
+    {"PushTelemetry", 0, 0, ESK_KAFKA_KEY, esk_kafka_push_telemetry},
 
     /* topics */
     {"Metadata", 0, 13, ESK_KAFKA_KEY, esk_kafka_metadata},

@@ -46,6 +46,7 @@ static void write_standing(struct esk_json_writer *writer, const struct esk_grou
         [ESK_GROUP_NO_MEMBERS] = "",
         [ESK_GROUP_CLASSIC] = "classic",
         [ESK_GROUP_SERVED] = "served",
+        [ESK_GROUP_SHARE] = "share",
     };
     static const char *const phases[] = {
         [ESK_GROUP_EMPTY] = "empty",         [ESK_GROUP_JOINING] = "joining",

@@ -22,6 +22,8 @@ struct esk_http_options {
     const struct esk_counter *certificate_expiry_ns; /* since 1970, for the metrics; may be NULL */
     const struct esk_metrics *const *other_metrics;  /* of other doors, shown with its own */
     uint32_t other_metrics_count;
+    struct esk_trace *trace; /* of the Kafka door, as the next; NULL: it is off */
+    struct esk_telemetry *telemetry;
     /* Origins whose pages may call this door, such as https://ui.example; at most
      * ESK_HTTP_ORIGIN_BYTES_MAX each; borrowed. */
     const char *const *cors_origins;

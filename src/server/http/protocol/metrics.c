@@ -4,6 +4,7 @@
 
 #include "observe/exposition.h"
 #include "runtime/loop.h"
+#include "server/telemetry/telemetry.h"
 
 void eski_metrics_register(struct eski_http_shard *shard) {
     shard->metrics = esk_metrics_create(shard->number);
@@ -50,6 +51,10 @@ void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *t
     unsigned connections = atomic_load_explicit(&http->door.connections, memory_order_relaxed);
     esk_counter_set(&http->shards[0].connections, connections);
     esk_metrics_write(text, registries, count + other_count);
+    if (http->options.telemetry != NULL) {
+        esk_telemetry_write(http->options.telemetry,
+                            esk_monotonic_ns(http->options.platform) / 1000000, text);
+    }
     for (uint32_t i = 0; i < count; i++) {
         esk_loop_turn_reset(esk_broker_shard_loop(http->shards[i].broker));
     }

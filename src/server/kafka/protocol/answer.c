@@ -40,15 +40,15 @@ static void end_call(struct eski_kafka_request *request) {
     }
 }
 
-/* Appends room for the size, and the header; returns the layout of what follows. */
-static const struct esk_kafka_layout *write_head(struct eski_kafka_request *request) {
+const struct esk_kafka_layout *eski_kafka_write_head(const struct eski_kafka_request *request,
+                                                     struct esk_buffer *out) {
     int16_t version = request->call.version;
     const struct esk_kafka_message *message =
         esk_kafka_message_find(ESK_KAFKA_RESPONSE, request->key, version);
-    esk_buffer_u32(&request->answer, 0);
-    esk_buffer_u32(&request->answer, (uint32_t)request->correlation_id);
+    esk_buffer_u32(out, 0);
+    esk_buffer_u32(out, (uint32_t)request->correlation_id);
     if (esk_kafka_header_layout(message, version, NULL)->flexible) {
-        esk_buffer_u8(&request->answer, 0); /* no tagged fields */
+        esk_buffer_u8(out, 0); /* no tagged fields */
     }
     return esk_kafka_layout_of(message, version);
 }
@@ -69,11 +69,13 @@ static void encode_answer(struct eski_kafka_request *request, const void *respon
         const struct esk_slice *token = response;
         esk_buffer_u32(answer, 0);
         esk_buffer_append(answer, token->data, token->size);
-    } else if (esk_kafka_encode(write_head(request), response, answer, &error) != ESK_OK) {
+    } else if (esk_kafka_encode(eski_kafka_write_head(request, answer), response, answer, &error) !=
+               ESK_OK) {
         give_up(request, &error);
         return;
     }
     esk_store_u32(answer->data, (uint32_t)(answer->size - ESKI_KAFKA_SIZE_BYTES));
+    eski_kafka_trace_response(request, response, false);
 }
 
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response) {
@@ -94,10 +96,12 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
     struct esk_error error;
     ESK_ASSERT(esk_list_first(&request->client->requests) == &request->link);
     esk_kafka_pieces_init(&pieces, 1);
-    if (esk_kafka_encode_pieces(write_head(request), response, &pieces, &error) != ESK_OK) {
+    if (esk_kafka_encode_pieces(eski_kafka_write_head(request, head), response, &pieces, &error) !=
+        ESK_OK) {
         give_up(request, &error);
     } else if (esk_connection_is_open(connection)) {
         esk_store_u32(head->data, (uint32_t)(head->size - ESKI_KAFKA_SIZE_BYTES + pieces.size));
+        eski_kafka_trace_response(request, response, true);
         esk_connection_write(connection, head->data, head->size);
         const struct esk_kafka_piece *piece = (const void *)pieces.pieces.data;
         const uint8_t *own = pieces.bytes.data;

@@ -6,12 +6,14 @@
 #include "broker/topics/topics.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 /* KIP-584. Clients choose their protocols by these; none can be changed. */
 static const struct {
     const char *name;
     int16_t level;
 } features[] = {
+    {"share.version", 1},
     {"transaction.version", 2},
 };
 #define FEATURE_COUNT ((int32_t)(sizeof(features) / sizeof(features[0])))
@@ -67,6 +69,17 @@ static int16_t check_request(const struct esk_kafka_call *call) {
     return call->version >= 5 ? check_addressee(call) : ESK_KAFKA_ERR_NONE;
 }
 
+static void note_software(struct esk_kafka_call *call) {
+    const struct esk_kafka_api_versions_request *request = call->request;
+    struct esk_kafka_session *session = call->session;
+    (void)snprintf(session->software_name, sizeof session->software_name, "%.*s",
+                   (int)request->client_software_name.size,
+                   (const char *)request->client_software_name.data);
+    (void)snprintf(session->software_version, sizeof session->software_version, "%.*s",
+                   (int)request->client_software_version.size,
+                   (const char *)request->client_software_version.data);
+}
+
 void esk_kafka_api_versions(struct esk_kafka_call *call) {
     const struct esk_kafka *kafka = eski_kafka_request_of(call)->client->shard->kafka;
     struct esk_kafka_api_versions_response_api_version keys[ESKI_KAFKA_KEYS];
@@ -75,6 +88,9 @@ void esk_kafka_api_versions(struct esk_kafka_call *call) {
         .api_keys.items = keys,
         .finalized_features_epoch = -1,
     };
+    if (response.error_code == ESK_KAFKA_ERR_NONE && call->version >= 3) {
+        note_software(call);
+    }
     bool tells = response.error_code == ESK_KAFKA_ERR_NONE || call->request == NULL;
     for (int16_t key = 0; key < ESKI_KAFKA_KEYS && tells; key++) {
         const struct esk_kafka_api *api = kafka->by_key[key];

@@ -28,7 +28,8 @@ struct esk_kafka_session {
     /* Where this client reaches this broker: --advertise-kafka, or the address it connected to. */
     char host[ESK_KAFKA_HOST_BYTES];
     int32_t port;
-    char client_host[48]; /* as Kafka shows it: "/127.0.0.1" */
+    char client_host[48];                         /* as Kafka shows it: "/127.0.0.1" */
+    char software_name[48], software_version[48]; /* as far as ApiVersions told them */
     /* While set, frames have no header: the request is a struct esk_slice, and so is the answer. */
     void (*bare_handler)(struct esk_kafka_call *call);
     void *sasl;  /* of an authentication; one allocation, freed with the connection */

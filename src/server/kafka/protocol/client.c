@@ -43,9 +43,11 @@ struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shar
     struct eski_kafka_client *client = esk_alloc_zeroed(1, sizeof *client);
     client->shard = shard;
     client->holds = 1;
+    client->number = atomic_fetch_add(&shard->kafka->client_count, 1) + 1;
     client->throttle.run = on_throttle_over;
     client->watch.revoked = on_revoked;
     esk_list_init(&client->requests);
+    esk_list_init(&client->share_sessions);
     client->session.connection = connection;
     client->session.is_admitted = !esk_broker_auth_required(shard->broker);
     client->session.caller.admin = client->session.is_admitted;
@@ -60,6 +62,7 @@ void eski_kafka_client_release(struct eski_kafka_client *client) {
         return;
     }
     struct esk_connection *connection = client->session.connection;
+    eski_share_sessions_end(client);
     esk_timer_stop(client->shard->loop, &client->throttle);
     esk_key_watch_end(&client->watch);
     esk_caller_release(&client->session.caller);

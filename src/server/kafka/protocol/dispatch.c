@@ -94,6 +94,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     request->correlation_id = (int32_t)esk_load_u32(request->frame.data + 4);
     if (call->version < api->version_min || call->version > api->version_max) {
         ESK_ASSERT(request->key == ESKI_KAFKA_API_VERSIONS_KEY);
+        eski_kafka_trace_request(request, "this version is not served");
         call->version = 0; /* the one form that every client reads */
         api->handler(call);
         return;
@@ -102,6 +103,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     call->arena.limit_bytes = DECODED_BYTES_MAX;
     enum esk_err err = decode_frame(request, &error);
     call->arena.limit_bytes = 0;
+    eski_kafka_trace_request(request, err == ESK_OK ? NULL : error.text);
     if (err != ESK_OK) {
         request->is_failed = true;
         esk_kafka_close_behind(call, error.text);

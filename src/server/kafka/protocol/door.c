@@ -167,6 +167,7 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
     for (const struct esk_kafka_api *api = options->apis; api->name != NULL; api++) {
         index_api(kafka, api);
     }
+    kafka->share_sessions = eski_share_sessions_create();
     kafka->addresses = esk_addresses_create(options->connections_per_address_max);
     /* Compressed batches are inflated to be checked, which can take every core. */
     kafka->helper = esk_worker_create(options->platform, "kafka", options->shard_count);
@@ -184,6 +185,7 @@ void esk_kafka_destroy(struct esk_kafka *kafka) {
         esk_metrics_destroy(kafka->shards[i].metrics);
         free(kafka->shards[i].counters);
     }
+    eski_share_sessions_destroy(kafka->share_sessions);
     esk_addresses_destroy(kafka->addresses);
     free(kafka->shards);
     free(kafka);

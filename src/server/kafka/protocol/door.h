@@ -35,8 +35,11 @@ struct esk_kafka_options {
     const char *advertised;           /* "HOST:PORT", borrowed; NULL: each connection's own */
     uint32_t auto_create_partitions;  /* 0: Metadata creates no topic */
     uint32_t connections_per_address_max;
-    uint32_t idle_ms;    /* without a request */
-    uint32_t session_ms; /* until a client has to authenticate again; 0: never */
+    uint32_t idle_ms;                /* without a request */
+    uint32_t session_ms;             /* until a client has to authenticate again; 0: never */
+    struct esk_trace *trace;         /* borrowed; may be NULL */
+    struct esk_telemetry *telemetry; /* borrowed */
+    uint32_t client_metrics_ms; /* how often every client is to push all its metrics; 0: never */
 };
 
 struct esk_kafka;

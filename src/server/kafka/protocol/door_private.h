@@ -9,6 +9,7 @@
 #include "broker/shards/memory.h"
 #include "server/connection/addresses.h"
 #include "server/kafka/protocol/door.h"
+#include "server/trace/trace.h"
 #include "wire/kafka/codec.h"
 
 #define ESKI_KAFKA_KEYS 128 /* above every API key */
@@ -27,6 +28,8 @@ struct eski_kafka_request {
     bool is_ended;
     bool overlaps;
     uint64_t started_ns;
+    uint64_t taps[ESK_TRACE_TAPS_MAX]; /* that have decided on it */
+    struct esk_trace_event *traced;    /* NULL: none of them shows it */
 
     uint32_t frame_bytes;    /* as announced */
     struct esk_buffer frame; /* as far as it came */
@@ -45,6 +48,8 @@ struct eski_kafka_request {
 struct eski_kafka_client {
     struct esk_kafka_session session;
     struct eski_kafka_shard *shard;
+    uint64_t number;                /* tells connections apart in a trace */
+    struct esk_link share_sessions; /* that it opened; under their table's lock */
     struct esk_key_watch watch;
     bool is_counted; /* in the table of addresses */
     bool is_ending;  /* nothing more is read; ends when all is answered */
@@ -83,8 +88,10 @@ struct esk_kafka {
     const struct esk_kafka_api *by_key[ESKI_KAFKA_KEYS];
     uint32_t api_count;
     struct esk_addresses *addresses;
+    struct eski_share_sessions *share_sessions;
     struct esk_executor *helper;
-    atomic_uint_fast64_t told_ns; /* when the log last heard of a connection that was ended */
+    atomic_uint_fast64_t client_count; /* since the start */
+    atomic_uint_fast64_t told_ns;      /* when the log last heard of a connection that was ended */
     struct eski_kafka_shard *shards;
 };
 
@@ -107,6 +114,11 @@ void eski_kafka_client_wake(struct eski_kafka_client *client);
 /* Reads nothing more, and tells the log why: one line a second at most, over all clients. */
 void eski_kafka_client_dismiss(struct eski_kafka_client *client, const char *reason);
 
+/* share_sessions.c */
+struct eski_share_sessions *eski_share_sessions_create(void);
+void eski_share_sessions_destroy(struct eski_share_sessions *table);
+void eski_share_sessions_end(struct eski_kafka_client *client); /* behind its last request */
+
 /* request.c */
 struct eski_kafka_request *eski_kafka_request_create(struct eski_kafka_client *client);
 void eski_kafka_request_destroy(struct eski_kafka_request *request);
@@ -116,6 +128,15 @@ void eski_kafka_pool_fini(struct eski_kafka_shard *shard);
 
 /* answer.c: sends the answers whose turn it is. */
 void eski_kafka_answers_write(struct eski_kafka_client *client);
+/* Appends room for a response's size, and its header; returns the layout of what follows. */
+const struct esk_kafka_layout *eski_kafka_write_head(const struct eski_kafka_request *request,
+                                                     struct esk_buffer *out);
+
+/* tracing.c. problem: why it was not decoded, or NULL. */
+void eski_kafka_trace_request(struct eski_kafka_request *request, const char *problem);
+/* request->answer begins with its size. */
+void eski_kafka_trace_response(struct eski_kafka_request *request, const void *response,
+                               bool lacks_records);
 
 /* dispatch.c: decodes a whole frame and runs its handler. */
 void eski_kafka_dispatch(struct eski_kafka_request *request);

@@ -9,12 +9,19 @@ static bool is_about_group(const struct eski_topic_series *series) {
     return series->ops->subject_of(series->call, series->index).kind == ESKI_CONFIG_OF_GROUP;
 }
 
+static bool is_about_subscription(const struct eski_topic_series *series) {
+    return series->ops->subject_of(series->call, series->index).kind ==
+           ESKI_CONFIG_OF_CLIENT_METRICS;
+}
+
 static void configure_resource(struct esk_broker_shard *shard,
                                struct esk_topic_operation *operation) {
     struct eski_topic_series *series =
         ESK_CONTAINER(operation, struct eski_topic_series, operation);
     if (is_about_group(series)) {
         eski_group_edits_submit(series, series->change.reset != 0); /* by a replacement alone */
+    } else if (is_about_subscription(series)) {
+        eski_subscription_edits_submit(series, series->change.reset != 0);
     } else {
         esk_broker_topic_configure(shard, operation);
     }
@@ -22,9 +29,13 @@ static void configure_resource(struct esk_broker_shard *shard,
 
 static struct eski_outcome begin_resource(struct eski_topic_series *series, bool is_dry_run) {
     const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
-    if (resource.kind == ESKI_CONFIG_OF_TOPIC || resource.kind == ESKI_CONFIG_OF_GROUP) {
+    if (resource.kind == ESKI_CONFIG_OF_TOPIC || is_about_group(series) ||
+        is_about_subscription(series)) {
         series->operation.name = resource.name;
         series->operation.is_dry_run = is_dry_run;
+    }
+    if (is_about_subscription(series)) {
+        eski_subscription_edits_begin(series);
     }
     struct eski_outcome outcome = eski_require_resource(series->call, resource, ESK_ACTION_ADMIN);
     return outcome.code == 0 && is_about_group(series) ? eski_group_edits_begin(series) : outcome;
@@ -44,6 +55,9 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
     }
     if (is_about_group(series)) {
         return eski_group_edits_add(series, name, edit, value);
+    }
+    if (is_about_subscription(series)) {
+        return eski_subscription_edits_add(series, name, edit, value);
     }
     if (series->operation.name.data == NULL) { /* nothing is set there, so deleting succeeds */
         return edit == ESKI_CONFIG_DELETE

@@ -22,6 +22,7 @@ enum eski_config_source {
     ESKI_SOURCE_TOPIC = 1,
     ESKI_SOURCE_OPTION = 4,
     ESKI_SOURCE_DEFAULT = 5,
+    ESKI_SOURCE_SUBSCRIPTION = 7,
     ESKI_SOURCE_GROUP = 8,
 };
 enum eski_config_type {
@@ -73,5 +74,13 @@ struct eski_outcome eski_group_edits_begin(struct eski_topic_series *series);
 struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struct esk_slice name,
                                          int8_t edit, struct esk_slice text);
 void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others);
+
+/* subscription_configs.c, as for groups. */
+struct eski_configs eski_subscription_configs(struct esk_kafka_call *call, struct esk_slice name);
+void eski_subscription_edits_begin(struct eski_topic_series *series);
+struct eski_outcome eski_subscription_edits_add(struct eski_topic_series *series,
+                                                struct esk_slice name, int8_t edit,
+                                                struct esk_slice text);
+void eski_subscription_edits_submit(struct eski_topic_series *series, bool resets_others);
 
 #endif

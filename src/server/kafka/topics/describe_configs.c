@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* DescribeConfigs and ListConfigResources. Topics, groups and this broker have configs; loggers and
- * client metrics have none. */
+/* DescribeConfigs and ListConfigResources. Of all resources only loggers have no configs. */
 #include "server/kafka/topics/configs_private.h"
 
 #include "broker/groups/settings.h"
+#include "broker/report/subscriptions.h"
 #include "model/names.h"
 
 #include <stdlib.h>
@@ -37,6 +37,9 @@ static struct eski_outcome find_configs(struct esk_kafka_call *call, struct eski
                                         "ask for at most %d groups at once", DESCRIBED_GROUPS_MAX);
         }
         *configs = eski_group_configs(call, resource.name);
+    }
+    if (outcome.code == 0 && resource.kind == ESKI_CONFIG_OF_CLIENT_METRICS) {
+        *configs = eski_subscription_configs(call, resource.name);
     }
     if (outcome.code != 0 || resource.kind != ESKI_CONFIG_OF_TOPIC) {
         return outcome;
@@ -137,7 +140,9 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     const struct esk_kafka_list_config_resources_request *request = call->request;
     struct esk_kafka_list_config_resources_response response = {0};
     /* Each type is a bit. Version 0 asks for client metrics alone. */
-    int types = call->version > 0 && request->resource_types.count == 0 ? ~0 : 0;
+    int types = call->version == 0                   ? ESKI_CONFIG_OF_CLIENT_METRICS
+                : request->resource_types.count == 0 ? ~0
+                                                     : 0;
     for (int32_t i = 0; i < request->resource_types.count; i++) {
         if (!eski_is_config_resource(request->resource_types.items[i])) {
             response.error_code = eski_outcome_refused(call, ESK_KAFKA_ERR_UNSUPPORTED_VERSION,
@@ -153,14 +158,21 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
     bool lists_broker = types & ESKI_CONFIG_OF_BROKER;
     const struct esk_group_settings *settings = esk_broker_group_settings(call->broker);
     int32_t group_count = types & ESKI_CONFIG_OF_GROUP ? (int32_t)settings->groups.count : 0;
+    const struct esk_subscriptions *subscriptions = esk_broker_subscriptions(call->broker);
+    size_t subscription_count = types & ESKI_CONFIG_OF_CLIENT_METRICS ? subscriptions->count : 0;
     listed_resource *listed =
-        ESKI_ITEMS(call, response.config_resources, topics->count + group_count + lists_broker);
+        ESKI_ITEMS(call, response.config_resources,
+                   topics->count + (int32_t)subscription_count + group_count + lists_broker);
     struct esk_slice *groups = esk_group_settings_names(settings);
     for (int32_t g = 0; g < group_count; g++) {
         *listed++ =
             (listed_resource){.resource_name = groups[g], .resource_type = ESKI_CONFIG_OF_GROUP};
     }
     free(groups);
+    for (size_t i = 0; i < subscription_count; i++) {
+        *listed++ = (listed_resource){.resource_name = esk_subscription_at(subscriptions, i).name,
+                                      .resource_type = ESKI_CONFIG_OF_CLIENT_METRICS};
+    }
     if (lists_broker) {
         *listed++ = (listed_resource){
             .resource_name = esk_kafka_format(call, "%u", esk_broker_node(call->broker)),

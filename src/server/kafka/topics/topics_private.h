@@ -80,6 +80,7 @@ struct eski_topic_series {
     struct esk_topic_operation operation;
     struct esk_topic_config_change change;
     struct eski_group_edits *group_edits; /* in its place, where the item is a group */
+    struct eski_subscription_edits *subscription_edits; /* likewise */
     void *results;
     int32_t result_count;
     int64_t partitions_made; /* by the operations so far */

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The way of a call: an ask to the coordinator, there an errand, which sees to names and owners,
+ * then the queue's line. */
+#include "broker/queues/queue_private.h"
+
+#include "broker/shards/tenure.h"
+#include "model/limits.h"
+
+#include <stdlib.h>
+
+/* --- the line --- */
+
+static void answer_all(struct esk_link *line, enum esk_err err) {
+    for (struct esk_link *link; (link = esk_list_first(line)) != NULL;) {
+        struct eski_queue_errand *visit = ESK_CONTAINER(link, struct eski_queue_errand, link);
+        esk_list_remove(link);
+        eski_errand_return(&visit->errand, err != ESK_OK ? err : visit->verdict);
+    }
+}
+
+static void run_turns(struct eski_queue *queue);
+
+static void on_written(struct esk_submit *submit, enum esk_err err) {
+    struct eski_queue *queue = ESK_CONTAINER(submit, struct eski_queue, submit);
+    answer_all(&queue->served, err);
+    queue->is_writing = queue->is_late = false;
+    eski_operation_end(queue->group->coordinator->shard);
+    run_turns(queue);
+}
+
+/* The disk is full, and the entry may yet be written: until then no turn knows the state. */
+static void on_late(struct esk_submit *submit) {
+    struct eski_queue *queue = ESK_CONTAINER(submit, struct eski_queue, submit);
+    queue->is_late = true;
+    answer_all(&queue->served, ESK_ERR_AGAIN);
+    answer_all(&queue->waiting, ESK_ERR_NO_SPACE);
+}
+
+static void run_turns(struct eski_queue *queue) {
+    struct eski_group *group = queue->group;
+    struct esk_broker_shard *shard = group->coordinator->shard;
+    if (!esk_tenure_holds(shard, group->partition)) {
+        answer_all(&queue->waiting, ESK_ERR_NOT_LEADER);
+    } else if (queue->is_late) {
+        answer_all(&queue->waiting, ESK_ERR_NO_SPACE);
+    } else if (group->commits_out > 0) { /* a seek, which a turn would undo */
+        answer_all(&queue->waiting, ESK_ERR_UNAVAILABLE);
+    }
+    while (!queue->is_writing && !esk_list_empty(&queue->waiting)) {
+        struct esk_block *entry = eski_queue_turn(queue);
+        if (entry == NULL || entry->size > ESK_ENTRY_BYTES_MAX) {
+            answer_all(&queue->served, entry == NULL ? ESK_OK : ESK_ERR_TOO_LARGE);
+            esk_block_release(entry);
+            continue;
+        }
+        queue->is_writing = true;
+        queue->submit = (struct esk_submit){.kind = ESK_ENTRY_OFFSETS,
+                                            .strict = true,
+                                            .block = entry,
+                                            .done = on_written,
+                                            .late = on_late};
+        eski_operation_begin(shard);
+        esk_tenure_submit(shard, group->partition, &queue->submit);
+    }
+    if (queue->members.count == 0) {
+        eski_queue_review(queue);
+    }
+}
+
+static void join_line(struct eski_errand *errand) {
+    const struct esk_queue_call *call =
+        ESK_CONTAINER(errand->request, struct esk_queue_call, request);
+    bool creates = call->act <= ESK_QUEUE_MOVE;
+    enum esk_err err = eski_queue_check(errand);
+    if (err == ESK_ERR_NOT_FOUND && creates) {
+        err = eski_queue_check_room(errand->coordinator, &errand->request->error);
+    }
+    if (err != ESK_OK) {
+        eski_errand_return(errand, err);
+    } else if (!creates || eski_errand_secure(errand)) {
+        struct eski_queue *queue = eski_queue_make(errand);
+        esk_list_append(&queue->waiting,
+                        &ESK_CONTAINER(errand, struct eski_queue_errand, errand)->link);
+        run_turns(queue);
+    }
+}
+
+/* --- the ask --- */
+
+static void on_errand_done(struct esk_group_request *request, enum esk_err err) {
+    struct esk_queue_call *call = ESK_CONTAINER(request, struct esk_queue_call, request);
+    call->ask.error = request->error;
+    esk_ask_return(&call->ask, err);
+}
+
+static void serve_call(struct esk_ask *ask, struct esk_partition *partition) {
+    (void)partition;
+    struct eski_queue_errand *visit = esk_alloc_zeroed(1, sizeof *visit);
+    visit->errand.request = &ESK_CONTAINER(ask, struct esk_queue_call, ask)->request;
+    visit->errand.request->done = on_errand_done;
+    visit->errand.run = join_line;
+    eski_errand_send(ask->server, &visit->errand);
+}
+
+static void carry_ranges(struct esk_parcel *parcel, struct esk_queue_item *item) {
+    ESK_CARRY_ARRAY(parcel, item->ranges, item->range_count);
+    for (uint32_t i = 0; i < item->range_count; i++) {
+        struct esk_queue_range *range = &item->ranges[i];
+        ESK_CARRY(parcel, range->first);
+        ESK_CARRY(parcel, range->end);
+        ESK_CARRY(parcel, range->deliveries);
+        ESK_CARRY(parcel, range->verdict);
+        esk_parcel_require(parcel, range->first <= range->end && range->end <= INT64_MAX);
+    }
+}
+
+static void carry_question(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_queue_call *call = ESK_CONTAINER(ask, struct esk_queue_call, ask);
+    esk_carry_bytes(parcel, &call->request.group);
+    ESK_CARRY(parcel, call->request.owner);
+    ESK_CARRY(parcel, call->request.admin);
+    ESK_CARRY(parcel, call->act);
+    ESK_CARRY(parcel, call->holder);
+    ESK_CARRY(parcel, call->lock_ms);
+    ESK_CARRY(parcel, call->records_max);
+    ESK_CARRY(parcel, call->first_item);
+    ESK_CARRY(parcel, call->rest);
+    bool needs_holder = call->act == ESK_QUEUE_ACQUIRE || call->act >= ESK_QUEUE_SETTLE_ALL;
+    esk_parcel_require(parcel, call->act <= ESK_QUEUE_CORRECT && call->rest <= ESK_VERDICT_RENEW &&
+                                   (call->holder != 0 || !needs_holder));
+    ESK_CARRY_ARRAY(parcel, call->items, call->item_count);
+    for (size_t i = 0; i < call->item_count; i++) {
+        struct esk_queue_item *item = &call->items[i];
+        ESK_CARRY(parcel, item->topic);
+        ESK_CARRY(parcel, item->partition);
+        ESK_CARRY(parcel, item->log_start);
+        ESK_CARRY(parcel, item->log_end);
+        ESK_CARRY(parcel, item->offset);
+        esk_carry_err(parcel, &item->err);
+        esk_parcel_require(parcel, (item->log_start | item->log_end) <= INT64_MAX);
+        carry_ranges(parcel, item);
+    }
+}
+
+static void carry_answer(struct esk_parcel *parcel, struct esk_ask *ask) {
+    struct esk_queue_call *call = ESK_CONTAINER(ask, struct esk_queue_call, ask);
+    ESK_CARRY(parcel, call->settled);
+    for (size_t i = 0; i < call->item_count && call->act != ESK_QUEUE_CORRECT; i++) {
+        struct esk_queue_item *item = &call->items[i];
+        esk_carry_err(parcel, &item->err);
+        ESK_CARRY(parcel, item->start_offset);
+        ESK_CARRY(parcel, item->next_offset);
+        ESK_CARRY(parcel, item->pending);
+        if (call->act == ESK_QUEUE_ACQUIRE) {
+            carry_ranges(parcel, item);
+        }
+    }
+}
+
+static const struct esk_ask_kind call_kind = {
+    .number = ESK_ASK_SHARES,
+    .size = sizeof(struct esk_queue_call),
+    .question = carry_question,
+    .answer = carry_answer,
+    .serve = serve_call,
+};
+
+void esk_broker_queue_call(struct esk_broker_shard *shard, struct esk_queue_call *call) {
+    call->ask = (struct esk_ask){
+        .kind = &call_kind,
+        .group_id =
+            ESK_FIRST_OFFSET_GROUP +
+            esk_offsets_partition(call->request.group, shard->broker->options.offset_partitions),
+        .arena = call->ask.arena,
+        .done = call->ask.done,
+    };
+    esk_broker_ask(shard, &call->ask);
+}
+
+/* --- life --- */
+
+static void begin_tenure(struct esk_broker_shard *shard, uint32_t partition) {
+    (void)shard, (void)partition; /* members join again, and locks are in the state */
+}
+
+static bool end_tenure(struct esk_broker_shard *shard, uint32_t partition) {
+    const struct esk_map *groups = &shard->coordinator->groups;
+    struct eski_queue **queues = esk_alloc(groups->count * sizeof(struct eski_queue *));
+    size_t count = 0;
+    void *value;
+    for (size_t position = 0; esk_map_next(groups, &position, NULL, &value);) {
+        const struct eski_group *group = value;
+        if (group->queue_members != NULL && (group->partition == partition || shard->stopping)) {
+            queues[count++] = eski_queue_of(group);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        eski_queue_review(queues[i]);
+    }
+    free(queues);
+    return count == 0;
+}
+
+void esk_queues_stop(struct esk_broker_shard *shard) {
+    ESK_ASSERT(shard->stopping);
+    (void)end_tenure(shard, 0);
+}
+
+void esk_queues_register(struct esk_broker *broker) {
+    static const struct esk_tenant tenant = {begin_tenure, end_tenure};
+    esk_tenant_register(broker, &tenant);
+    esk_ask_register(broker, &call_kind);
+}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every acquired offset ends as exactly one of: handed out, absent, unsent. */
+#include "broker/queues/delivery_private.h"
+
+#include "broker/consume/inflate.h"
+#include "broker/shards/broker_private.h"
+
+#define READS_MAX 128
+#define BRIDGED_OFFSETS_MAX 64 /* ranges that are so near are read together */
+
+static uint64_t larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+static void append_range(struct esk_buffer *ranges, struct esk_queue_range range) {
+    struct esk_queue_range *last =
+        ranges->size > 0 ? (void *)(ranges->data + ranges->size - sizeof range) : NULL;
+    if (last != NULL && last->end == range.first && last->deliveries == range.deliveries &&
+        last->verdict == range.verdict) {
+        last->end = range.end;
+    } else {
+        esk_buffer_append(ranges, &range, sizeof range);
+    }
+}
+
+/* Moves the cursor to `end`, and appends what was acquired on the way, if `passed` is not NULL.
+ * Returns the deliveries of the last such offset; 0: there is none. */
+static uint8_t advance_cursor(struct eski_delivery *delivery, uint64_t end, uint8_t verdict,
+                              struct esk_buffer *passed) {
+    const struct esk_queue_item *item = &delivery->items[delivery->item];
+    uint8_t deliveries = 0;
+    while (delivery->range < item->range_count) {
+        const struct esk_queue_range *range = &item->ranges[delivery->range];
+        uint64_t first = larger(range->first, delivery->cursor);
+        if (first >= end) {
+            break;
+        }
+        deliveries = range->deliveries;
+        delivery->cursor = range->end < end ? range->end : end;
+        delivery->range += range->end <= end;
+        if (passed != NULL) {
+            append_range(passed,
+                         (struct esk_queue_range){first, delivery->cursor, deliveries, verdict});
+        }
+    }
+    delivery->cursor = larger(delivery->cursor, end);
+    return deliveries;
+}
+
+/* The whole gap is told, so that a long one is passed in one step. */
+static void pass_gap(struct eski_delivery *delivery, uint64_t end) {
+    const struct esk_queue_range gap = {delivery->cursor, end, .verdict = ESK_VERDICT_ABSENT};
+    if (advance_cursor(delivery, end, ESK_VERDICT_NONE, NULL) > 0) {
+        append_range(&delivery->corrections, gap);
+        delivery->has_passed_gap = true;
+    }
+}
+
+static uint8_t pass_records(struct eski_delivery *delivery, uint64_t first, uint64_t end) {
+    pass_gap(delivery, first);
+    return advance_cursor(delivery, end, ESK_VERDICT_NONE,
+                          &delivery->take->items[delivery->item].ranges);
+}
+
+static bool is_full(const struct esk_take *take) {
+    return take->records.size >= take->bytes_max;
+}
+
+static enum esk_err deliver_records(struct eski_delivery *delivery) {
+    struct esk_take *take = delivery->take;
+    struct esk_consume_walk walk;
+    enum esk_err err = ESK_OK;
+    bool found;
+    esk_consume_walk_begin(&walk, &delivery->consume);
+    while (!is_full(take) &&
+           (err = esk_consume_walk_next(&walk, &found, &delivery->consume.error)) == ESK_OK &&
+           found) {
+        uint8_t deliveries = pass_records(delivery, walk.record_offset, walk.record_offset + 1);
+        if (deliveries > 0) {
+            take->render(take, &walk, deliveries);
+        }
+    }
+    pass_gap(delivery, walk.next_offset);
+    esk_consume_walk_end(&walk);
+    return err;
+}
+
+/* Offsets that compaction took out of a batch are the client's to find. */
+static enum esk_err deliver_batches(struct eski_delivery *delivery) {
+    struct esk_consume *consume = &delivery->consume;
+    uint64_t end = larger(consume->offset, consume->start_offset);
+    pass_gap(delivery, consume->start_offset);
+    for (uint32_t p = 0; p < consume->part_count; p++) {
+        const struct esk_consume_part *part = &consume->parts[p];
+        struct esk_batch_header head;
+        for (uint32_t at = 0; at < part->size && !is_full(delivery->take); at += head.size_bytes) {
+            const uint8_t *batch = part->block->data + part->position + at;
+            enum esk_err err =
+                esk_batch_parse(esk_slice(batch, part->size - at), &head, &consume->error);
+            if (err != ESK_OK) {
+                return err;
+            }
+            end = (uint64_t)head.base_offset + (uint32_t)head.last_offset_delta + 1;
+            if (!(head.attributes & ESK_BATCH_CONTROL) && head.record_count > 0 &&
+                pass_records(delivery, (uint64_t)head.base_offset, end) > 0) {
+                esk_buffer_append(&delivery->take->records, batch, head.size_bytes);
+            }
+        }
+    }
+    pass_gap(delivery, end);
+    return ESK_OK;
+}
+
+static void on_read(struct esk_consume *consume, enum esk_err err) {
+    struct eski_delivery *delivery = ESK_CONTAINER(consume, struct eski_delivery, consume);
+    struct esk_take *take = delivery->take;
+    struct esk_take_item *item = &take->items[delivery->item];
+    const struct esk_topic *topic = eski_serving_topic(delivery->shard, item->topic);
+    uint64_t cursor = delivery->cursor;
+    size_t size = take->records.size;
+    if (err == ESK_OK && take->render != NULL && esk_consume_is_compressed(consume)) {
+        esk_broker_inflate(delivery->shard, consume);
+        return;
+    }
+    if (topic == NULL || topic->first_group != item->topic_id) {
+        err = eski_unknown_topic(item->topic, &consume->error);
+    } else if (err == ESK_OK) {
+        err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery);
+    }
+    if (err == ESK_OK && delivery->cursor == cursor) { /* a replica that is behind */
+        err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error);
+    }
+    if (err != ESK_OK) {
+        take->request.error = consume->error;
+    }
+    item->err = err;
+    item->size += take->records.size - size;
+    item->position = take->records.size - item->size;
+    esk_consume_fini(consume);
+    eski_delivery_run(delivery);
+}
+
+static void read_on(struct eski_delivery *delivery) {
+    const struct esk_take *take = delivery->take;
+    const struct esk_queue_item *item = &delivery->items[delivery->item];
+    uint32_t last = delivery->range;
+    while (last + 1 < item->range_count &&
+           item->ranges[last + 1].first - item->ranges[last].end <= BRIDGED_OFFSETS_MAX) {
+        last++;
+    }
+    delivery->cursor = larger(delivery->cursor, item->ranges[delivery->range].first);
+    delivery->reads++;
+    delivery->consume = (struct esk_consume){
+        .topic = take->items[delivery->item].topic,
+        .partition = item->partition,
+        .offset = delivery->cursor,
+        .records_max = (uint32_t)(item->ranges[last].end - delivery->cursor),
+        .bytes_max = take->bytes_max - take->records.size,
+        .shows_uncommitted = take->shows_uncommitted,
+        .done = on_read,
+    };
+    esk_broker_consume(delivery->shard, &delivery->consume);
+}
+
+static void close_item(struct eski_delivery *delivery) {
+    struct esk_queue_item *item = &delivery->items[delivery->item];
+    struct esk_buffer *corrections = &delivery->corrections;
+    (void)advance_cursor(delivery, UINT64_MAX, ESK_VERDICT_UNSENT, corrections);
+    item->range_count = (uint32_t)(corrections->size / sizeof *item->ranges);
+    if (corrections->size > 0) {
+        item->ranges = memcpy(esk_arena_alloc(delivery->arena, corrections->size),
+                              corrections->data, corrections->size);
+        delivery->has_corrections = true;
+    }
+    corrections->size = 0;
+    delivery->cursor = delivery->range = 0;
+    delivery->item = (delivery->item + 1) % delivery->take->count;
+}
+
+void eski_delivery_run(struct eski_delivery *delivery) {
+    const struct esk_take *take = delivery->take;
+    for (; delivery->closed_count < take->count; delivery->closed_count++) {
+        if (delivery->range < delivery->items[delivery->item].range_count &&
+            take->items[delivery->item].err == ESK_OK && !is_full(take) &&
+            delivery->reads < READS_MAX) {
+            read_on(delivery);
+            return;
+        }
+        close_item(delivery);
+    }
+    esk_buffer_fini(&delivery->corrections);
+    delivery->done(delivery);
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Heartbeats are answered from memory. Members count against the budget of classic ones. */
+#include "broker/queues/membership.h"
+
+#include "base/hash.h"
+#include "broker/queues/queue_private.h"
+#include "model/limits.h"
+
+static struct esk_queue_member copy_to_arena(const struct esk_queue_member *member,
+                                             struct esk_arena *arena) {
+    return *esk_queue_member_copy(member, esk_arena_alloc(arena, esk_queue_member_bytes(member)));
+}
+
+/* Returns a hash of them. */
+static uint64_t find_topics(const struct esk_broker_shard *shard,
+                            const struct esk_queue_member *member,
+                            struct esk_queue_heartbeat *heartbeat) {
+    size_t bytes = (size_t)member->topic_count * sizeof *heartbeat->topics;
+    heartbeat->topics = esk_arena_alloc(heartbeat->arena, bytes);
+    for (int32_t i = 0; i < member->topic_count; i++) {
+        const struct esk_topic *topic = eski_serving_topic(shard, member->topics[i]);
+        heartbeat->topics[i] = topic == NULL
+                                   ? (struct esk_queue_topic){0}
+                                   : (struct esk_queue_topic){topic->uuid, topic->partition_count};
+    }
+    return esk_hash64(heartbeat->topics, bytes);
+}
+
+static enum esk_err store_member(struct eski_queue *queue, const struct esk_queue_member *member,
+                                 const struct esk_queue_member *known, struct esk_error *error) {
+    struct esk_classic_host *budget = &queue->group->coordinator->classic_host;
+    size_t bytes = esk_queue_member_bytes(member);
+    if (known == NULL && queue->members.count == ESK_GROUP_MEMBERS_MAX) {
+        return esk_fail(error, ESK_ERR_GROUP_FULL, "a group has at most %d members",
+                        ESK_GROUP_MEMBERS_MAX);
+    }
+    if ((known == NULL || bytes > esk_queue_member_bytes(known)) &&
+        budget->bytes + bytes > budget->bytes_max) {
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the memory for members is in use, --memory");
+    }
+    struct esk_queue_member *copy = esk_queue_member_copy(member, esk_alloc(bytes));
+    eski_queue_remove_member(queue, copy->id);
+    esk_map_put(&queue->members, copy->id, copy);
+    budget->bytes += bytes;
+    return ESK_OK;
+}
+
+/* An earlier epoch passes: the answer that told the member its new one may have been lost. */
+static enum esk_err hear_member(struct eski_queue *queue, struct esk_queue_heartbeat *heartbeat) {
+    const struct esk_broker_shard *shard = queue->group->coordinator->shard;
+    struct esk_error *error = &heartbeat->request.error;
+    struct esk_queue_member member = heartbeat->member;
+    const struct esk_queue_member *known = esk_map_get(&queue->members, member.id);
+    if (known == NULL && member.epoch != ESK_QUEUE_JOINS) {
+        return esk_fail(error, ESK_ERR_UNKNOWN_MEMBER, "the group has no such member");
+    }
+    if (member.epoch == ESK_QUEUE_LEAVES) {
+        eski_queue_remove_member(queue, member.id);
+        return ESK_OK;
+    }
+    if (known != NULL && member.epoch > known->epoch) {
+        return esk_fail(error, ESK_ERR_MEMBER_EPOCH, "the member's epoch is %d", known->epoch);
+    }
+    if (known != NULL) {
+        member.epoch = known->epoch;
+        member.rack = member.rack.data != NULL ? member.rack : known->rack;
+        member.topics = member.topic_count >= 0 ? member.topics : known->topics;
+        member.topic_count = member.topic_count >= 0 ? member.topic_count : known->topic_count;
+    }
+    member.assignment_hash = find_topics(shard, &member, heartbeat);
+    if (known == NULL || known->assignment_hash != member.assignment_hash) {
+        member.epoch = queue->epoch = queue->epoch % INT32_MAX + 1;
+    }
+    int64_t timeout_ms = eski_queue_setting(queue, ESK_GROUP_SHARE_SESSION_TIMEOUT_MS);
+    int64_t interval_ms = eski_queue_setting(queue, ESK_GROUP_SHARE_HEARTBEAT_INTERVAL_MS);
+    member.silent_at_ms = eski_now_ms(shard) + (uint64_t)timeout_ms;
+    heartbeat->interval_ms =
+        (uint32_t)(interval_ms < timeout_ms / 3 ? interval_ms : timeout_ms / 3);
+    heartbeat->member = copy_to_arena(&member, heartbeat->arena);
+    return store_member(queue, &member, known, error);
+}
+
+static void run_heartbeat(struct eski_errand *errand) {
+    enum esk_err err = eski_queue_check(errand);
+    if (err == ESK_OK) {
+        struct eski_queue *queue = eski_queue_make(errand);
+        err =
+            hear_member(queue, ESK_CONTAINER(errand->request, struct esk_queue_heartbeat, request));
+        eski_queue_review(queue);
+    }
+    eski_errand_return(errand, err);
+}
+
+static void run_roll(struct eski_errand *errand) {
+    struct esk_queue_roll *roll = ESK_CONTAINER(errand->request, struct esk_queue_roll, request);
+    const struct eski_queue *queue =
+        eski_queue_of(eski_coordinated_group(errand->coordinator, roll->request.group));
+    if (queue != NULL) {
+        void *member;
+        roll->epoch = queue->epoch;
+        roll->members =
+            esk_arena_alloc_array(roll->arena, queue->members.count, sizeof *roll->members);
+        for (size_t position = 0; esk_map_next(&queue->members, &position, NULL, &member);) {
+            roll->members[roll->count++] = copy_to_arena(member, roll->arena);
+        }
+    }
+    eski_errand_return(errand, eski_queue_check(errand));
+}
+
+static void send_errand(struct esk_broker_shard *shard, struct esk_group_request *request,
+                        void (*run)(struct eski_errand *errand)) {
+    struct eski_errand *errand = esk_alloc_zeroed(1, sizeof *errand);
+    errand->request = request;
+    errand->run = run;
+    eski_errand_send(shard, errand);
+}
+
+void esk_broker_queue_heartbeat(struct esk_broker_shard *shard,
+                                struct esk_queue_heartbeat *heartbeat) {
+    ESK_ASSERT(heartbeat->member.epoch != ESK_QUEUE_JOINS || heartbeat->member.topic_count >= 0);
+    send_errand(shard, &heartbeat->request, run_heartbeat);
+}
+
+void esk_broker_queue_members(struct esk_broker_shard *shard, struct esk_queue_roll *roll) {
+    ESK_ASSERT(roll->count == 0);
+    send_errand(shard, &roll->request, run_roll);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life of a share group in its coordinator's memory. */
+#include "broker/queues/queue_private.h"
+
+#include "broker/shards/tenure.h"
+#include "queues/members.h"
+
+#include <stdlib.h>
+
+enum esk_err eski_queue_check(const struct eski_errand *errand) {
+    struct esk_group_request *request = errand->request;
+    const struct esk_consumer_group *state = eski_errand_state(errand);
+    const struct eski_group *group = eski_coordinated_group(errand->coordinator, request->group);
+    if (eski_is_queue(state, group)) {
+        return ESK_OK;
+    }
+    if (state == NULL && (group == NULL || eski_group_is_idle(group))) {
+        return eski_unknown_group(request->group, &request->error);
+    }
+    return esk_fail(&request->error, ESK_ERR_GROUP_KIND,
+                    "group '%.*s' is a consumer group; a share group needs a name of its own",
+                    (int)request->group.size, (const char *)request->group.data);
+}
+
+enum esk_err eski_queue_check_room(const struct esk_broker_shard *shard, struct esk_error *error) {
+    return eski_groups_have_room(shard, 0)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_UNAVAILABLE, "the memory for groups is in use, --memory");
+}
+
+static void on_silence(struct esk_timer *timer) {
+    eski_queue_review(ESK_CONTAINER(timer, struct eski_queue, timer));
+}
+
+struct eski_queue *eski_queue_make(const struct eski_errand *errand) {
+    struct eski_group *group =
+        eski_group_make(errand->coordinator, errand->request->group, errand->partition);
+    struct eski_queue *queue = eski_queue_of(group);
+    if (queue == NULL) {
+        queue = esk_alloc_zeroed(1, sizeof *queue);
+        queue->group = group;
+        queue->timer.run = on_silence;
+        esk_map_init(&queue->members);
+        esk_list_init(&queue->waiting);
+        esk_list_init(&queue->served);
+        group->queue_members = &queue->members;
+    }
+    return queue;
+}
+
+void eski_queue_remove_member(struct eski_queue *queue, struct esk_slice id) {
+    struct esk_queue_member *member = esk_map_remove(&queue->members, id);
+    if (member != NULL) {
+        queue->group->coordinator->classic_host.bytes -= esk_queue_member_bytes(member);
+        free(member);
+    }
+}
+
+/* Returns when the first of the others falls silent. */
+static uint64_t remove_silent(struct eski_queue *queue, uint64_t now_ms) {
+    struct esk_slice *silent = esk_alloc(queue->members.count * sizeof *silent);
+    size_t count = 0;
+    uint64_t due_ms = UINT64_MAX;
+    void *value;
+    for (size_t position = 0; esk_map_next(&queue->members, &position, NULL, &value);) {
+        const struct esk_queue_member *member = value;
+        if (member->silent_at_ms <= now_ms) {
+            silent[count++] = member->id;
+        } else if (member->silent_at_ms < due_ms) {
+            due_ms = member->silent_at_ms;
+        }
+    }
+    while (count > 0) {
+        eski_queue_remove_member(queue, silent[--count]);
+    }
+    free(silent);
+    return due_ms;
+}
+
+void eski_queue_review(struct eski_queue *queue) {
+    struct eski_group *group = queue->group;
+    struct esk_broker_shard *shard = group->coordinator->shard;
+    bool goes_on = !shard->stopping && esk_tenure_holds(shard, group->partition);
+    uint64_t due_ms = remove_silent(queue, goes_on ? eski_now_ms(shard) : UINT64_MAX);
+    if (queue->members.count > 0) {
+        esk_timer_start(shard->loop, &queue->timer, due_ms * ESKI_MS_NS);
+        return;
+    }
+    esk_timer_stop(shard->loop, &queue->timer);
+    if (!queue->is_writing) {
+        ESK_ASSERT(esk_list_empty(&queue->waiting));
+        esk_map_fini(&queue->members);
+        free(queue);
+        group->queue_members = NULL;
+        eski_group_release_if_idle(group);
+    }
+}

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A take goes in rounds: ask the logs for their ends, acquire offsets, read them, correct what was
+ * not handed out. Offsets are locked before they are read, so no two takers read the same records.
+ * Between rounds it watches the logs that this node leads; for anything else, such as a record that
+ * was released, it looks again after a pause. */
+#include "broker/queues/delivery_private.h"
+
+#include "base/hash.h"
+#include "broker/consume/gather.h"
+#include "broker/offsets/queries.h"
+#include "broker/shards/broker_private.h"
+#include "broker/shards/place.h"
+#include "model/limits.h"
+
+#include <stdlib.h>
+
+#define MS_NS UINT64_C(1000000)
+#define PAUSE_MS 200
+#define BLIND_PAUSE_MS 20            /* while a window is full, or a log is elsewhere */
+#define ITEMS_PER_PAUSE_MS 10        /* a look at many partitions is made less often */
+#define TAKE_BYTES_MAX (4u << 20)    /* they are copied or rendered in the loop */
+#define SCARCE_BYTES_MAX (32u << 10) /* while memory for requests is short */
+#define ITEM_BYTES                                                                                 \
+    (sizeof(struct esk_offset_query) + sizeof(struct esk_queue_item) +                             \
+     sizeof(struct esk_gather_item))
+
+struct take_job {
+    struct esk_broker_shard *shard;
+    struct esk_take *take;
+    uint64_t deadline_ns;
+    uint64_t counted_bytes;
+    bool is_hurried;
+    bool is_watching;
+    bool is_pausing;
+    bool searches_start;    /* in this round */
+    struct esk_arena arena; /* of a round */
+    struct esk_offset_queries ends;
+    struct esk_queue_call call;
+    struct eski_delivery delivery;
+    struct esk_gather watch;
+    struct esk_timer pause;
+};
+
+static void begin_round(struct take_job *job);
+
+static void *allocate_items(struct take_job *job, size_t size) {
+    return memset(esk_arena_alloc_array(&job->arena, job->take->count + 1, size), 0,
+                  job->take->count * size);
+}
+
+static void count_memory(struct take_job *job, uint64_t record_bytes) {
+    esk_broker_memory_give(job->shard, job->counted_bytes);
+    job->counted_bytes = job->take->count * ITEM_BYTES + record_bytes;
+    esk_broker_memory_count(job->shard, job->counted_bytes);
+}
+
+static bool is_memory_short(const struct esk_broker_shard *shard) {
+    return atomic_load(&shard->memory_used) > shard->broker->memory_share / 2;
+}
+
+static void end_take(struct take_job *job, enum esk_err err) {
+    struct esk_take *take = job->take;
+    if (err != ESK_OK) {
+        take->request.error = job->call.ask.error;
+    }
+    esk_broker_memory_give(job->shard, job->counted_bytes);
+    eski_operation_end(job->shard);
+    esk_arena_fini(&job->arena);
+    free(job);
+    take->internal = NULL;
+    take->request.done(&take->request, err);
+}
+
+/* --- between rounds --- */
+
+static void on_pause_over(struct esk_timer *timer) {
+    struct take_job *job = ESK_CONTAINER(timer, struct take_job, pause);
+    job->is_pausing = false;
+    if (job->is_hurried) {
+        end_take(job, ESK_OK);
+    } else {
+        begin_round(job);
+    }
+}
+
+static void pause_take(struct take_job *job, uint64_t pause_ms) {
+    job->is_pausing = true;
+    job->pause.run = on_pause_over;
+    esk_timer_start(job->shard->loop, &job->pause,
+                    esk_loop_now_ns(job->shard->loop) + pause_ms * MS_NS);
+}
+
+static void on_watched(struct esk_gather *watch) {
+    struct take_job *job = ESK_CONTAINER(watch, struct take_job, watch);
+    bool has_failed = false;
+    job->is_watching = false;
+    for (size_t i = 0; i < watch->count; i++) {
+        has_failed |= watch->items[i].err != ESK_OK;
+        esk_gather_item_release(&watch->items[i]);
+    }
+    if (has_failed) {
+        pause_take(job, BLIND_PAUSE_MS);
+    } else {
+        on_pause_over(&job->pause);
+    }
+}
+
+static void await_records(struct take_job *job, uint64_t left_ms) {
+    struct esk_gather *watch = &job->watch;
+    uint64_t pause_ms = PAUSE_MS;
+    *watch = (struct esk_gather){
+        .items = allocate_items(job, sizeof *watch->items), .bytes_min = 1, .done = on_watched};
+    for (size_t i = 0; i < job->take->count; i++) {
+        const struct esk_queue_item *item = &job->call.items[i];
+        const struct esk_offset_query *end = &job->ends.items[i];
+        if (item->next_offset < item->log_end ||
+            esk_broker_leader(job->shard, end->group_id) != esk_broker_node(job->shard)) {
+            pause_ms = BLIND_PAUSE_MS;
+        } else {
+            watch->items[watch->count++] = (struct esk_gather_item){
+                .group_id = end->group_id, .offset = end->high_watermark, .leader_epoch = -1};
+        }
+    }
+    pause_ms += job->take->count / ITEMS_PER_PAUSE_MS;
+    watch->wait_ms = (uint32_t)(pause_ms < left_ms ? pause_ms : left_ms);
+    if (watch->count == 0) {
+        pause_take(job, watch->wait_ms);
+    } else {
+        job->is_watching = true;
+        esk_broker_gather(job->shard, watch);
+    }
+}
+
+static void end_round(struct take_job *job) {
+    const struct esk_take *take = job->take;
+    uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
+    bool is_over = take->records.size > 0 || job->is_hurried || job->shard->stopping;
+    bool has_failed = false;
+    bool lacks_start = false;
+    for (size_t i = 0; i < take->count; i++) {
+        has_failed |= take->items[i].err != ESK_OK;
+        lacks_start |=
+            take->items[i].err == ESK_OK && job->call.items[i].start_offset == ESK_QUEUE_NO_OFFSET;
+    }
+    job->searches_start = lacks_start;
+    if (!is_over && (lacks_start || job->delivery.has_passed_gap)) {
+        begin_round(job);
+    } else if (is_over || has_failed || now_ns + MS_NS > job->deadline_ns ||
+               is_memory_short(job->shard)) {
+        end_take(job, ESK_OK);
+    } else {
+        await_records(job, (job->deadline_ns - now_ns) / MS_NS);
+    }
+}
+
+/* --- a round --- */
+
+/* Uncorrected, the holder has records that it never saw, and could accept them with the others. */
+static void on_corrected(struct esk_ask *ask, enum esk_err err) {
+    struct take_job *job = ESK_CONTAINER(ask, struct take_job, call.ask);
+    if (err != ESK_OK) {
+        end_take(job, err);
+    } else {
+        end_round(job);
+    }
+}
+
+static void on_delivered(struct eski_delivery *delivery) {
+    struct take_job *job = ESK_CONTAINER(delivery, struct take_job, delivery);
+    count_memory(job, job->take->records.size);
+    if (delivery->has_corrections) {
+        job->call.act = ESK_QUEUE_CORRECT;
+        job->call.ask.done = on_corrected;
+        esk_broker_queue_call(job->shard, &job->call);
+    } else {
+        end_round(job);
+    }
+}
+
+static void on_acquired(struct esk_ask *ask, enum esk_err err) {
+    struct take_job *job = ESK_CONTAINER(ask, struct take_job, call.ask);
+    struct esk_take *take = job->take;
+    if (err != ESK_OK) {
+        end_take(job, err);
+        return;
+    }
+    for (size_t i = 0; i < take->count; i++) {
+        if (take->items[i].err == ESK_OK && job->call.items[i].err != ESK_OK) {
+            take->items[i].err = eski_explain(job->call.items[i].err, &take->request.error);
+        }
+    }
+    if (is_memory_short(job->shard) && take->bytes_max > SCARCE_BYTES_MAX) {
+        take->bytes_max = SCARCE_BYTES_MAX;
+    }
+    count_memory(job, take->bytes_max);
+    job->delivery = (struct eski_delivery){job->shard,           take,
+                                           job->call.items,      &job->arena,
+                                           .done = on_delivered, .item = job->call.first_item};
+    eski_delivery_run(&job->delivery);
+}
+
+static struct esk_queue_item item_to_acquire(const struct take_job *job, size_t index) {
+    const struct esk_take *take = job->take;
+    const struct esk_offset_query *end = &job->ends.items[index];
+    struct esk_queue_item item = {
+        .topic = take->items[index].topic_id,
+        .partition = end->partition,
+        .log_start = end->start_offset,
+        .log_end = take->shows_uncommitted ? end->high_watermark : end->stable_offset,
+        .offset = job->searches_start ? end->offset : ESK_QUEUE_NO_OFFSET,
+        .err = end->err,
+    };
+    if (take->start < 0) {
+        item.offset = take->start == ESK_GROUP_START_EARLIEST ? item.log_start : item.log_end;
+    }
+    return item;
+}
+
+static void on_ends_known(struct esk_offset_queries *ends) {
+    struct take_job *job = ESK_CONTAINER(ends, struct take_job, ends);
+    const struct esk_take *take = job->take;
+    uint64_t now_ns = esk_loop_now_ns(job->shard->loop);
+    job->call = (struct esk_queue_call){
+        .ask = {.arena = &job->arena, .done = on_acquired},
+        .request = take->request,
+        .act = ESK_QUEUE_ACQUIRE,
+        .holder = take->holder,
+        .lock_ms = take->lock_ms,
+        .records_max = take->records_max,
+        .first_item =
+            (uint32_t)(esk_hash64(&now_ns, sizeof now_ns) % take->count), /* none starves */
+        .items = allocate_items(job, sizeof *job->call.items),
+        .item_count = take->count,
+    };
+    for (size_t i = 0; i < take->count; i++) {
+        job->call.items[i] = item_to_acquire(job, i);
+    }
+    esk_broker_queue_call(job->shard, &job->call);
+}
+
+static void begin_round(struct take_job *job) {
+    const struct esk_take *take = job->take;
+    int64_t since_ms = esk_wall_ms(job->shard->broker->options.platform) - take->start;
+    esk_arena_reset(&job->arena);
+    job->ends = (struct esk_offset_queries){.items = allocate_items(job, sizeof *job->ends.items),
+                                            .count = take->count,
+                                            .done = on_ends_known};
+    for (size_t i = 0; i < take->count; i++) {
+        job->ends.items[i] = (struct esk_offset_query){
+            .topic = take->items[i].topic,
+            .partition = take->items[i].partition,
+            .kind = job->searches_start ? ESK_OFFSET_TIME : ESK_OFFSET_END,
+            .value = since_ms > 0 ? since_ms : 0,
+            .err = take->items[i].err,
+        };
+    }
+    esk_broker_query_offsets(job->shard, &job->ends);
+}
+
+void esk_broker_take(struct esk_broker_shard *shard, struct esk_take *take) {
+    ESK_ASSERT(take->count > 0);
+    ESK_ASSERT(take->bytes_max > 0);
+    struct take_job *job = take->internal = esk_alloc_zeroed(1, sizeof *job);
+    uint64_t most = shard->broker->options.fetch_bytes_max;
+    most = most < TAKE_BYTES_MAX ? most : TAKE_BYTES_MAX;
+    take->bytes_max = take->bytes_max < most ? take->bytes_max : most;
+    job->shard = shard;
+    job->take = take;
+    job->deadline_ns = esk_loop_now_ns(shard->loop) + take->wait_ms * MS_NS;
+    esk_arena_init(&job->arena, 0);
+    eski_operation_begin(shard);
+    count_memory(job, 0);
+    begin_round(job);
+}
+
+void esk_take_hurry(struct esk_take *take) {
+    struct take_job *job = take->internal;
+    job->is_hurried = true;
+    if (job->is_watching) {
+        esk_gather_hurry(&job->watch);
+    } else if (job->is_pausing) {
+        pause_take(job, 0);
+    }
+}

@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One turn of a queue: windows are decoded when a call first names them, and those that changed
+ * become one entry. */
+#include "broker/queues/queue_private.h"
+
+#include "broker/shards/tenure.h"
+#include "groups/queue_rows.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define WORK_PER_TURN 20000     /* runs and items; then further calls wait for the next */
+#define TAKEN_PARTITIONS_MAX 32 /* by one call: they are read one after the other */
+
+struct open_window {
+    struct esk_committed row; /* its topic and partition */
+    struct esk_queue_window window;
+    bool exists;
+};
+
+struct turn {
+    struct eski_queue *queue;
+    struct esk_broker_shard *shard;
+    const struct esk_consumer_group *state; /* NULL: this turn makes the group */
+    struct esk_queue_rules rules;
+    struct esk_u64_map windows; /* by the group id of their partitions */
+    size_t work;
+};
+
+/* NULL: there is no such partition. */
+static struct open_window *window_of(struct turn *turn, uint64_t id, uint32_t partition) {
+    const struct esk_topic *topic = esk_catalogue_topic(&turn->shard->catalogue, id);
+    if (topic == NULL || topic->deleted || partition >= topic->groups.count) {
+        return NULL;
+    }
+    uint64_t key = esk_partition_group(&topic->groups, partition);
+    struct open_window *open = esk_u64_map_get(&turn->windows, key);
+    if (open != NULL) {
+        return open;
+    }
+    open = esk_alloc_zeroed(1, sizeof *open);
+    open->row = (struct esk_committed){.topic = id, .partition = partition};
+    esk_u64_map_put(&turn->windows, key, open);
+    const struct esk_committed *start =
+        turn->state == NULL ? NULL : esk_commits_find(&turn->state->commits, id, partition);
+    if (start != NULL && start->offset <= INT64_MAX) {
+        const struct esk_committed *rest = esk_commits_find(&turn->state->windows, id, partition);
+        enum esk_err err = esk_queue_window_decode(
+            start->offset, rest != NULL ? rest->metadata : esk_slice(NULL, 0), turn->rules.epoch,
+            &open->window);
+        ESK_ASSERT(err == ESK_OK);
+        esk_queue_window_tidy(&open->window, &turn->rules);
+        open->exists = true;
+        turn->work += open->window.count;
+    }
+    return open;
+}
+
+/* NULL: the item has an error. */
+static struct open_window *open_item(struct turn *turn, struct esk_queue_item *item) {
+    struct open_window *open =
+        item->err == ESK_OK ? window_of(turn, item->topic, item->partition) : NULL;
+    item->err = item->err == ESK_OK && open == NULL ? ESK_ERR_NOT_FOUND : item->err;
+    return open;
+}
+
+static void restart_window(struct open_window *open, uint64_t offset) {
+    esk_queue_window_fini(&open->window);
+    open->exists = offset <= INT64_MAX;
+    open->window.next_offset = open->exists ? offset : 0;
+    open->window.is_changed = true;
+}
+
+static struct esk_queue_claim claim_of(const struct turn *turn, const struct esk_queue_call *call) {
+    int64_t lock_ms =
+        call->lock_ms > 0
+            ? call->lock_ms
+            : eski_queue_setting(turn->queue, ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS);
+    return (struct esk_queue_claim){call->holder, turn->rules.now_ms + (uint64_t)lock_ms,
+                                    .records_left = call->records_max};
+}
+
+/* --- the acts --- */
+
+static void look_at_items(struct turn *turn, struct esk_queue_call *call) {
+    for (size_t i = 0; i < call->item_count; i++) {
+        struct esk_queue_item *item = &call->items[i];
+        struct open_window *open = open_item(turn, item);
+        item->start_offset = ESK_QUEUE_NO_OFFSET;
+        if (open != NULL && open->exists) {
+            esk_queue_window_tidy(&open->window, &turn->rules);
+            item->start_offset = esk_queue_window_start(&open->window);
+            item->next_offset = open->window.next_offset;
+            item->pending = esk_queue_window_pending(&open->window);
+        }
+    }
+}
+
+/* Without room, records that are in flight go on, and each partition has one at least. */
+static void acquire_records(struct turn *turn, struct esk_queue_call *call) {
+    struct esk_queue_claim claim = claim_of(turn, call);
+    struct esk_queue_rules rules = turn->rules;
+    struct esk_buffer ranges = {0};
+    bool has_room = eski_queue_check_room(turn->shard, NULL) == ESK_OK;
+    rules.pending_max = has_room ? rules.pending_max : 1;
+    for (size_t i = 0, taken = 0; i < call->item_count; i++) {
+        struct esk_queue_item *item = &call->items[(call->first_item + i) % call->item_count];
+        struct open_window *open = open_item(turn, item);
+        ranges.size = 0;
+        if (open != NULL && !open->exists && !has_room) {
+            item->err = ESK_ERR_UNAVAILABLE;
+        } else if (open != NULL && !open->exists && item->offset != ESK_QUEUE_NO_OFFSET) {
+            restart_window(open, item->offset);
+        }
+        if (open != NULL && open->exists && taken < TAKEN_PARTITIONS_MAX) {
+            esk_queue_window_acquire(&open->window, &rules, item->log_start, item->log_end, &claim,
+                                     &ranges);
+        }
+        item->range_count = (uint32_t)(ranges.size / sizeof *item->ranges);
+        if (ranges.size > 0) {
+            item->ranges =
+                memcpy(esk_arena_alloc(call->ask.arena, ranges.size), ranges.data, ranges.size);
+            taken++;
+        }
+    }
+    esk_buffer_fini(&ranges);
+}
+
+static enum esk_err move_windows(struct turn *turn, struct esk_queue_call *call) {
+    struct esk_error *error = &call->request.error;
+    if (turn->queue->members.count > 0) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "the group has %zu members",
+                        turn->queue->members.count);
+    }
+    enum esk_err err =
+        call->act == ESK_QUEUE_MOVE ? eski_queue_check_room(turn->shard, error) : ESK_OK;
+    for (size_t i = 0; i < call->item_count && err == ESK_OK; i++) {
+        struct esk_queue_item *item = &call->items[i];
+        struct open_window *open = open_item(turn, item);
+        if (open != NULL && call->act == ESK_QUEUE_FORGET && !open->exists) {
+            item->err = ESK_ERR_NOT_FOUND;
+        } else if (open != NULL) {
+            restart_window(open, call->act == ESK_QUEUE_MOVE ? item->offset : ESK_QUEUE_NO_OFFSET);
+        }
+    }
+    return err;
+}
+
+static enum esk_err check_held(struct turn *turn, struct esk_queue_call *call,
+                               struct esk_queue_item *item) {
+    const struct open_window *open = open_item(turn, item);
+    for (uint32_t i = 0; open != NULL && i < item->range_count; i++) {
+        const struct esk_queue_range *range = &item->ranges[i];
+        uint64_t start =
+            call->act == ESK_QUEUE_SETTLE_EACH ? esk_queue_window_start(&open->window) : 0;
+        if (!esk_queue_window_holds(&open->window, call->holder,
+                                    range->first > start ? range->first : start, range->end)) {
+            return esk_fail(
+                &call->request.error, ESK_ERR_NOT_HELD,
+                "the lease does not hold offset %" PRIu64
+                " of partition %u: it has run out, or the record was acknowledged before",
+                range->first, item->partition);
+        }
+    }
+    return item->err;
+}
+
+static void settle_rest(struct open_window *open, struct esk_queue_call *call,
+                        const struct esk_queue_claim *claim) {
+    if (open != NULL && call->rest != ESK_VERDICT_NONE) {
+        call->settled += esk_queue_window_settle(
+            &open->window, claim,
+            (struct esk_queue_range){0, INT64_MAX, .verdict = (uint8_t)call->rest});
+    }
+}
+
+static enum esk_err settle_records(struct turn *turn, struct esk_queue_call *call) {
+    const struct esk_queue_claim claim = claim_of(turn, call);
+    call->settled = 0;
+    for (size_t i = 0; i < call->item_count && call->act != ESK_QUEUE_CORRECT; i++) {
+        enum esk_err err = call->items[i].err = check_held(turn, call, &call->items[i]);
+        if (err != ESK_OK && call->act == ESK_QUEUE_SETTLE_ALL) {
+            return err;
+        }
+    }
+    for (size_t i = 0; i < call->item_count; i++) {
+        struct esk_queue_item *item = &call->items[i];
+        struct open_window *open = open_item(turn, item);
+        for (uint32_t r = 0; open != NULL && open->exists && r < item->range_count; r++) {
+            call->settled += esk_queue_window_settle(&open->window, &claim, item->ranges[r]);
+        }
+        settle_rest(open, call, &claim);
+    }
+    for (size_t i = 0;
+         call->item_count == 0 && turn->state != NULL && i < turn->state->windows.count; i++) {
+        const struct esk_committed *row = &turn->state->windows.items[i];
+        settle_rest(window_of(turn, row->topic, row->partition), call, &claim);
+    }
+    return ESK_OK;
+}
+
+static enum esk_err serve_act(struct turn *turn, struct esk_queue_call *call) {
+    turn->work += call->item_count;
+    switch (call->act) {
+    case ESK_QUEUE_CREATE:
+        return ESK_OK;
+    case ESK_QUEUE_ACQUIRE:
+        acquire_records(turn, call);
+        look_at_items(turn, call);
+        return ESK_OK;
+    case ESK_QUEUE_LOOK:
+        look_at_items(turn, call);
+        return ESK_OK;
+    case ESK_QUEUE_MOVE:
+    case ESK_QUEUE_FORGET:
+        return move_windows(turn, call);
+    default:
+        return settle_records(turn, call);
+    }
+}
+
+/* --- the entry --- */
+
+static void log_given_up(const struct turn *turn, const struct open_window *open) {
+    const struct eski_group *group = turn->queue->group;
+    char *name = esk_text_format("%.*s", (int)group->name_size, (const char *)group->name);
+    ESK_LOG(turn->shard->broker->options.log, ESK_LOG_WARN, "records-given-up",
+            "they were delivered share.delivery.count.limit times and never accepted",
+            esk_field_text("group", name),
+            esk_field_text("topic",
+                           esk_catalogue_topic(&turn->shard->catalogue, open->row.topic)->name),
+            esk_field_u64("partition", open->row.partition),
+            esk_field_u64("offset", open->window.first_given_up),
+            esk_field_u64("count", open->window.given_up));
+    free(name);
+}
+
+static void write_row(const struct turn *turn, struct open_window *open, struct esk_buffer *rows) {
+    struct esk_buffer rest = {0};
+    esk_queue_window_tidy(&open->window, &turn->rules);
+    esk_queue_window_encode(&open->window, turn->rules.epoch, &rest);
+    open->row.offset = open->exists ? esk_queue_window_start(&open->window) : ESK_NO_COMMIT;
+    open->row.time_ms = (int64_t)turn->rules.now_ms;
+    open->row.metadata = esk_buffer_slice(&rest);
+    esk_queue_row_encode(&open->row, rows);
+    esk_buffer_fini(&rest);
+    if (open->window.given_up > 0) {
+        log_given_up(turn, open);
+    }
+}
+
+static int compare_windows(const void *a, const void *b) {
+    return esk_committed_compare(&((const struct open_window *)a)->row,
+                                 &((const struct open_window *)b)->row);
+}
+
+static void close_windows(struct turn *turn, struct esk_buffer *rows) {
+    struct open_window *changed = esk_alloc(turn->windows.count * sizeof *changed);
+    size_t count = 0;
+    void *value;
+    for (size_t position = 0; esk_u64_map_next(&turn->windows, &position, NULL, &value);) {
+        struct open_window *open = value;
+        if (open->window.is_changed) {
+            changed[count++] = *open;
+        } else {
+            esk_queue_window_fini(&open->window);
+        }
+        free(open);
+    }
+    qsort(changed, count, sizeof *changed, compare_windows);
+    for (size_t i = 0; i < count; i++) {
+        write_row(turn, &changed[i], rows);
+        esk_queue_window_fini(&changed[i].window);
+    }
+    free(changed);
+    esk_u64_map_fini(&turn->windows);
+}
+
+struct esk_block *eski_queue_turn(struct eski_queue *queue) {
+    const struct eski_group *group = queue->group;
+    struct turn turn = {queue, group->coordinator->shard, .state = eski_group_state(group)};
+    const struct esk_partition *log =
+        esk_shard_find(turn.shard->log, ESK_FIRST_OFFSET_GROUP + group->partition);
+    turn.rules = (struct esk_queue_rules){
+        .now_ms = (uint64_t)esk_partition_time_ms(log),
+        .epoch = (uint32_t)esk_partition_leader_epoch(log),
+        .pending_max =
+            (uint32_t)eski_queue_setting(queue, ESK_GROUP_SHARE_PARTITION_MAX_RECORD_LOCKS),
+        .deliveries_max = (uint8_t)eski_queue_setting(queue, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT),
+    };
+    esk_u64_map_init(&turn.windows);
+    for (struct esk_link *link;
+         turn.work < WORK_PER_TURN && (link = esk_list_first(&queue->waiting)) != NULL;) {
+        struct eski_queue_errand *visit = ESK_CONTAINER(link, struct eski_queue_errand, link);
+        esk_list_remove(link);
+        esk_list_append(&queue->served, link);
+        visit->verdict =
+            serve_act(&turn, ESK_CONTAINER(visit->errand.request, struct esk_queue_call, request));
+    }
+    struct esk_buffer rows = {0};
+    close_windows(&turn, &rows);
+    struct esk_block *entry =
+        rows.size > 0 || turn.state == NULL
+            ? esk_queue_rows_payload(eski_group_name(group), esk_buffer_slice(&rows))
+            : NULL;
+    esk_buffer_fini(&rows);
+    return entry;
+}

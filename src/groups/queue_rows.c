@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every window is checked here, so whoever reads the state need not. */
+#include "groups/queue_rows.h"
+
+#include "model/entries.h"
+#include "queues/window.h"
+
+#include <stdlib.h>
+
+void esk_queue_row_encode(const struct esk_committed *row, struct esk_buffer *out) {
+    esk_buffer_u64(out, row->topic);
+    esk_buffer_u32(out, row->partition);
+    esk_buffer_u64(out, row->offset);
+    esk_buffer_u64(out, (uint64_t)row->time_ms);
+    esk_buffer_u32(out, (uint32_t)row->metadata.size);
+    esk_buffer_append(out, row->metadata.data, row->metadata.size);
+}
+
+static bool is_valid_row(const struct esk_committed *row) {
+    struct esk_queue_window window;
+    if (row->offset == ESK_NO_COMMIT) {
+        return row->metadata.size == 0;
+    }
+    enum esk_err err = esk_queue_window_decode(row->offset, row->metadata, 0, &window);
+    esk_queue_window_fini(&window);
+    return err == ESK_OK && row->time_ms >= 0;
+}
+
+enum esk_err esk_queue_rows_decode(struct esk_slice bytes, struct esk_buffer *rows,
+                                   struct esk_error *error) {
+    struct esk_reader reader = esk_reader(bytes);
+    struct esk_committed last = {0};
+    while (esk_reader_left(&reader) > 0) {
+        struct esk_committed row = {.leader_epoch = -1, .retention_ms = ESK_COMMIT_KEPT};
+        row.topic = esk_read_u64(&reader);
+        row.partition = esk_read_u32(&reader);
+        row.offset = esk_read_u64(&reader);
+        row.time_ms = esk_read_i64(&reader);
+        row.metadata = esk_read_bytes(&reader, esk_read_u32(&reader));
+        if (reader.failed || !is_valid_row(&row) || esk_committed_compare(&last, &row) >= 0) {
+            return esk_fail(error, ESK_ERR_CORRUPT,
+                            "a queue's window is malformed or out of order");
+        }
+        esk_buffer_append(rows, &row, sizeof row);
+        last = row;
+    }
+    return ESK_OK;
+}
+
+void esk_queue_rows_apply(struct esk_commits *commits, struct esk_commits *windows,
+                          struct esk_buffer *rows) {
+    struct esk_committed *changes = (void *)rows->data;
+    size_t count = rows->size / sizeof *changes;
+    struct esk_committed *starts = esk_alloc(rows->size);
+    for (size_t i = 0; i < count; i++) {
+        starts[i] = changes[i];
+        starts[i].metadata = esk_slice(NULL, 0);
+        changes[i].offset = changes[i].metadata.size > 0 ? changes[i].offset : ESK_NO_COMMIT;
+    }
+    esk_commits_change(commits, starts, count);
+    esk_commits_change(windows, changes, count);
+    free(starts);
+}
+
+void esk_queue_rows_forget(struct esk_commits *windows, const struct esk_committed *moved,
+                           size_t count) {
+    if (windows->count == 0) {
+        return;
+    }
+    struct esk_committed *removals = esk_alloc(count * sizeof *removals);
+    for (size_t i = 0; i < count; i++) {
+        removals[i] = (struct esk_committed){
+            .topic = moved[i].topic, .partition = moved[i].partition, .offset = ESK_NO_COMMIT};
+    }
+    esk_commits_change(windows, removals, count);
+    free(removals);
+}
+
+struct esk_block *esk_queue_rows_payload(struct esk_slice group, struct esk_slice rows) {
+    struct esk_buffer payload = {0};
+    esk_offsets_encode(&payload, &(struct esk_offsets_change){.kind = ESK_OFFSETS_QUEUE_STORED,
+                                                              .queue_stored = {group, rows}});
+    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
+    esk_buffer_fini(&payload);
+    return block;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The field `windows` of the entry queue_stored (docs/queues.md). A row has the form of a commit:
+ * its offset is the window's start, and its metadata the rest (queues/window.h). The start is also
+ * the group's ordinary commit, so lags, seeks and deletions need not know about queues. */
+#ifndef ESK_GROUPS_QUEUE_ROWS_H
+#define ESK_GROUPS_QUEUE_ROWS_H
+
+#include "groups/commits.h"
+
+/* Rows ascend by topic and partition. The offset ESK_NO_COMMIT removes one. */
+void esk_queue_row_encode(const struct esk_committed *row, struct esk_buffer *out);
+/* Appends a struct esk_committed for each, which borrows from the bytes. ESK_ERR_CORRUPT. */
+enum esk_err esk_queue_rows_decode(struct esk_slice bytes, struct esk_buffer *rows,
+                                   struct esk_error *error);
+/* Changes the rows. `windows` keeps only those that have more than a start. */
+void esk_queue_rows_apply(struct esk_commits *commits, struct esk_commits *windows,
+                          struct esk_buffer *rows);
+/* These commits were moved from outside: what was in flight is forgotten. */
+void esk_queue_rows_forget(struct esk_commits *windows, const struct esk_committed *moved,
+                           size_t count);
+/* The entry's payload; owned. */
+struct esk_block *esk_queue_rows_payload(struct esk_slice group, struct esk_slice rows);
+
+#endif

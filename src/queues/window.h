@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How far a share group has come in one partition: the first offset that was never handed out, and
+ * below it the records that are not done with, in runs. All others are done with, so a slow record
+ * holds nothing back.
+ *
+ *   new -> held -> accepted, rejected
+ *           | ^
+ *           v |    released, or its lock ran out
+ *        available -> given up, at the limit of deliveries
+ *
+ * A plain value without clock or disk; its bytes are in docs/queues.md. */
+#ifndef ESK_QUEUES_WINDOW_H
+#define ESK_QUEUES_WINDOW_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+#define ESK_QUEUE_PENDING_MAX 10000 /* records in the runs of a window */
+/* In a holder: its locks end with the coordinator's epoch, as its connection may have. */
+#define ESK_HOLDER_IS_SESSION UINT64_C(1)
+
+/* Sent between nodes. The first four are Kafka's numbers. */
+enum esk_verdict {
+    ESK_VERDICT_NONE,
+    ESK_VERDICT_ACCEPT,
+    ESK_VERDICT_RELEASE,
+    ESK_VERDICT_REJECT,
+    ESK_VERDICT_RENEW,
+    ESK_VERDICT_UNSENT, /* acquired, but not handed out: the delivery does not count */
+    ESK_VERDICT_ABSENT, /* the log has no records there; also beyond what was acquired */
+};
+
+struct esk_queue_range {
+    uint64_t first;
+    uint64_t end;       /* behind the last */
+    uint8_t deliveries; /* of what was acquired: this one included */
+    uint8_t verdict;    /* of what is settled */
+};
+
+struct esk_queue_run {
+    uint64_t first;
+    uint64_t end;
+    uint64_t holder; /* 0: available */
+    uint64_t until_ms;
+    uint8_t deliveries;
+};
+
+struct esk_queue_rules {
+    uint64_t now_ms;
+    uint32_t epoch; /* of the coordinator */
+    uint32_t pending_max;
+    uint8_t deliveries_max;
+};
+
+struct esk_queue_window {
+    uint64_t next_offset;
+    struct esk_queue_run *runs; /* ascending, apart, below next_offset */
+    size_t count;
+    size_t capacity;
+    /* Since it was decoded: */
+    bool is_changed;
+    uint64_t given_up;
+    uint64_t first_given_up;
+};
+void esk_queue_window_fini(struct esk_queue_window *window);
+
+/* The first offset that is not done with. */
+static inline uint64_t esk_queue_window_start(const struct esk_queue_window *window) {
+    return window->count > 0 ? window->runs[0].first : window->next_offset;
+}
+uint64_t esk_queue_window_pending(const struct esk_queue_window *window);
+
+/* Ends the locks that ran out, gives records up, and joins runs that are alike. Due after decoding
+ * and settling, before anything else. */
+void esk_queue_window_tidy(struct esk_queue_window *window, const struct esk_queue_rules *rules);
+
+/* One take, over several windows. */
+struct esk_queue_claim {
+    uint64_t holder;
+    uint64_t until_ms;
+    uint32_t records_left;
+    bool has_records;
+};
+/* Locks records from log_start to log_end, the oldest first, and appends their struct
+ * esk_queue_range. A record's last try, from the third on, is a take of its own: one that kills its
+ * worker must not take its neighbours along. */
+void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_queue_rules *rules,
+                              uint64_t log_start, uint64_t log_end, struct esk_queue_claim *claim,
+                              struct esk_buffer *ranges);
+
+bool esk_queue_window_holds(const struct esk_queue_window *window, uint64_t holder, uint64_t first,
+                            uint64_t end);
+/* Applies the verdict to what the claim's holder has of the range; returns how many records. */
+uint64_t esk_queue_window_settle(struct esk_queue_window *window,
+                                 const struct esk_queue_claim *claim, struct esk_queue_range range);
+
+/* Appends what a tidy window has beyond its start; nothing, if it has no runs. */
+void esk_queue_window_encode(const struct esk_queue_window *window, uint32_t epoch,
+                             struct esk_buffer *out);
+/* ESK_ERR_CORRUPT; the window is to be freed in either case. */
+enum esk_err esk_queue_window_decode(uint64_t start, struct esk_slice bytes, uint32_t epoch,
+                                     struct esk_queue_window *window);
+
+#endif

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* GET /kafka/trace: a tap's events as server-sent events. The tap is drained as fast as the client
+ * reads, and looked at again after a pause; during that (is_waiting) the request must stay. */
+#include "server/http/calls/calls_private.h"
+
+#include "atlas/json_out.h"
+#include "model/names.h"
+#include "server/trace/trace.h"
+
+#include <inttypes.h>
+
+#define RATE_DEFAULT 50
+#define RATE_MAX 1000
+#define PIECE_BYTES (16 * 1024) /* no further event is rendered in the same turn */
+#define PAUSE_NS UINT64_C(25000000)
+#define SKIPPED_NS UINT64_C(1000000000)
+#define COMMENT_NS UINT64_C(15000000000) /* keeps proxies from giving up */
+
+struct trace_call {
+    struct esk_request *request;
+    struct esk_trace *trace;
+    struct esk_trace_filter filter;
+    struct esk_timer timer;
+    struct esk_atlas_sink text; /* request->position is in it */
+    uint64_t comment_due_ns;
+    uint64_t skipped_due_ns;
+};
+
+static enum esk_err copy_name(const struct esk_query_parameter *given, char *name,
+                              struct esk_error *error) {
+    if (given->text.size >= ESK_TRACE_NAME_BYTES) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s has at most %d bytes", given->name,
+                        ESK_TRACE_NAME_BYTES - 1);
+    }
+    if (given->text.size > 0) {
+        memcpy(name, given->text.data, given->text.size);
+    }
+    return ESK_OK;
+}
+
+enum esk_err eski_trace_read(struct esk_request *request, const struct esk_json_value *body,
+                             struct esk_error *error) {
+    (void)body;
+    struct trace_call *call = esk_request_call(request, sizeof *call);
+    char api[ESK_TRACE_NAME_BYTES] = "";
+    struct esk_query_parameter given[] = {
+        {.name = "api", .is_text = true},
+        {.name = "client", .is_text = true},
+        {.name = "topic", .is_text = true},
+        {.name = "rate", .low = 1, .high = RATE_MAX, .number = RATE_DEFAULT},
+    };
+    enum esk_err err = esk_query_read(request, given, 4, error);
+    err = err ? err : copy_name(&given[0], api, error);
+    err = err ? err : copy_name(&given[1], call->filter.client_id, error);
+    err = err ? err : copy_name(&given[2], call->filter.topic, error);
+    if (err == ESK_OK && given[2].is_given) {
+        err = esk_topic_name_check(given[2].text, error);
+    }
+    const struct esk_kafka_message *message = esk_kafka_api_find(api, ESK_KAFKA_REQUEST, false);
+    if (err == ESK_OK && given[0].is_given && message == NULL) {
+        err = esk_fail(error, ESK_ERR_INVALID,
+                       "api: Kafka has no '%s'; esk kafka list shows the names", api);
+    }
+    call->filter.api_key = (int16_t)(message != NULL ? message->api_key : -1);
+    call->filter.rate = (uint32_t)given[3].number;
+    return err;
+}
+
+static void render_message(const struct esk_trace_event *event, struct esk_atlas_sink *text) {
+    struct esk_json_writer writer = esk_json_writer(&text->buffer);
+    esk_atlas_text(text, "data: ");
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "type", event->is_response ? "response" : "request");
+    eski_write_text(&writer, "api", event->api);
+    esk_atlas_format(text, ",\"version\":%d,\"correlation_id\":%d", event->version,
+                     event->correlation_id);
+    eski_write_text(&writer, "client_id", event->client_id);
+    eski_write_text(&writer, "host", event->host);
+    eski_write_number(&writer, "connection", event->connection);
+    eski_write_number(&writer, "time_ms", (uint64_t)event->time_ms);
+    if (event->is_response) {
+        eski_write_number(&writer, "duration_us", event->duration_ns / 1000);
+    }
+    eski_write_number(&writer, "size_bytes", event->wire_bytes);
+    if (event->note[0] != '\0') {
+        eski_write_text(&writer, "note", event->note);
+    }
+    if (event->frame != NULL) {
+        const struct esk_atlas_input input = {
+            esk_kafka_message_find(event->is_response ? ESK_KAFKA_RESPONSE : ESK_KAFKA_REQUEST,
+                                   event->api_key, event->version),
+            event->version, esk_slice(event->frame->data, event->frame->size)};
+        text->comma = true;
+        esk_atlas_json_members(&input, text);
+        esk_json_write_key(&writer, "frame");
+        esk_json_write_base64(&writer, input.bytes);
+    }
+    esk_atlas_text(text, "}\n\n");
+}
+
+static void drain_tap(struct trace_call *call, uint64_t now_ns) {
+    struct esk_trace_event *event;
+    if (now_ns >= call->comment_due_ns) {
+        call->comment_due_ns = now_ns + COMMENT_NS;
+        esk_atlas_text(&call->text, ": tracing\n\n");
+    }
+    while (call->text.buffer.size < PIECE_BYTES &&
+           (event = esk_trace_next(call->trace, call->filter.tap)) != NULL) {
+        render_message(event, &call->text);
+        esk_trace_event_destroy(event);
+    }
+    uint64_t skipped =
+        now_ns >= call->skipped_due_ns ? esk_trace_take_skipped(call->trace, call->filter.tap) : 0;
+    if (skipped > 0) {
+        call->skipped_due_ns = now_ns + SKIPPED_NS;
+        esk_atlas_format(&call->text, "data: {\"type\":\"skipped\",\"count\":%" PRIu64 "}\n\n",
+                         skipped);
+    }
+}
+
+static void on_pause_over(struct esk_timer *timer) {
+    struct esk_request *request = ESK_CONTAINER(timer, struct trace_call, timer)->request;
+    request->is_waiting = false;
+    if (esk_connection_is_open(request->connection)) {
+        esk_connection_wake(request->connection);
+    } else {
+        esk_request_destroy(request);
+    }
+}
+
+static bool fill_trace(struct esk_request *request, struct esk_buffer *out) {
+    struct trace_call *call = esk_request_call(request, sizeof *call);
+    struct esk_loop *loop = esk_broker_shard_loop(request->broker);
+    struct esk_buffer *text = &call->text.buffer;
+    if (esk_connection_stopping(request->connection) ||
+        esk_connection_input_ending(request->connection)) {
+        request->keep_alive = false;
+        return true;
+    }
+    if (request->position == text->size) {
+        request->position = text->size = 0;
+        drain_tap(call, esk_loop_now_ns(loop));
+    }
+    size_t left = text->size - request->position;
+    size_t size = left < ESK_FILL_BYTES ? left : ESK_FILL_BYTES;
+    if (size > 0) {
+        esk_buffer_append(out, text->data + request->position, size);
+        request->position += size;
+    } else {
+        request->is_waiting = true;
+        esk_timer_start(loop, &call->timer, esk_loop_now_ns(loop) + PAUSE_NS);
+    }
+    return false;
+}
+
+static void close_tap(struct esk_request *request) {
+    struct trace_call *call = esk_request_call(request, sizeof *call);
+    ESK_ASSERT(!request->is_waiting);
+    esk_trace_close(call->trace, call->filter.tap);
+    esk_atlas_sink_fini(&call->text);
+}
+
+void eski_trace_run(struct esk_request *request) {
+    struct trace_call *call = esk_request_call(request, sizeof *call);
+    call->trace = esk_request_options(request)->trace;
+    if (call->trace == NULL) {
+        esk_respond_error_text(request, ESK_ERR_CONFLICT,
+                               "there is no Kafka door: --bind-kafka none");
+        return;
+    }
+    if (!esk_trace_open(call->trace, &call->filter)) {
+        esk_respond_error_text(request, ESK_ERR_CONFLICT, "%d traces are running; end one of them",
+                               ESK_TRACE_TAPS_MAX);
+        return;
+    }
+    esk_atlas_sink_init(&call->text, NULL);
+    call->timer.run = on_pause_over;
+    request->clean = close_tap;
+    request->response.content_type = "text/event-stream";
+    esk_request_watch_key(request);
+    esk_respond_fill(request, fill_trace);
+}

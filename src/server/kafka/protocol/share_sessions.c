@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A client's list of sessions is under the table's lock too: another connection may replace one. */
+#include "server/kafka/protocol/share_sessions.h"
+
+#include "base/assert.h"
+#include "base/map.h"
+#include "broker/queues/call.h"
+#include "broker/topics/topics.h"
+#include "model/limits.h"
+#include "server/kafka/protocol/door_private.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define SESSIONS_MAX 10000
+#define SESSION_PLACES_MAX 20000
+#define PLACES_MAX 250000 /* of all sessions: about 100 bytes each */
+
+struct session_key {
+    uint64_t owner;
+    uint64_t holder;
+    size_t group_size;
+    uint8_t group[ESK_ID_BYTES_MAX];
+};
+
+struct share_session {
+    struct esk_link link; /* in its client's */
+    struct session_key key;
+    int32_t epoch;
+    struct esk_map places;
+};
+
+struct eski_share_sessions {
+    pthread_mutex_t lock;
+    struct esk_map by_key;
+    size_t place_count;
+};
+
+struct eski_share_sessions *eski_share_sessions_create(void) {
+    struct eski_share_sessions *table = esk_alloc_zeroed(1, sizeof *table);
+    pthread_mutex_init(&table->lock, NULL);
+    esk_map_init(&table->by_key);
+    return table;
+}
+
+void eski_share_sessions_destroy(struct eski_share_sessions *table) {
+    ESK_ASSERT(table->by_key.count == 0);
+    esk_map_fini(&table->by_key);
+    pthread_mutex_destroy(&table->lock);
+    free(table);
+}
+
+static void end_session(struct eski_share_sessions *table, struct share_session *session) {
+    table->place_count -= session->places.count;
+    esk_map_remove(&table->by_key, esk_slice(&session->key, sizeof session->key));
+    esk_list_remove(&session->link);
+    esk_map_fini(&session->places);
+    free(session);
+}
+
+/* false: they are too many. */
+static bool change_places(struct eski_share_sessions *table, struct share_session *session,
+                          const struct esk_share_step *step) {
+    struct esk_map *places = &session->places;
+    const size_t size = sizeof(struct esk_share_place);
+    table->place_count -= places->count;
+    for (size_t i = 0; i < step->added.count; i++) {
+        esk_map_put(places, esk_slice(&step->added.items[i], size), session);
+    }
+    for (size_t i = 0; i < step->forgotten.count && step->epoch != ESK_SHARE_CLOSES; i++) {
+        esk_map_remove(places, esk_slice(&step->forgotten.items[i], size));
+    }
+    table->place_count += places->count;
+    return places->count <= SESSION_PLACES_MAX && table->place_count <= PLACES_MAX;
+}
+
+static struct esk_share_places list_places(const struct share_session *session,
+                                           struct esk_arena *arena) {
+    struct esk_share_places places = {
+        .items = esk_arena_alloc_array(arena, session->places.count + 1, sizeof *places.items)};
+    struct esk_slice place;
+    void *value;
+    for (size_t position = 0; esk_map_next(&session->places, &position, &place, &value);) {
+        memcpy(&places.items[places.count++], place.data, place.size);
+    }
+    return places;
+}
+
+static int16_t step_session(struct eski_share_sessions *table, struct esk_kafka_call *call,
+                            struct esk_share_step *step) {
+    struct session_key key = {call->caller->owner, step->holder, .group_size = step->group.size};
+    memcpy(key.group, step->group.data, step->group.size);
+    struct share_session *session = esk_map_get(&table->by_key, esk_slice(&key, sizeof key));
+    if (step->epoch == ESK_SHARE_OPENS) {
+        if (session != NULL) {
+            end_session(table, session);
+        } else if (table->by_key.count == SESSIONS_MAX) {
+            return ESK_KAFKA_ERR_SHARE_SESSION_LIMIT_REACHED;
+        }
+        session = esk_alloc_zeroed(1, sizeof *session);
+        session->key = key;
+        esk_map_init(&session->places);
+        esk_map_put(&table->by_key, esk_slice(&key, sizeof key), session);
+        esk_list_append(&eski_kafka_request_of(call)->client->share_sessions, &session->link);
+    } else if (session == NULL) {
+        return ESK_KAFKA_ERR_SHARE_SESSION_NOT_FOUND;
+    } else if (step->epoch != ESK_SHARE_CLOSES && step->epoch != session->epoch) {
+        return ESK_KAFKA_ERR_INVALID_SHARE_SESSION_EPOCH;
+    }
+    session->epoch = session->epoch % INT32_MAX + 1;
+    bool fits = change_places(table, session, step);
+    step->places = list_places(session, &call->arena);
+    if (!fits || step->epoch == ESK_SHARE_CLOSES) {
+        end_session(table, session);
+    }
+    return fits ? ESK_KAFKA_ERR_NONE : ESK_KAFKA_ERR_SHARE_SESSION_LIMIT_REACHED;
+}
+
+int16_t esk_share_session_step(struct esk_kafka_call *call, struct esk_share_step *step) {
+    struct eski_share_sessions *table =
+        eski_kafka_request_of(call)->client->shard->kafka->share_sessions;
+    ESK_ASSERT(step->group.size <= ESK_ID_BYTES_MAX);
+    if (step->added.count > SESSION_PLACES_MAX || step->forgotten.count > SESSION_PLACES_MAX) {
+        return ESK_KAFKA_ERR_SHARE_SESSION_LIMIT_REACHED;
+    }
+    pthread_mutex_lock(&table->lock);
+    int16_t code = step_session(table, call, step);
+    pthread_mutex_unlock(&table->lock);
+    return code;
+}
+
+/* --- a connection's end --- */
+
+struct release {
+    struct esk_queue_call call;
+    struct esk_arena arena;
+};
+
+/* After an error the locks run out by themselves. */
+static void on_released(struct esk_ask *ask, enum esk_err err) {
+    struct release *release = ESK_CONTAINER(ask, struct release, call.ask);
+    (void)err;
+    esk_arena_fini(&release->arena);
+    free(release);
+}
+
+static void release_records(const struct eski_kafka_client *client,
+                            const struct share_session *session) {
+    struct release *release = esk_alloc_zeroed(1, sizeof *release);
+    struct esk_arena *arena = &release->arena;
+    const struct esk_share_places places = list_places(session, arena);
+    release->call = (struct esk_queue_call){
+        .ask = {.arena = arena, .done = on_released},
+        .request = {esk_arena_copy(arena, esk_slice(session->key.group, session->key.group_size)),
+                    session->key.owner, .admin = client->session.caller.admin},
+        .act = ESK_QUEUE_CORRECT,
+        .holder = session->key.holder,
+        .rest = ESK_VERDICT_RELEASE,
+        .items = esk_arena_alloc_array(arena, places.count, sizeof(struct esk_queue_item)),
+        .item_count = places.count,
+    };
+    for (size_t i = 0; i < places.count; i++) {
+        struct esk_topic_view topic;
+        bool exists =
+            esk_broker_topic_find_uuid(client->shard->broker, places.items[i].topic.bytes, &topic);
+        release->call.items[i] =
+            (struct esk_queue_item){.topic = exists ? esk_partition_group(&topic.groups, 0) : 0,
+                                    .partition = (uint32_t)places.items[i].partition};
+    }
+    esk_broker_queue_call(client->shard->broker, &release->call);
+}
+
+void eski_share_sessions_end(struct eski_kafka_client *client) {
+    struct eski_share_sessions *table = client->shard->kafka->share_sessions;
+    pthread_mutex_lock(&table->lock);
+    for (struct esk_link *link = client->share_sessions.next, *next;
+         link != &client->share_sessions; link = next) {
+        struct share_session *session = ESK_CONTAINER(link, struct share_session, link);
+        next = link->next;
+        if (session->places.count > 0) {
+            release_records(client, session);
+        }
+        end_session(table, session);
+    }
+    pthread_mutex_unlock(&table->lock);
+}

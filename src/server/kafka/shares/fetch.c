@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ShareFetch: acknowledgements, then a take. It never acquires more than MaxRecords, which both of
+ * Kafka's modes allow; batches go whole, and the client passes over what it did not acquire. */
+#include "server/kafka/shares/exchange_private.h"
+
+typedef struct esk_kafka_share_fetch_response_partition_data told_partition;
+
+struct share_fetch {
+    struct eski_share_exchange exchange;
+    struct esk_take take; /* an item for each row of the session; none if nothing is fetched */
+    enum esk_err err;
+    bool is_hurried;
+};
+
+static void tell_records(struct share_fetch *fetch, const struct esk_take_item *item,
+                         told_partition *data) {
+    if (fetch->err != ESK_OK || item->size == 0) {
+        enum esk_err err = fetch->err != ESK_OK ? fetch->err : item->err;
+        data->error_code =
+            eski_share_exchange_fail(&fetch->exchange, err, fetch->take.request.error.text);
+        return;
+    }
+    const struct esk_queue_range *ranges = (const void *)item->ranges.data;
+    struct esk_kafka_share_fetch_response_acquired_records *acquired;
+    data->records = esk_slice(fetch->take.records.data + item->position, item->size);
+    data->acquired_records.count = (int32_t)(item->ranges.size / sizeof *ranges);
+    data->acquired_records.items =
+        ESK_KAFKA_NEW(fetch->exchange.call, acquired, data->acquired_records.count);
+    for (int32_t i = 0; i < data->acquired_records.count; i++) {
+        acquired[i].first_offset = (int64_t)ranges[i].first;
+        acquired[i].last_offset = (int64_t)ranges[i].end - 1;
+        acquired[i].delivery_count = ranges[i].deliveries;
+    }
+}
+
+/* item NULL: it was not fetched. */
+static told_partition tell_partition(struct share_fetch *fetch, const struct eski_share_row *row,
+                                     const struct esk_take_item *item) {
+    told_partition data = {.partition_index = row->place.partition,
+                           .acknowledge_error_code = row->acknowledge_code,
+                           .records = esk_slice("", 0)};
+    if (item != NULL && row->code != ESK_KAFKA_ERR_NONE) {
+        data.error_code = row->code;
+    } else if (item != NULL) {
+        tell_records(fetch, item, &data);
+    }
+    if (data.error_code == ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER ||
+        data.acknowledge_error_code == ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER) {
+        data.current_leader.leader_id = data.current_leader.leader_epoch = -1;
+    }
+    return data;
+}
+
+static void answer_share_fetch(struct share_fetch *fetch) {
+    const struct eski_share_exchange *exchange = &fetch->exchange;
+    struct esk_kafka_call *call = exchange->call;
+    struct esk_kafka_share_fetch_response response = {
+        .acquisition_lock_timeout_ms =
+            (int32_t)eski_share_setting(exchange, ESK_GROUP_SHARE_RECORD_LOCK_DURATION_MS)};
+    struct esk_kafka_share_fetch_response_share_fetchable_topic_response *topics, *topic = NULL;
+    told_partition *data = esk_kafka_alloc(call, exchange->count, sizeof *data);
+    const struct esk_take_item *item = fetch->take.items;
+    response.responses.items = ESK_KAFKA_NEW(call, topics, exchange->count);
+    for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
+         row++) {
+        *data =
+            tell_partition(fetch, row, fetch->take.count > 0 && row->is_in_session ? item++ : NULL);
+        if (exchange->step.epoch != ESK_SHARE_OPENS && !row->has_acknowledgements &&
+            data->records.size == 0 && data->error_code == ESK_KAFKA_ERR_NONE) {
+            continue;
+        }
+        if (topic == NULL ||
+            memcmp(&topic->topic_id, &row->place.topic, sizeof topic->topic_id) != 0) {
+            topic = &topics[response.responses.count++];
+            topic->topic_id = row->place.topic;
+            topic->partitions.items = data;
+        }
+        topic->partitions.count++;
+        data++;
+    }
+    if (exchange->code != ESK_KAFKA_ERR_NONE) {
+        response = (struct esk_kafka_share_fetch_response){.error_code = exchange->code,
+                                                           .error_message = exchange->message};
+    }
+    struct esk_buffer records = fetch->take.records; /* outlives the call */
+    fetch->take.records = (struct esk_buffer){0};
+    esk_take_fini(&fetch->take);
+    response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, records.size);
+    esk_kafka_charge(call, records.size);
+    esk_kafka_answer(call, &response);
+    esk_buffer_fini(&records);
+}
+
+static void on_taken(struct esk_group_request *request, enum esk_err err) {
+    struct share_fetch *fetch = ESK_CONTAINER(request, struct share_fetch, take.request);
+    fetch->err = err;
+    answer_share_fetch(fetch);
+}
+
+static void hurry_share_fetch(struct esk_kafka_call *call) {
+    struct share_fetch *fetch = call->state;
+    fetch->is_hurried = true;
+    if (fetch->take.count > 0) {
+        esk_take_hurry(&fetch->take);
+    }
+}
+
+static void on_acknowledged(struct eski_share_exchange *exchange) {
+    struct share_fetch *fetch = ESK_CONTAINER(exchange, struct share_fetch, exchange);
+    struct esk_kafka_call *call = exchange->call;
+    const struct esk_kafka_share_fetch_request *request = call->request;
+    struct esk_take *take = &fetch->take;
+    if (exchange->code != ESK_KAFKA_ERR_NONE || exchange->step.epoch == ESK_SHARE_CLOSES ||
+        exchange->step.places.count == 0 || request->max_records <= 0 || fetch->is_hurried ||
+        esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0) > 0) {
+        answer_share_fetch(fetch);
+        return;
+    }
+    *take = (struct esk_take){
+        .request = eski_kafka_group_request(call, request->group_id, on_taken),
+        .holder = exchange->step.holder,
+        .records_max = (uint32_t)request->max_records,
+        .bytes_max = request->max_bytes > 0
+                         ? esk_quota_bound_consume(call->caller, (uint32_t)request->max_bytes)
+                         : 1,
+        .wait_ms = request->max_wait_ms > 0 ? (uint32_t)request->max_wait_ms : 0,
+        .start = eski_share_setting(exchange, ESK_GROUP_SHARE_AUTO_OFFSET_RESET),
+        .shows_uncommitted = eski_share_setting(exchange, ESK_GROUP_SHARE_ISOLATION_LEVEL) == 0,
+    };
+    ESK_KAFKA_NEW(call, take->items, exchange->step.places.count);
+    for (const struct eski_share_row *row = exchange->rows; row < exchange->rows + exchange->count;
+         row++) {
+        if (row->is_in_session) {
+            take->items[take->count++] = (struct esk_take_item){
+                row->topic, row->topic_id, (uint32_t)row->place.partition,
+                .err = row->code == ESK_KAFKA_ERR_NONE ? ESK_OK : ESK_ERR_NOT_FOUND};
+        }
+    }
+    esk_broker_take(call->broker, take);
+}
+
+static struct esk_share_places forgotten_places(struct esk_kafka_call *call) {
+    const struct esk_kafka_share_fetch_request *request = call->request;
+    const struct esk_kafka_share_fetch_request_forgotten_topic *topics =
+        request->forgotten_topics_data.items;
+    struct esk_share_places places = {0};
+    size_t count = 0;
+    for (int32_t t = 0; t < request->forgotten_topics_data.count; t++) {
+        count += (size_t)topics[t].partitions.count;
+    }
+    ESK_KAFKA_NEW(call, places.items, count);
+    for (int32_t t = 0; t < request->forgotten_topics_data.count; t++) {
+        for (int32_t p = 0; p < topics[t].partitions.count; p++) {
+            places.items[places.count++] =
+                (struct esk_share_place){topics[t].topic_id, topics[t].partitions.items[p]};
+        }
+    }
+    return places;
+}
+
+void esk_kafka_share_fetch(struct esk_kafka_call *call) {
+    const struct esk_kafka_share_fetch_request *request = call->request;
+    struct share_fetch *fetch = call->state = esk_kafka_alloc(call, 1, sizeof *fetch);
+    struct eski_share_exchange *exchange = &fetch->exchange;
+    struct esk_share_places *added = &exchange->step.added;
+    exchange->call = call;
+    exchange->step.group = request->group_id;
+    exchange->step.epoch = request->share_session_epoch;
+    exchange->step.forgotten = forgotten_places(call);
+    exchange->member = request->member_id;
+    exchange->renews = request->is_renew_ack;
+    exchange->done = on_acknowledged;
+    ESKI_SHARE_READ_ROWS(exchange, request->topics);
+    ESK_KAFKA_NEW(call, added->items, exchange->count);
+    for (; added->count < exchange->count; added->count++) {
+        added->items[added->count] = exchange->rows[added->count].place;
+    }
+    if (request->is_renew_ack && (request->max_records | request->max_bytes | request->min_bytes |
+                                  request->max_wait_ms) != 0) {
+        (void)eski_share_exchange_fail(exchange, ESK_ERR_INVALID,
+                                       "a request that renews locks fetches nothing");
+    }
+    call->hurry = hurry_share_fetch;
+    eski_share_exchange_run(exchange);
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Share groups (KIP-932). */
+#ifndef ESK_SERVER_KAFKA_SHARES_HANDLERS_H
+#define ESK_SERVER_KAFKA_SHARES_HANDLERS_H
+
+#include "server/kafka/protocol/call.h"
+
+void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call);
+void esk_kafka_share_group_describe(struct esk_kafka_call *call);
+void esk_kafka_share_fetch(struct esk_kafka_call *call);
+void esk_kafka_share_acknowledge(struct esk_kafka_call *call);
+void esk_kafka_describe_share_group_offsets(struct esk_kafka_call *call);
+void esk_kafka_alter_share_group_offsets(struct esk_kafka_call *call);
+void esk_kafka_delete_share_group_offsets(struct esk_kafka_call *call);
+
+#endif

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ShareGroupHeartbeat and ShareGroupDescribe. Every member has all partitions of its topics. */
+#include "server/kafka/shares/exchange_private.h"
+
+#include "broker/queues/membership.h"
+#include "broker/topics/topics.h"
+#include "model/limits.h"
+
+#include <stdlib.h>
+
+#define ASSIGNOR "simple"
+#define GROUP_OPERATIONS (1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11) /* all that a group has */
+
+static const int32_t *all_partitions(struct esk_kafka_call *call, uint32_t count) {
+    int32_t *partitions = esk_kafka_alloc(call, count, sizeof *partitions);
+    for (uint32_t p = 0; p < count; p++) {
+        partitions[p] = (int32_t)p;
+    }
+    return partitions;
+}
+
+/* --- ShareGroupHeartbeat --- */
+
+struct beat {
+    struct esk_kafka_call *call;
+    struct esk_queue_call creation;
+    struct esk_queue_heartbeat heartbeat;
+};
+
+static void refuse_beat(struct esk_kafka_call *call, int16_t code, const struct esk_error *error) {
+    esk_kafka_answer(call, &(struct esk_kafka_share_group_heartbeat_response){
+                               .error_code = code, .error_message = esk_slice_text(error->text)});
+}
+
+static void on_heard(struct esk_group_request *heard, enum esk_err err) {
+    const struct beat *beat = ESK_CONTAINER(heard, struct beat, heartbeat.request);
+    const struct esk_queue_member *member = &beat->heartbeat.member;
+    struct esk_kafka_call *call = beat->call;
+    const struct esk_kafka_share_group_heartbeat_request *request = call->request;
+    if (err != ESK_OK) {
+        refuse_beat(call, eski_kafka_group_code(call, err, &heard->error), &heard->error);
+        return;
+    }
+    struct esk_kafka_share_group_heartbeat_response_assignment assignment = {0};
+    struct esk_kafka_share_group_heartbeat_response response = {
+        .member_id = request->member_id,
+        .member_epoch = member->epoch,
+        .heartbeat_interval_ms = (int32_t)beat->heartbeat.interval_ms,
+    };
+    if (member->epoch != ESK_QUEUE_LEAVES &&
+        (member->epoch != request->member_epoch || request->subscribed_topic_names.count >= 0)) {
+        struct esk_kafka_share_group_heartbeat_response_topic_partitions *told;
+        response.assignment = &assignment;
+        assignment.topic_partitions.items = ESK_KAFKA_NEW(call, told, member->topic_count);
+        for (int32_t t = 0; t < member->topic_count; t++) {
+            const struct esk_queue_topic *topic = &beat->heartbeat.topics[t];
+            if (topic->partition_count > 0) {
+                memcpy(told->topic_id.bytes, topic->uuid.bytes, ESK_UUID_BYTES);
+                told->partitions.items = all_partitions(call, topic->partition_count);
+                told->partitions.count = (int32_t)topic->partition_count;
+                assignment.topic_partitions.count++;
+                told++;
+            }
+        }
+    }
+    esk_kafka_answer(call, &response);
+}
+
+static void on_created(struct esk_ask *ask, enum esk_err err) {
+    struct beat *beat = ESK_CONTAINER(ask, struct beat, creation.ask);
+    if (err != ESK_OK) {
+        refuse_beat(beat->call, eski_kafka_group_code(beat->call, err, &ask->error), &ask->error);
+    } else {
+        esk_broker_queue_heartbeat(beat->call->broker, &beat->heartbeat);
+    }
+}
+
+static enum esk_err check_beat(const struct esk_kafka_call *call, struct esk_error *error) {
+    const struct esk_kafka_share_group_heartbeat_request *request = call->request;
+    int32_t count = request->subscribed_topic_names.count;
+    if (request->group_id.size == 0 || request->member_id.size == 0 ||
+        (request->rack_id.data != NULL && request->rack_id.size == 0) ||
+        request->member_id.size > ESKI_SHARE_NAME_BYTES_MAX ||
+        request->rack_id.size > ESKI_SHARE_NAME_BYTES_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the id of the group, the member or its rack is empty or too long");
+    }
+    if (request->member_epoch < ESK_QUEUE_LEAVES) {
+        return esk_fail(error, ESK_ERR_INVALID, "%d is no member's epoch", request->member_epoch);
+    }
+    if ((request->member_epoch == ESK_QUEUE_JOINS && count <= 0) ||
+        count > ESK_QUEUE_MEMBER_TOPICS_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID, "a member joins with 1 to %d topics",
+                        ESK_QUEUE_MEMBER_TOPICS_MAX);
+    }
+    enum esk_err err = ESK_OK;
+    for (int32_t t = 0; t < count && err == ESK_OK; t++) {
+        struct esk_slice name = request->subscribed_topic_names.items[t];
+        err = name.size > ESK_TOPIC_NAME_BYTES_MAX
+                  ? esk_fail(error, ESK_ERR_INVALID, "a topic's name is too long")
+                  : esk_caller_check(call->caller, ESK_ACTION_READ, name, error);
+    }
+    return err;
+}
+
+static int compare_names(const void *a, const void *b) {
+    return esk_slice_compare(*(const struct esk_slice *)a, *(const struct esk_slice *)b);
+}
+
+static void sort_out_topics(struct esk_kafka_call *call, struct esk_queue_member *member) {
+    size_t count = (size_t)member->topic_count;
+    struct esk_slice *names = esk_kafka_alloc(call, count, sizeof *names);
+    member->topics = memcpy(names, member->topics, count * sizeof *names);
+    qsort(names, count, sizeof *names, compare_names);
+    member->topic_count = 1;
+    for (size_t i = 1; i < count; i++) {
+        if (!esk_slice_equal(names[i], names[member->topic_count - 1])) {
+            names[member->topic_count++] = names[i];
+        }
+    }
+}
+
+void esk_kafka_share_group_heartbeat(struct esk_kafka_call *call) {
+    const struct esk_kafka_share_group_heartbeat_request *request = call->request;
+    struct esk_error error;
+    if (check_beat(call, &error) != ESK_OK) {
+        refuse_beat(call, esk_kafka_fail(call, error.code, error.text), &error);
+        return;
+    }
+    struct beat *beat = esk_kafka_alloc(call, 1, sizeof *beat);
+    beat->call = call;
+    beat->heartbeat = (struct esk_queue_heartbeat){
+        .request = eski_kafka_group_request(call, request->group_id, on_heard),
+        .member = {request->member_id, request->rack_id, call->client_id,
+                   esk_slice_text(call->session->client_host),
+                   request->subscribed_topic_names.items, request->subscribed_topic_names.count,
+                   .epoch = request->member_epoch},
+        .arena = &call->arena,
+    };
+    if (request->subscribed_topic_names.count > 1) {
+        sort_out_topics(call, &beat->heartbeat.member);
+    }
+    if (request->member_epoch != ESK_QUEUE_JOINS) {
+        esk_broker_queue_heartbeat(call->broker, &beat->heartbeat);
+        return;
+    }
+    beat->creation = (struct esk_queue_call){.ask = {.arena = &call->arena, .done = on_created},
+                                             .request = beat->heartbeat.request,
+                                             .act = ESK_QUEUE_CREATE};
+    esk_broker_queue_call(call->broker, &beat->creation);
+}
+
+/* --- ShareGroupDescribe --- */
+
+typedef struct esk_kafka_share_group_describe_response_described_group told_group;
+typedef struct esk_kafka_share_group_describe_response_member told_member;
+
+struct describing {
+    struct esk_kafka_call *call;
+    struct esk_queue_roll roll;
+    told_group *groups;
+    int32_t count;
+};
+
+/* Returns the group's code. */
+static int16_t tell_member(struct esk_kafka_call *call, const struct esk_queue_member *member,
+                           told_member *told) {
+    struct esk_kafka_share_group_describe_response_topic_partitions *held;
+    *told = (told_member){.member_id = member->id,
+                          .rack_id = member->rack,
+                          .member_epoch = member->epoch,
+                          .client_id = member->client_id,
+                          .client_host = member->host,
+                          .subscribed_topic_names = {member->topics, member->topic_count}};
+    told->assignment.topic_partitions.items = ESK_KAFKA_NEW(call, held, member->topic_count);
+    for (int32_t t = 0; t < member->topic_count; t++) {
+        struct esk_topic_view topic;
+        if (!esk_caller_may(call->caller, ESK_ACTION_READ, member->topics[t])) {
+            return ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED;
+        }
+        if (esk_broker_topic_find(call->broker, member->topics[t], &topic)) {
+            memcpy(held->topic_id.bytes, topic.uuid.bytes, ESK_UUID_BYTES);
+            held->topic_name = member->topics[t];
+            held->partitions.items = all_partitions(call, topic.partition_count);
+            held->partitions.count = (int32_t)topic.partition_count;
+            told->assignment.topic_partitions.count++;
+            held++;
+        }
+    }
+    return call->arena.bytes > ESKI_GROUPS_ANSWER_BYTES_MAX
+               ? ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE
+               : ESK_KAFKA_ERR_NONE;
+}
+
+static void describe_next_group(struct describing *describing);
+
+static void on_roll(struct esk_group_request *asked, enum esk_err err) {
+    struct describing *describing = ESK_CONTAINER(asked, struct describing, roll.request);
+    struct esk_kafka_call *call = describing->call;
+    const struct esk_kafka_share_group_describe_request *request = call->request;
+    const struct esk_queue_roll *roll = &describing->roll;
+    told_group *group = &describing->groups[describing->count++];
+    told_member *members = esk_kafka_alloc(call, roll->count, sizeof *members);
+    group->error_code = eski_kafka_group_code(call, err, &asked->error);
+    group->error_message = eski_share_message(call, err, &asked->error);
+    for (size_t m = 0; m < roll->count && group->error_code == ESK_KAFKA_ERR_NONE; m++) {
+        group->error_code = tell_member(call, &roll->members[m], &members[m]);
+    }
+    if (group->error_code == ESK_KAFKA_ERR_NONE) {
+        group->group_state = esk_slice_text(roll->count > 0 ? "Stable" : "Empty");
+        group->group_epoch = group->assignment_epoch = roll->epoch;
+        group->assignor_name = esk_slice_text(ASSIGNOR);
+        group->members.items = members;
+        group->members.count = (int32_t)roll->count;
+        group->authorized_operations =
+            request->include_authorized_operations ? GROUP_OPERATIONS : INT32_MIN;
+    }
+    describe_next_group(describing);
+}
+
+static void describe_next_group(struct describing *describing) {
+    struct esk_kafka_call *call = describing->call;
+    const struct esk_kafka_share_group_describe_request *request = call->request;
+    for (; describing->count < request->group_ids.count; describing->count++) {
+        struct esk_slice name = request->group_ids.items[describing->count];
+        describing->groups[describing->count] =
+            (told_group){.error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE,
+                         .group_id = name,
+                         .group_state = esk_slice("", 0),
+                         .assignor_name = esk_slice("", 0),
+                         .authorized_operations = INT32_MIN};
+        if (call->arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX) {
+            describing->roll = (struct esk_queue_roll){
+                eski_kafka_group_request(call, name, on_roll), .arena = &call->arena};
+            esk_broker_queue_members(call->broker, &describing->roll);
+            return;
+        }
+    }
+    esk_kafka_answer(call, &(struct esk_kafka_share_group_describe_response){
+                               .groups = {describing->groups, describing->count}});
+}
+
+void esk_kafka_share_group_describe(struct esk_kafka_call *call) {
+    const struct esk_kafka_share_group_describe_request *request = call->request;
+    struct describing *describing = esk_kafka_alloc(call, 1, sizeof *describing);
+    describing->call = call;
+    ESK_KAFKA_NEW(call, describing->groups, request->group_ids.count);
+    describe_next_group(describing);
+}

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Field numbers are those of opentelemetry/proto/metrics/v1. The depth is fixed, so the work is
+ * linear. */
+#include "server/telemetry/otlp.h"
+
+#include "model/names.h"
+
+#include <ctype.h>
+
+#define NAME_BYTES_MAX 160
+#define LABEL_NAME_BYTES_MAX 63
+#define LABEL_VALUE_BYTES_MAX 255
+#define LABELS_MAX 8
+#define KAFKA_PREFIX "org.apache.kafka."
+
+enum { VARINT = 0, FIXED64 = 1, SIZED = 2, FIXED32 = 5 };
+#define TAG(number, type) ((number) << 3 | (type))
+enum {
+    DATA_RESOURCE = TAG(1, SIZED),
+    RESOURCE_SCOPE = TAG(2, SIZED),
+    SCOPE_METRIC = TAG(2, SIZED),
+    METRIC_NAME = TAG(1, SIZED),
+    METRIC_GAUGE = TAG(5, SIZED),
+    METRIC_SUM = TAG(7, SIZED),
+    SERIES_POINT = TAG(1, SIZED),
+    SUM_TEMPORALITY = TAG(2, VARINT),
+    SUM_IS_MONOTONIC = TAG(3, VARINT),
+    POINT_DOUBLE = TAG(4, FIXED64),
+    POINT_INTEGER = TAG(6, FIXED64),
+    POINT_ATTRIBUTE = TAG(7, SIZED),
+    PAIR_KEY = TAG(1, SIZED),
+    PAIR_VALUE = TAG(2, SIZED),
+    VALUE_STRING = TAG(1, SIZED),
+    VALUE_INTEGER = TAG(3, VARINT),
+};
+#define CUMULATIVE 2
+
+struct field {
+    uint64_t tag; /* 0: none */
+    uint64_t number;
+    struct esk_slice bytes;
+};
+
+struct label {
+    char name[LABEL_NAME_BYTES_MAX + 1];
+    struct field value;
+};
+
+struct reading {
+    struct esk_otlp_visitor *visitor;
+    bool is_damaged;
+    struct esk_otlp_sample sample;
+    struct esk_buffer labels;
+    char name[sizeof ESK_OTLP_PREFIX + NAME_BYTES_MAX];
+};
+
+/* Goes on to the next field with this tag. */
+static bool seek_field(struct reading *reading, struct esk_reader *reader, uint64_t tag,
+                       struct field *field) {
+    while (!reading->is_damaged && esk_reader_left(reader) > 0) {
+        *field = (struct field){.tag = esk_read_uvarint(reader)};
+        switch (field->tag & 7) {
+        case VARINT:
+            field->number = esk_read_uvarint(reader);
+            break;
+        case FIXED64:
+            field->number = __builtin_bswap64(esk_read_u64(reader));
+            break;
+        case SIZED:
+            field->bytes = esk_read_bytes(reader, esk_read_uvarint(reader));
+            break;
+        case FIXED32:
+            (void)esk_read_u32(reader);
+            break;
+        default:
+            reader->failed = true;
+        }
+        reading->is_damaged = reader->failed || field->tag >> 3 == 0;
+        if (!reading->is_damaged && field->tag == tag) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct field field_of(struct reading *reading, struct esk_slice message, uint64_t tag) {
+    struct esk_reader reader = esk_reader(message);
+    struct field field;
+    return seek_field(reading, &reader, tag, &field) ? field : (struct field){0};
+}
+
+static void read_each(struct reading *reading, struct esk_slice message, uint64_t tag,
+                      void (*read)(struct reading *reading, struct esk_slice part)) {
+    struct esk_reader reader = esk_reader(message);
+    struct field field;
+    while (seek_field(reading, &reader, tag, &field)) {
+        read(reading, field.bytes);
+    }
+}
+
+static void spell_name(struct esk_slice name, char *text) {
+    for (size_t i = 0; i < name.size; i++) {
+        text[i] = (char)(name.data[i] < 0x80 && isalnum(name.data[i]) ? name.data[i] : '_');
+    }
+    text[name.size] = '\0';
+}
+
+void esk_otlp_quote(struct esk_buffer *out, struct esk_slice value) {
+    value.size = value.size < LABEL_VALUE_BYTES_MAX ? value.size : LABEL_VALUE_BYTES_MAX;
+    size_t size = value.size > 0 ? esk_utf8_valid_size(value) : 0;
+    esk_buffer_u8(out, '"');
+    for (size_t i = 0; i < size; i++) {
+        if (value.data[i] == '"' || value.data[i] == '\\') {
+            esk_buffer_u8(out, '\\');
+        }
+        esk_buffer_u8(out, value.data[i] < ' ' ? ' ' : value.data[i]);
+    }
+    esk_buffer_u8(out, '"');
+}
+
+/* Keeps them sorted and each name once; false: it cannot be shown. */
+static bool add_label(struct reading *reading, struct esk_slice pair, struct label *labels,
+                      size_t *count) {
+    struct esk_slice key = field_of(reading, pair, PAIR_KEY).bytes;
+    struct esk_slice value = field_of(reading, pair, PAIR_VALUE).bytes;
+    struct label label = {.value = field_of(reading, value, VALUE_INTEGER)};
+    if (key.size > LABEL_NAME_BYTES_MAX || *count == LABELS_MAX) {
+        return false;
+    }
+    spell_name(key, label.name);
+    label.value = label.value.tag != 0 ? label.value : field_of(reading, value, VALUE_STRING);
+    if (strcmp(label.name, "client_id") == 0 || strcmp(label.name, "client_instance_id") == 0 ||
+        (label.value.tag != VALUE_INTEGER && label.value.bytes.size == 0)) {
+        return true;
+    }
+    size_t at = (*count)++;
+    for (; at > 0 && strcmp(labels[at - 1].name, label.name) > 0; at--) {
+        labels[at] = labels[at - 1];
+    }
+    labels[at] = label;
+    return isalpha((uint8_t)label.name[0]) &&
+           (at == 0 || strcmp(labels[at - 1].name, label.name) != 0);
+}
+
+static void read_point(struct reading *reading, struct esk_slice point) {
+    struct esk_reader reader = esk_reader(point);
+    struct label labels[LABELS_MAX];
+    struct field field;
+    size_t count = 0;
+    while (seek_field(reading, &reader, POINT_ATTRIBUTE, &field)) {
+        if (!add_label(reading, field.bytes, labels, &count)) {
+            reading->visitor->dropped++;
+            return;
+        }
+    }
+    reading->labels.size = 0;
+    for (const struct label *label = labels; label < labels + count; label++) {
+        esk_buffer_format(&reading->labels, ",%s=", label->name);
+        if (label->value.tag == VALUE_INTEGER) {
+            esk_buffer_format(&reading->labels, "\"%lld\"", (long long)label->value.number);
+        } else {
+            esk_otlp_quote(&reading->labels, label->value.bytes);
+        }
+    }
+    field = field_of(reading, point, POINT_DOUBLE);
+    memcpy(&reading->sample.value, &field.number, sizeof(double));
+    if (field.tag == 0) {
+        reading->sample.value = (double)(int64_t)field_of(reading, point, POINT_INTEGER).number;
+    }
+    reading->sample.labels = esk_buffer_slice(&reading->labels);
+    reading->visitor->sample(reading->visitor->context, &reading->sample);
+}
+
+static void read_metric(struct reading *reading, struct esk_slice metric) {
+    struct esk_slice name = field_of(reading, metric, METRIC_NAME).bytes;
+    struct field sum = field_of(reading, metric, METRIC_SUM);
+    struct field series = sum.tag != 0 ? sum : field_of(reading, metric, METRIC_GAUGE);
+    const size_t usual = strlen(KAFKA_PREFIX);
+    if (name.size > usual && memcmp(name.data, KAFKA_PREFIX, usual) == 0) {
+        name = esk_slice(name.data + usual, name.size - usual);
+    }
+    if (series.tag == 0 || name.size == 0 || name.size > NAME_BYTES_MAX) {
+        reading->visitor->dropped++;
+        return;
+    }
+    spell_name(name, reading->name + strlen(ESK_OTLP_PREFIX));
+    reading->sample.name = esk_slice_text(reading->name);
+    reading->sample.is_counter = field_of(reading, sum.bytes, SUM_IS_MONOTONIC).number != 0 &&
+                                 field_of(reading, sum.bytes, SUM_TEMPORALITY).number == CUMULATIVE;
+    read_each(reading, series.bytes, SERIES_POINT, read_point);
+}
+
+static void read_scope(struct reading *reading, struct esk_slice scope) {
+    read_each(reading, scope, SCOPE_METRIC, read_metric);
+}
+
+static void read_resource(struct reading *reading, struct esk_slice resource) {
+    read_each(reading, resource, RESOURCE_SCOPE, read_scope);
+}
+
+enum esk_err esk_otlp_read(struct esk_slice bytes, struct esk_otlp_visitor *visitor) {
+    struct reading reading = {.visitor = visitor, .name = ESK_OTLP_PREFIX};
+    read_each(&reading, bytes, DATA_RESOURCE, read_resource);
+    esk_buffer_fini(&reading.labels);
+    return reading.is_damaged ? ESK_ERR_CORRUPT : ESK_OK;
+}
