@@ -41,6 +41,8 @@ def test_open_transactions_outlast_their_coordinator(cluster):
         assert cluster.get(node, "/admin/transactions/left")["topics"] == [
             {"topic": "t", "partitions": [0, 1, 2]}]
     assert cluster.running[1].esk("txn", "abort", "--older-than", "0ms").stdout == "left aborted\n"
+    left.kafka = cluster.running[0].kafka()
+    assert (left.end(True), left.end(False)) == (48, 0)
     victim.start()
     cluster.settle()
     for p in PARTITIONS:

@@ -55,6 +55,7 @@ struct tx {
     unsigned working; /* threads */
     bool is_calm;     /* no faults, and every transaction comes to its end */
     bool is_over;
+    bool is_much_later; /* than the life before: all ids have expired */
 };
 
 extern const char *const tx_topics[TX_LOGS];
@@ -73,6 +74,8 @@ void tx_return(struct tx_call *call, enum esk_err err);
 /* One action of a producer; and all that it takes until nothing of it is open, or will time out. */
 void tx_produce(struct tx_producer *producer);
 void tx_conclude(struct tx_producer *producer);
+/* Whether its coordinator still knows it. */
+bool tx_is_known(const struct tx_producer *producer);
 /* Reads a log from its start, as HTTP does or as a Kafka consumer. true: no transaction is open. */
 bool tx_audit_log(struct tx *tx, uint32_t log, bool is_kafka);
 /* While the producer has no commit under way. true: nothing is staged. */

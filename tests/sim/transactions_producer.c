@@ -233,3 +233,10 @@ void tx_conclude(struct tx_producer *producer) {
         tx_produce(producer);
     }
 }
+
+bool tx_is_known(const struct tx_producer *producer) {
+    struct call own = {.call.start = start_request,
+                       .request = {.ask.done = on_asked, .id = esk_slice_text(producer->id)}};
+    own.request.wish.act = ESK_TRANSACTION_CANCEL;
+    return tx_perform(producer->tx, &own.call) != ESK_ERR_NOT_FOUND;
+}

@@ -132,6 +132,19 @@ static void await_all_ends(struct tx *tx) {
     sim_run_fail(tx->run, "a transaction hangs");
 }
 
+/* Their producers begin again, under new producer ids. */
+static void expect_ids_expired(struct tx *tx) {
+    esk_pause(tx->options.platform, 5 * SIM_S);
+    for (uint32_t i = 0; i < TX_PRODUCERS; i++) {
+        struct tx_producer *producer = &tx->producers[i];
+        if (tx_is_known(producer)) {
+            sim_run_fail(tx->run, "%s has not expired", producer->id);
+        }
+        producer->is_sure = false;
+        producer->as.epoch = -1;
+    }
+}
+
 static void on_broker_failed(void *context, const struct esk_error *error) {
     struct tx *tx = context;
     if (tx->is_calm) {
@@ -146,6 +159,9 @@ static void run_process(void *argument) {
     if (esk_broker_start(&tx->options, &tx->broker, &error) != ESK_OK || !create_topics(tx)) {
         on_broker_failed(tx, &error);
         return;
+    }
+    if (tx->is_much_later) {
+        expect_ids_expired(tx);
     }
     tx->working = TX_PRODUCERS;
     for (uint32_t i = 0; i < TX_PRODUCERS; i++) {
@@ -231,6 +247,11 @@ void sim_transactions_scenario(struct sim_run *run) {
         live_once(tx, true);
     }
     while (!tx->is_calm && !run->failed) {
+        live_once(tx, false);
+    }
+    if (!run->failed && sim_one_in(&run->random, 8)) {
+        run->world.now_ns += SIM_S * 8 * 86400;
+        tx->is_much_later = true;
         live_once(tx, false);
     }
 }

@@ -81,6 +81,28 @@ static void answer_request(struct esk_transaction_request *request, enum esk_err
     esk_ask_return(&request->ask, request->is_granted ? ESK_OK : err);
 }
 
+static void on_confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
+    struct esk_transaction_request *request =
+        ESK_CONTAINER(confirmation, struct esk_transaction_request, confirmation);
+    esk_ask_return(&request->ask, err == ESK_OK ? request->err : ESK_ERR_NOT_LEADER);
+}
+
+/* A leader that was replaced unawares would fence a producer by an old state, or take its commit
+ * for a repeat of the last. An old ticket does no harm, since its partitions refuse it. */
+static void answer_from_state(struct eski_clerk *clerk, struct esk_transaction_request *request,
+                              enum esk_err err) {
+    bool is_ticket = err == ESK_OK && request->wish.group_count > 0;
+    if (is_ticket || clerk->shard->courier == NULL) {
+        answer_request(request, err);
+        return;
+    }
+    esk_list_remove(&request->link);
+    request->err = err;
+    request->confirmation = (struct esk_confirmation){.done = on_confirmed};
+    esk_partition_confirm(esk_shard_find(clerk->shard->log, request->ask.group_id),
+                          &request->confirmation);
+}
+
 static void answer_line(struct eski_clerk *clerk, enum esk_err err) {
     struct esk_transaction_request *request;
     clerk->grants = false;
@@ -219,7 +241,7 @@ static void serve_request(struct eski_clerk *clerk, const struct esk_transaction
         esk_transaction_judge(state, &request->wish, clerk->fresh_id, clerk_time_ms(clerk));
     note_result(request, &ruling.next);
     if (ruling.step == ESK_RULING_ANSWER) {
-        answer_request(request, ruling.err);
+        answer_from_state(clerk, request, ruling.err);
     } else if (!has_room_for(clerk, &ruling.next)) {
         answer_request(request, esk_fail(&request->ask.error, ESK_ERR_LIMIT,
                                          "transactional ids fill their part of --memory"));

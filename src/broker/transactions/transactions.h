@@ -5,7 +5,7 @@
 #define ESK_BROKER_TRANSACTIONS_TRANSACTIONS_H
 
 #include "broker/shards/ask.h"
-#include "partition/partition.h"
+#include "partition/replicas.h"
 #include "transactions/rules.h"
 
 /* Requests of one id are served one after the other. An end is answered when readers see it in all
@@ -20,6 +20,8 @@ struct esk_transaction_request {
     /* internal */
     struct esk_link link;
     bool is_granted;
+    struct esk_confirmation confirmation;
+    enum esk_err err; /* the answer that waits for it */
 };
 void esk_broker_transact(struct esk_broker_shard *shard, struct esk_transaction_request *request);
 
