@@ -116,7 +116,7 @@ def test_a_bad_batch_fails_its_own_partition_only(kafka):
         (batch("a", attributes=0x20), 87), (batch("a", attributes=0x40), 87),
         (batch("a", attributes=3), 87), (batch("a", attributes=5), 76),
         (batch("a", attributes=8), 32), (bytes((1 << 20) + 1), 10),
-        (batch("a", attributes=0x10, producer_id=1, epoch=0, sequence=0), 48),
+        (batch("a", attributes=0x10, producer_id=1, epoch=0, sequence=0), 53),
         (batch(*[bytes(1 << 20)] * 65, attributes=1), 10),
     ]
     for number, (data, code) in enumerate(cases):

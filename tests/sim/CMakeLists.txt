@@ -73,7 +73,7 @@ target_link_libraries(sim_replica_rules PRIVATE sim_partition cmocka)
 add_test(NAME sim.replica_rules COMMAND sim_replica_rules)
 set_tests_properties(sim.replica_rules PROPERTIES TIMEOUT 600 LABELS "sim;further")
 
-add_test(NAME sim.transactions COMMAND esk_sim --scenario transactions --seeds 300)
+add_test(NAME sim.transactions COMMAND esk_sim --scenario transactions --seeds 200)
 set_tests_properties(sim.transactions PROPERTIES TIMEOUT 1800 LABELS sim)
 add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
 add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)

@@ -129,7 +129,8 @@ static void bench_fini(struct bench *bench) {
     esk_buffer_fini(&bench->bytes);
 }
 
-static const struct eski_numbered_trailer trailer = {false, 1700000000000, 0x9f};
+static const struct eski_numbered_trailer trailer = {
+    .begins_anew = false, .used_ms = 1700000000000, .owner = 0x9f};
 
 static void bench_apply(struct bench *bench, int64_t id, int32_t sequence) {
     const struct esk_batch_header header = {.base_offset = 500 + sequence,
