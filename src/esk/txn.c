@@ -22,12 +22,32 @@ int esk_txn_list(struct esk_session *session) {
     return esk_listing_get(session, shows_all ? PATH "?state=all" : PATH, "transactions", columns);
 }
 
+static int print_description(struct esk_session *session, const struct esk_json_value *root) {
+    static const struct esk_column columns[] = {
+        {"TOPIC", "topic", false}, {"PARTITIONS", "partitions", false}, {0}};
+    struct esk_json_iterator each = esk_json_each(root);
+    struct esk_json_value value;
+    struct esk_slice key;
+    while (esk_json_next_field(&each, &key, &value)) {
+        if (value.type != ESK_JSON_ARRAY) {
+            esk_buffer_format(&session->out, "%-18.*s", (int)key.size, (const char *)key.data);
+            esk_listing_value(&session->out, &value);
+        }
+        esk_buffer_append_text(&session->out, "\n");
+    }
+    esk_listing_table(&session->out, root, "topics", columns);
+    return esk_session_flush(session);
+}
+
 int esk_txn_describe(struct esk_session *session) {
     struct esk_json_value root;
     char *path = esk_path(PATH "/", session->arguments->arguments[0], "");
     int code = esk_session_get(session, path, &root);
     free(path);
-    return code == ESK_EXIT_DONE ? esk_listing_fields(session, &root) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    return session->is_json ? esk_session_print_answer(session) : print_description(session, &root);
 }
 
 /* Appends the ids of those that have been ongoing for so long, each with a NUL. */

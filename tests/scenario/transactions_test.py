@@ -153,6 +153,7 @@ def test_an_operator_finds_and_aborts(broker, client, which):
     client.produce("t", {"value": "behind it", "partition": 1})
     assert re.fullmatch(r"ID .*\na/b ü +ongoing .*\n", broker.esk("txn", "list").stdout)
     assert "resting" in broker.esk("txn", "list", "--all").stdout
+    assert re.search(r"\n\nTOPIC +PARTITIONS\nt +1", broker.esk("txn", "describe", "a/b ü").stdout)
     described = json.loads(broker.esk("txn", "describe", "a/b ü", "--json").stdout)
     assert described["topics"] == [{"topic": "t", "partitions": [1]}]
     assert broker.esk("txn", "abort", "--older-than", "1h").stdout == ""
