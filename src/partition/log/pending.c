@@ -127,6 +127,7 @@ void eski_pending_store(struct eski_pending *pending) {
     pending->append.records = pending->entry.record_count;
     pending->append.persisted = on_persisted;
     pending->append.durable = on_durable;
+    esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);
     eski_pending_link(pending);
     if (partition->replica != NULL) {
         pending->append.strict = !ESK_MUTATED(REPLICA_COUNTS_UNDURABLE);

@@ -159,7 +159,6 @@ void eski_submit_now(struct esk_submit *submit) {
         partition->submit_offset += submit->record_count;
         pending->batch_bytes = pending->entry.block->size;
         partition->submit_segment_bytes += pending->batch_bytes;
-        esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);
     }
     if (submit->sequences != NULL) {
         const struct esk_sequences *sequences = submit->sequences;
