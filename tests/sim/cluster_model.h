@@ -18,6 +18,7 @@ struct cm_log {
     uint64_t start_max;       /* so far its start may have moved */
     uint64_t start_min;       /* and so far it was told to have */
     uint64_t end;             /* at least */
+    uint64_t consumed_end;    /* as a leader showed it, which a follower may be ahead of */
     uint32_t ids[CM_RECORDS]; /* by offset; 0: not known */
 };
 

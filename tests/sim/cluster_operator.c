@@ -87,7 +87,7 @@ static void take_trim(struct esk_offset_queries *queries) {
 
 static void trim_log(struct admin *admin) {
     struct cm_log *log = &admin->actor.cs->logs[TRIMMED];
-    log->start_max = sim_between(admin->actor.cs->random, log->start_max, log->end);
+    log->start_max = sim_between(admin->actor.cs->random, log->start_max, log->consumed_end);
     admin->query = (struct esk_offset_query){.topic = esk_slice_text(log->topic),
                                              .partition = log->partition,
                                              .kind = ESK_OFFSET_TRIM,

@@ -33,6 +33,8 @@ static void take_consumed(struct esk_consume *consume, enum esk_err err) {
     struct cm_model *model = &reader->actor.cs->model;
     if (err == ESK_OK) {
         cm_read_bounds(model, &reader->reading, consume->start_offset, consume->high_watermark);
+        uint64_t *end = &reader->reading.log->consumed_end;
+        *end = consume->high_watermark > *end ? consume->high_watermark : *end;
     }
     for (uint32_t i = 0; err == ESK_OK && i < consume->part_count; i++) {
         const struct esk_consume_part *part = &consume->parts[i];

@@ -157,6 +157,16 @@ static void files_gone(struct esk_partition_removal *removal) {
     eski_post(shard, &review->mail, review_some);
 }
 
+/* One entry may place a group twice. */
+static bool is_to_be_made(const struct review *review, uint64_t group_id) {
+    for (size_t i = 0; i < review->creation.count; i++) {
+        if (review->specs[i].group_id == group_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void review_group(struct review *review, uint64_t group_id, struct eviction *eviction) {
     struct esk_broker_shard *shard = review->shard;
     struct esk_partition_spec *spec = &review->specs[review->creation.count];
@@ -167,7 +177,7 @@ static void review_group(struct review *review, uint64_t group_id, struct evicti
     }
     bool is_wanted = eski_housing_spec(shard, &shard->catalogue, group_id, spec);
     if (partition == NULL && is_wanted) {
-        review->creation.count++;
+        review->creation.count += !is_to_be_made(review, group_id);
     } else if (is_wanted && esk_partition_replica(partition) == spec->replica) {
         if (spec->machine == NULL) {
             esk_partition_configure(partition, &spec->settings);
