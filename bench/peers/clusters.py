@@ -133,7 +133,7 @@ class EskerTrio(Trio):
             node.url, "produce", binary=node.door("binary"), topic=shape["topic"], size=100,
             connections=shape["conns"], in_flight=shape["depth"], records=shape["batch"],
             spread=True, seconds=shape["secs"], warmup_seconds=0)
-        return dict(report)
+        return dict(report, p99_ms=report["latency_ms"]["p99"])
 
 
 class KafkaTrio(Trio):

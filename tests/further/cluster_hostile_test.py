@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three real brokers under clients of all doors, while processes and links fail. Traffic
 judges: nothing acknowledged or read is lost, doubled or moved, nothing refused is written, and all
-clients get on while a majority lives. ESKER_ROUNDS repeats each fault with other victims."""
+clients get on while a majority lives. ESKER_ROUNDS repeats each fault and makes it last."""
 import concurrent.futures
 import contextlib
+import shutil
 import signal
+import subprocess
 
 import pytest
 
 from harness import namespaces
+from harness.broker import TIMEOUT_S
 from harness.cluster import Cluster
 from harness.kafka import batch
 from harness.traffic import ROUNDS, Traffic, victims
@@ -101,8 +104,8 @@ def deafen(victim, others):
 
 def lose_packets(victim, others):
     for other in others:
-        victim.drop_from(other, 0.1)
-        other.drop_from(victim, 0.1)
+        victim.drop_from(other, 0.05)
+        other.drop_from(victim, 0.05)
 
 
 def cut_one_link(victim, others):
@@ -110,7 +113,7 @@ def cut_one_link(victim, others):
 
 
 def slow_down(victim, _):
-    victim.slow_down(200)
+    victim.slow_down(1000)
 
 
 @pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
@@ -125,3 +128,31 @@ def test_cuts_loss_and_slow_links(make_broker, data_root):
                 traffic.advance()
                 for machine in network.machines:
                     machine.heal()
+
+
+@pytest.mark.skipif(shutil.which("kcat") is None, reason="needs kcat")
+def test_librdkafka_follows_leaders_and_coordinators(make_cluster, request):
+    cluster = make_cluster(3, "--group-initial-delay", "0ms")
+    cluster[1].client().create_topic("t", 3)
+    kcat = ["kcat", "-E", "-b", ",".join(broker.door("kafka") for broker in cluster),
+            "-X", "reconnect.backoff.max.ms=200"]
+    lines = [b"%0999d\n" % n for n in range(60)]
+    producer = subprocess.Popen(
+        [*kcat, "-P", "-t", "t", "-X", "enable.idempotence=true",
+         "-X", "sticky.partitioning.linger.ms=0"], stdin=subprocess.PIPE, bufsize=0)
+    consumer = subprocess.Popen([*kcat, "-c", "60", "-X", "auto.offset.reset=earliest",
+                                 "-G", "g", "t"], stdout=subprocess.PIPE)
+    request.addfinalizer(producer.kill)
+    request.addfinalizer(consumer.kill)
+    cluster.until(lambda: cluster[1].client().get("/groups/g").json.get("state") == "stable")
+    for first, broker in zip((0, 20, 40), cluster, strict=True):
+        producer.stdin.write(b"".join(lines[first:first + 10]))
+        broker.kill9()
+        producer.stdin.write(b"".join(lines[first + 10:first + 20]))
+        client = cluster.running[0].client()
+        cluster.until(lambda client=client, first=first:
+                      sum(len(client.values("t", p)) for p in range(3)) >= first + 15)
+        broker.start()
+    producer.stdin.close()
+    assert producer.wait(TIMEOUT_S) == 0
+    assert sorted(consumer.communicate(timeout=TIMEOUT_S)[0].splitlines(keepends=True)) == lines

@@ -40,7 +40,7 @@ class Traffic:
         self.until = cluster.until
         self.patience_s = patience_s
         self.steps = [self.by_http, self.by_es01, self.by_kafka, self.unnumbered, self.commit,
-                      self.follow]
+                      self.pipelined, self.follow]
         self.done = {step.__name__: 0 for step in self.steps}
         self.places = {}  # (partition, value) -> the offset that was acknowledged, or read
         self.unwritten = set()  # values that got 503
@@ -74,7 +74,7 @@ class Traffic:
 
     def advance(self):
         """Waits until every client has had success in every partition, from now on."""
-        goals = {name: count + 2 * PARTITIONS for name, count in self.done.items()}
+        goals = {name: count + 2 * PARTITIONS * ROUNDS for name, count in self.done.items()}
         try:
             self.until(lambda: self.failures or all(self.done[n] >= goals[n] for n in goals))
         except AssertionError:
@@ -152,6 +152,25 @@ class Traffic:
                 self.unwritten.add(record["value"])
             raise
         self.note(record["partition"], record["value"], answer["results"][0]["offset"])
+
+    def pipelined(self, broker, number):
+        """Without sequences only the broker keeps these in order. Pings keep them from merging."""
+        partition, sent, offsets, refusal = number % PARTITIONS, {}, [], None
+        with es01.Es01Client(broker.door("binary"), timeout=self.patience_s) as door:
+            for value in [f"once {next(self.tries)}" for _ in range(6)]:
+                sent[value] = door.start_produce("traffic", es01.record(value, None, partition))
+                door.ping()
+            for value, request_id in sent.items():
+                try:
+                    offsets.append(door.finish_produce(request_id)[0].offset)
+                    self.note(partition, value, offsets[-1])
+                except es01.Es01Error as error:
+                    refusal = Refused(error.text)
+                    if error.text.startswith("unavailable"):
+                        self.unwritten.add(value)
+        assert offsets == sorted(offsets), offsets
+        if refusal:
+            raise refusal
 
     def commit(self, broker, number):
         """Reads the last commit back, perhaps elsewhere. Each has a new group: an old try that

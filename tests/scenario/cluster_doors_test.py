@@ -81,6 +81,16 @@ def test_four_brokers_answer_as_one(make_broker, make_cluster):
     for ours, expected in zip(conversation(clients), conversation([alone]), strict=True):
         assert ours == expected
 
+    for client, partition in itertools.product([clients[0], alone], range(4)):
+        client.post("/groups/m/commit", {"topic": "t", "partition": partition, "offset": 3})
+
+    def series(name, *among):
+        text = b"".join(client.get("/metrics").body for client in among).decode()
+        return sorted(re.findall(rf"^esker_{name}{{.*", text, re.MULTILINE))
+
+    assert series("group_lag_records", *clients) == series("group_lag_records", alone) != []
+    assert len(series("partition_high_watermark", *clients)) == 4 * 3
+
     def key(prefix, **more):
         acls = [{"action": "read", "topic_prefix": prefix}]
         return clients[0].post("/admin/keys", {"name": "reader", "acls": acls, **more}).json
@@ -126,6 +136,9 @@ def test_es01_and_tails_at_every_broker(cluster):
             ">BI6Q", 0, 3, 0, 1, 0, offsets[-1] + 1, 0, 0)
         joined = es01.call(door, es01.JOIN, es01.topics("t") + es01.text("g") + es01.text(""))
         assert es01.call(doors[turn - 1], es01.HEARTBEAT, es01.text("g") + joined[:28]) == b"\0"
+        names = es01.text("t") + es01.text("g")
+        es01.call(door, es01.COMMIT, names + (commits := struct.pack(">IQ", 1, turn)))
+        assert es01.call(doors[turn - 1], es01.OFFSETS, names).endswith(commits)
         assert es01.call(doors[turn - 2], es01.LEAVE, es01.text("g") + joined[:20]) == b""
 
     client = cluster[2].client()

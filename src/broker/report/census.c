@@ -7,6 +7,7 @@
 #include "broker/shards/place.h"
 #include "broker/shards/visits_private.h"
 #include "broker/topics/survey.h"
+#include "partition/replicas.h"
 
 #include <stdlib.h>
 
@@ -28,7 +29,8 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
         struct esk_partition *partition = esk_shard_find(shard->log, row->group_id);
         if (partition != NULL) {
             esk_partition_figures(partition, &row->figures);
-            row->leader = esk_group_leader(esk_partition_consensus(partition));
+            row->leader = esk_partition_leader(partition);
+            row->is_here = true;
         }
     }
     if (job->next < job->count) {

@@ -21,6 +21,7 @@ struct esk_census_partition {
     uint64_t group_id;
     uint32_t partition;
     uint32_t leader;   /* node id, 0: unknown */
+    bool is_here;      /* the figures are those of a replica on this node */
     bool is_unreached; /* no replica answered */
     struct esk_partition_figures figures;
 };

@@ -6,6 +6,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/shards/visits_private.h"
+#include "broker/topics/survey.h"
 #include "broker/transactions/clerk_private.h"
 
 #include "broker/access/refusals.h"
@@ -23,9 +24,9 @@
 struct row {
     const char *topic; /* the census's */
     uint32_t partition;
-    uint32_t labels_size; /* 0: not made yet */
-    size_t labels;        /* their position in the job's */
-    const struct esk_partition_figures *figures;
+    uint32_t labels_size;                        /* 0: not made yet */
+    size_t labels;                               /* their position in the job's */
+    const struct esk_partition_figures *figures; /* NULL: neither here nor at its leader */
 };
 
 struct commit_row {
@@ -42,6 +43,7 @@ struct job {
     struct esk_broker_shard *home;
     struct esk_metrics_scrape *scrape;
     struct esk_census census;
+    struct esk_survey elsewhere; /* partitions without a replica here, for the lag of groups */
     struct esk_vitals vitals;
     struct row *rows;
     size_t row_count;
@@ -124,6 +126,7 @@ static void finish_scrape(struct job *job) {
     }
     esk_census_fini(&job->census);
     free(job->rows);
+    free(job->elsewhere.rows);
     free(job->commits);
     esk_buffer_fini(&job->rebalances);
     esk_key_list_fini(&job->keys);
@@ -234,6 +237,9 @@ static void write_commit(struct job *job, enum esk_metric metric) {
         return; /* added since */
     }
     row += partition;
+    if (row->figures == NULL) {
+        return;
+    }
     uint64_t end = row->figures->high_watermark;
     uint64_t value = commit->is_read_only ? row->figures->start_offset : commit->commit.offset;
     if (commit->is_read_only && metric != ESK_METRIC_GROUP_LAG_RECORDS) {
@@ -247,6 +253,9 @@ static void write_commit(struct job *job, enum esk_metric metric) {
 
 static void write_row(struct job *job) {
     struct row *row = &job->rows[job->next];
+    if (!job->census.partitions[job->next].is_here) {
+        return;
+    }
     esk_metrics_sample(&job->scrape->text, families[job->family].metric, labels_of(job, row),
                        families[job->family].value(row->figures));
 }
@@ -425,7 +434,7 @@ static enum eski_visited gather_groups(struct eski_visits *visits, struct esk_br
     struct job *job = ESK_CONTAINER(visits, struct job, visits);
     job->shard = shard;
     for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        if (shard->offsets[i] != NULL) {
+        if (esk_tenure_holds(shard, i)) {
             esk_offsets_each(shard->offsets[i], add_group, job);
         }
     }
@@ -434,10 +443,35 @@ static enum eski_visited gather_groups(struct eski_visits *visits, struct esk_br
     return ESKI_VISIT_DONE;
 }
 
+static void leaders_surveyed(struct esk_survey *survey) {
+    struct job *job = ESK_CONTAINER(survey, struct job, elsewhere);
+    const struct esk_survey_row *found = survey->rows;
+    for (size_t i = 0; i < job->row_count; i++) {
+        if (!job->census.partitions[i].is_here) {
+            job->rows[i].figures = found->is_found ? &found->figures : NULL;
+            found++;
+        }
+    }
+    write_run(&job->mail);
+}
+
 static void all_gathered(struct eski_visits *visits) {
     struct job *job = ESK_CONTAINER(visits, struct job, visits);
     eski_operation_begin(job->home); /* until all is written */
-    write_run(&job->mail);
+    struct esk_buffer rows = {0};
+    for (size_t i = 0; job->commit_count > 0 && i < job->row_count; i++) {
+        if (!job->census.partitions[i].is_here) {
+            const struct esk_survey_row row = {.group_id = job->census.partitions[i].group_id};
+            esk_buffer_append(&rows, &row, sizeof(row));
+        }
+    }
+    if (rows.size == 0) {
+        write_run(&job->mail);
+        return;
+    }
+    job->elsewhere = (struct esk_survey){
+        (void *)rows.data, rows.size / sizeof(struct esk_survey_row), leaders_surveyed};
+    esk_broker_survey_leaders(job->home, &job->elsewhere);
 }
 
 static void list_keys(struct job *job) {
