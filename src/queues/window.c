@@ -129,6 +129,10 @@ uint64_t esk_queue_window_settle(struct esk_queue_window *window,
             settle_run(run, range.verdict, claim->until_ms);
             count += run->end - run->first;
             window->is_changed = true;
+        } else if (range.verdict == ESK_VERDICT_UNSENT && run->deliveries != DONE &&
+                   run->deliveries > (run->holder != 0)) {
+            run->deliveries--; /* the read took longer than the lock */
+            window->is_changed = true;
         }
     }
     if (is_absent && range.first <= window->next_offset && window->next_offset < range.end) {
@@ -138,11 +142,15 @@ uint64_t esk_queue_window_settle(struct esk_queue_window *window,
     return count;
 }
 
-static void lock_run(struct esk_queue_run *run, struct esk_queue_claim *claim,
-                     struct esk_buffer *ranges) {
+static void lock_run(struct esk_queue_run *run, const struct esk_queue_rules *rules,
+                     struct esk_queue_claim *claim, struct esk_buffer *ranges) {
     const struct esk_queue_range range = {run->first, run->end, .deliveries = ++run->deliveries};
     run->holder = claim->holder;
     run->until_ms = claim->until_ms;
+    if (run->deliveries >= rules->deliveries_max &&
+        run->until_ms < rules->now_ms + rules->last_lock_ms_min) {
+        run->until_ms = rules->now_ms + rules->last_lock_ms_min;
+    }
     claim->records_left -= (uint32_t)(run->end - run->first);
     claim->has_records = true;
     esk_buffer_append(ranges, &range, sizeof range);
@@ -166,7 +174,7 @@ void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_
             claim->records_left = is_lone ? 1 : claim->records_left;
             (void)split_at(window,
                            smaller(smaller(run.end, log_end), run.first + claim->records_left));
-            lock_run(&window->runs[at], claim, ranges);
+            lock_run(&window->runs[at], rules, claim, ranges);
         }
     }
     uint64_t room =
@@ -175,7 +183,7 @@ void esk_queue_window_acquire(struct esk_queue_window *window, const struct esk_
     if (end > window->next_offset) {
         insert_run(window, window->count,
                    (struct esk_queue_run){.first = window->next_offset, .end = end});
-        lock_run(&window->runs[window->count - 1], claim, ranges);
+        lock_run(&window->runs[window->count - 1], rules, claim, ranges);
         window->next_offset = end;
     }
     window->is_changed |= ranges->size > size_before;

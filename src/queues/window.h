@@ -50,6 +50,8 @@ struct esk_queue_rules {
     uint32_t epoch; /* of the coordinator */
     uint32_t pending_max;
     uint8_t deliveries_max;
+    /* Of a last try: no record is to be given up while the broker itself still reads it. */
+    uint32_t last_lock_ms_min;
 };
 
 struct esk_queue_window {

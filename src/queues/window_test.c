@@ -59,6 +59,9 @@ static void settle(struct scene *scene, struct esk_queue_claim claim,
             record->deliveries =
                 (uint8_t)(record->deliveries - (range.verdict == ESK_VERDICT_UNSENT));
             record->until_ms = range.verdict == ESK_VERDICT_RENEW ? claim.until_ms : 0;
+        } else if (range.verdict == ESK_VERDICT_UNSENT &&
+                   record->deliveries > (record->holder != 0)) {
+            record->deliveries--;
         }
     }
     assert_int_equal(esk_queue_window_holds(&scene->window, claim.holder, range.first, range.end),
@@ -134,9 +137,31 @@ static void a_gap_is_passed_only_from_where_the_window_has_come_to(void **state)
     assert_int_equal(window.next_offset, 99);
 }
 
+static void reads_that_fail_after_their_locks_ran_out_cost_no_delivery(void **state) {
+    (void)state;
+    struct esk_queue_rules rules = {.pending_max = 1, .deliveries_max = 3, .last_lock_ms_min = 100};
+    struct esk_queue_window window = {0};
+    struct esk_buffer ranges = {0};
+    for (uint64_t holder = 1; holder <= 5; holder++, rules.now_ms += 10) {
+        esk_queue_window_acquire(
+            &window, &rules, 0, 1,
+            &(struct esk_queue_claim){holder, rules.now_ms + 1, .records_left = 1}, &ranges);
+    }
+    assert_int_equal(ranges.size, 3 * sizeof(struct esk_queue_range));
+    for (uint64_t holder = 1; holder <= 3; holder++) {
+        esk_queue_window_settle(&window, &(struct esk_queue_claim){.holder = holder},
+                                (struct esk_queue_range){0, 1, .verdict = ESK_VERDICT_UNSENT});
+    }
+    esk_queue_window_tidy(&window, &rules);
+    assert_true(window.count == 1 && window.runs[0].deliveries == 0);
+    esk_queue_window_fini(&window);
+    esk_buffer_fini(&ranges);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_has_one_holder_at_a_time_and_comes_to_an_end),
+        cmocka_unit_test(reads_that_fail_after_their_locks_ran_out_cost_no_delivery),
         cmocka_unit_test(a_gap_is_passed_only_from_where_the_window_has_come_to),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

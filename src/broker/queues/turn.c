@@ -11,6 +11,7 @@
 
 #define WORK_PER_TURN 20000     /* runs and items; then further calls wait for the next */
 #define TAKEN_PARTITIONS_MAX 32 /* by one call: they are read one after the other */
+#define LAST_LOCK_MS_MIN 30000
 
 struct open_window {
     struct esk_committed row; /* its topic and partition */
@@ -284,6 +285,7 @@ struct esk_block *eski_queue_turn(struct eski_queue *queue) {
     turn.rules = (struct esk_queue_rules){
         .now_ms = (uint64_t)esk_partition_time_ms(log),
         .epoch = (uint32_t)esk_partition_leader_epoch(log),
+        .last_lock_ms_min = LAST_LOCK_MS_MIN,
         .pending_max =
             (uint32_t)eski_queue_setting(queue, ESK_GROUP_SHARE_PARTITION_MAX_RECORD_LOCKS),
         .deliveries_max = (uint8_t)eski_queue_setting(queue, ESK_GROUP_SHARE_DELIVERY_COUNT_LIMIT),
