@@ -11,6 +11,7 @@ import threading
 import pytest
 
 from harness.broker import esk_binary, esker_binary
+from harness.queues import ack, seen, take
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
@@ -326,3 +327,18 @@ def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
     assert b"no room for what changes" in backup.read()[-100:]
     client.create_topic("t")
     Writer("t").until(client, 200)
+
+
+@needs_hooks
+def test_a_queue_decides_nothing_while_its_entry_waits_for_room(make_broker, data_root):
+    full = data_root / "full"
+    client = make_broker(environment={"ESKER_FAULTS": f"write:@{full}:ENOSPC:*/journal/*"}).client()
+    client.create_topic("jobs")
+    client.produce("jobs", "a", "b")
+    taken = take(client, lease_ms=3600000)
+    full.touch()
+    assert {ack(client, taken, "accept", 0).status, ack(client, taken).status} <= {503, 507}
+    full.unlink()
+    while ack(client, taken, "release", 1).status in (503, 507):
+        pass
+    assert seen(take(client)) == [("b", 2)]

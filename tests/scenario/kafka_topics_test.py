@@ -207,3 +207,9 @@ def test_changes_are_in_the_audit_trail(broker):
     assert [(e["operation"], e["target"], e["status"]) for e in broker.events("audit")] == [
         ("Metadata", "t", 200), ("CreateTopics", "t", 409), ("DeleteTopics", "none", 404),
         ("DeleteTopics", "t", 200)]
+
+
+def test_the_brokers_configs_name_its_listener(broker):
+    asked = {"ResourceType": 4, "ResourceName": "1", "ConfigurationKeys": ["advertised.listeners"]}
+    told = broker.kafka().call("DescribeConfigs", 4, Resources=[asked])["Results"][0]["Configs"]
+    assert told[0]["Value"] == f"PLAINTEXT://{broker.door('kafka')}"

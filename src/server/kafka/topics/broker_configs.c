@@ -3,6 +3,8 @@
  * defaults of topics. None can be changed through this door. */
 #include "server/kafka/topics/configs_private.h"
 
+#include "broker/access/caller.h"
+
 #define OPTION_CONFIGS_MAX 32
 
 struct config_list {
@@ -60,6 +62,19 @@ static void add_groups(struct config_list *list) {
                options->offsets_retention_ms / 60000, "--offsets-retention");
 }
 
+static void add_listener(struct config_list *list) {
+    struct esk_kafka_call *call = list->call;
+    const struct esk_kafka_session *session = call->session;
+    bool is_plain = esk_connection_sends_files(session->connection);
+    bool is_ipv6 = strchr(session->host, ':') != NULL;
+    struct esk_slice text = esk_kafka_format(call, "%s%s://%s%s%s:%d",
+                                             esk_broker_auth_required(call->broker) ? "SASL_" : "",
+                                             is_plain ? "PLAINTEXT" : "SSL", is_ipv6 ? "[" : "",
+                                             session->host, is_ipv6 ? "]" : "", session->port);
+    add_text(list, "advertised.listeners", ESKI_CONFIG_LIST, esk_arena_text(&call->arena, text),
+             "--advertise-kafka, or where this client connected.");
+}
+
 static void add_door(struct config_list *list) {
     const struct esk_kafka_options *door = list->call->options;
     add_text(list, "auto.create.topics.enable", ESKI_CONFIG_BOOLEAN,
@@ -82,6 +97,7 @@ struct eski_configs eski_broker_configs(struct esk_kafka_call *call) {
     add_node(&list);
     add_groups(&list);
     add_door(&list);
+    add_listener(&list);
     for (int32_t i = 0; i < defaults.count; i++) {
         struct eski_config config = defaults.items[i];
         config.name = config.synonym;
