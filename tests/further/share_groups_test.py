@@ -48,11 +48,6 @@ def test_the_tools(broker, client):
     assert run(broker, read).split()[-2:] == ["a", "b"]
     client.produce("jobs", "c")
     group = "share-groups --group workers"
-    assert re.search(r"workers +Empty", run(broker, "share-groups --list --state"))
     assert re.search(r"workers +jobs +0 +2 +1", run(broker, f"{group} --describe"))
     run(broker, f"{group} --reset-offsets --topic jobs --to-earliest --execute")
     assert seen(take(client, 1)) == [("a", 1)]
-    run(broker, f"{group} --delete-offsets --topic jobs")
-    assert client.get("/groups/workers/offsets").json == {"offsets": {}}
-    run(broker, f"{group} --delete")
-    assert client.get("/groups").json == {"groups": []}

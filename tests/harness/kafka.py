@@ -43,6 +43,8 @@ def definitions(api):
 def versions(api):
     """Those that Kafka 4.4 serves, and those that 4.0 dropped."""
     known = [v for v in range(64) if any(within(d["validVersions"], v) for d in definitions(api))]
+    if api.startswith("Share"):  # version 0 was a preview
+        known.remove(0)
     return known[:-1] if definitions(api)[0].get("latestVersionUnstable") else known
 
 
