@@ -299,9 +299,41 @@ static void records_are_written_once_and_in_order_whatever_happens(void **state)
     }
 }
 
+static bool refuse_frame(struct fake_broker *broker, int fd, const struct esk_es01_frame *head,
+                         const struct esk_buffer *frame) {
+    (void)broker;
+    (void)frame;
+    return fake_error(fd, head->request_id, "unavailable: no leader took the request");
+}
+
+static void serve_cut_off(struct fake_broker *broker, int fd, unsigned number) {
+    (void)number;
+    fake_serve_each(broker, fd, refuse_frame);
+}
+
+static void a_broker_that_is_cut_off_is_left_for_the_next(void **state) {
+    (void)state;
+    struct fake_broker cut_off, sound;
+    struct esk_client *client;
+    const struct esk_client_record record = {.sequence = ESK_CLIENT_SEQUENCE_NONE};
+    fake_broker_start(&cut_off, serve_cut_off, NULL);
+    fake_broker_start(&sound, fake_serve_well, NULL);
+    char *addresses = esk_text_format("%s,%s", cut_off.address, sound.address);
+    struct esk_client_options options = fake_options(&cut_off);
+    options.address = addresses;
+    options.idempotent = true;
+    assert_int_equal(esk_client_open(&options, &client, NULL), ESK_CLIENT_OK);
+    assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, NULL), ESK_CLIENT_OK);
+    esk_client_close(client);
+    fake_broker_stop(&cut_off);
+    fake_broker_stop(&sound);
+    free(addresses);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_are_written_once_and_in_order_whatever_happens),
+        cmocka_unit_test(a_broker_that_is_cut_off_is_left_for_the_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -179,7 +179,7 @@ struct eski_passed_read *eski_read_pass_on(struct esk_broker_shard *home, uint64
         read->wait_ms == 0 ? 0 : esk_loop_now_ns(home->loop) + read->wait_ms * ESKI_NS_PER_MS;
     passed->ask.kind = &esk_consume_ask;
     passed->ask.group_id = group_id;
-    passed->ask.wait_ms = read->wait_ms;
+    passed->ask.wait_ms = read->wait_ms + ESK_ASK_STORAGE_MS;
     passed->ask.deadline_ns =
         read->wait_ms == 0 ? 0 : passed->until_ns + ESK_ASK_PATIENCE_MS * ESKI_NS_PER_MS;
     passed->ask.done = read_back;

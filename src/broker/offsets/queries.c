@@ -224,7 +224,10 @@ const struct esk_ask_kind esk_offsets_ask = {
 static bool prepare_query(struct esk_ask_round *asks, size_t index, struct esk_ask *ask) {
     *query_of(ask) = ESK_CONTAINER(asks, struct round, asks)->queries->items[index];
     ask->group_id = query_of(ask)->group_id;
-    asks->width = is_slow(query_of(ask)->kind) ? UNDER_WAY_MAX : asks->width;
+    if (is_slow(query_of(ask)->kind)) {
+        asks->width = UNDER_WAY_MAX;
+        ask->wait_ms = ESK_ASK_STORAGE_MS;
+    }
     return ask->group_id != NO_GROUP;
 }
 

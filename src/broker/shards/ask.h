@@ -15,6 +15,8 @@
 #include "broker/shards/shards.h"
 
 #define ESK_ASK_PATIENCE_MS 5000 /* for a leader, and again for its answer: several elections */
+/* A wait_ms for a busy disk or cold storage. A leader that dies ends the wait by itself. */
+#define ESK_ASK_STORAGE_MS 20000
 
 /* Sent between nodes: added, never reused. */
 enum esk_ask_number {

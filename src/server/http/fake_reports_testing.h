@@ -10,6 +10,7 @@
 #include "broker/report/history.h"
 #include "broker/report/vitals.h"
 #include "broker/tier/tier.h"
+#include "broker/topics/cleaning.h"
 #include "server/http/fake_broker_testing.h"
 
 static inline void vitals_done(void *context, enum esk_err err) {
@@ -19,6 +20,18 @@ static inline void vitals_done(void *context, enum esk_err err) {
 }
 void esk_broker_vitals(struct esk_broker_shard *shard, struct esk_vitals *vitals) {
     answer_later(shard, vitals, ESK_OK, vitals_done);
+}
+
+static inline void cleaning_done(void *context, enum esk_err err) {
+    struct esk_cleaning *cleaning = context;
+    (void)err;
+    cleaning->done(cleaning);
+}
+void esk_broker_run_retention(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
+    answer_later(shard, cleaning, ESK_OK, cleaning_done);
+}
+void esk_broker_run_compaction(struct esk_broker_shard *shard, struct esk_cleaning *cleaning) {
+    answer_later(shard, cleaning, ESK_OK, cleaning_done);
 }
 
 static inline void census_done(void *context, enum esk_err err) {
