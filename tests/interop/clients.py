@@ -6,7 +6,8 @@
 
 produce sends the lines "KEY VALUE" of its input, idempotently and with the header codec=CODEC, and
 ends with 0 when all are acknowledged. consume is a member with a session of 3 s that commits as it
-goes; until it is killed it prints "PARTITION OFFSET TIMESTAMP KEY VALUE codec=CODEC".
+goes; until it is killed it prints "PARTITION OFFSET TIMESTAMP KEY VALUE codec=CODEC". With serve
+in its place, the clients in SERVED do the same with group.protocol=consumer.
 """
 import functools
 import pathlib
@@ -33,10 +34,10 @@ def kcat():
     return ["sh", DRIVERS / "with_kcat.sh"]
 
 
-def jars():
+def jars(project="java"):
     command = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=.",
                "-DincludeScope=runtime", "-DexcludeArtifactIds=log4j-slf4j-impl"]
-    return installed("kafka-java", command, DRIVERS / "java" / "pom.xml")
+    return installed(f"kafka-{project}", command, DRIVERS / project / "pom.xml")
 
 
 def java():
@@ -72,6 +73,7 @@ FURTHER = {
     "kafkajs": lambda: node("with_kafkajs.js"),
     "platformatic": lambda: node("with_platformatic.js"),
 }
+SERVED = ["confluent-kafka", "java", "franz-go", "platformatic"]
 # Mechanisms that a client has only with a plug-in.
 LACKS = {"kcat": {"OAUTHBEARER"}, "java": {"OAUTHBEARER"},
          "sarama": {"SCRAM-SHA-256", "SCRAM-SHA-512"}}

@@ -11,6 +11,7 @@ import pytest
 from harness.broker import TIMEOUT_S
 from harness.certificates import Authority
 from harness.kafka import batches
+from harness.served import configure
 from interop.clients import LACKS, driver
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]  # by their numbers
@@ -22,10 +23,10 @@ PARTITIONS = 4
 class Member(contextlib.AbstractContextManager):
     """A driver that consumes the topic "orders"."""
 
-    def __init__(self, name, broker, group, *security):
+    def __init__(self, name, broker, group, *security, action="consume"):
         self.name, self.lines, self.news = name, [], threading.Event()
         self.process = subprocess.Popen(
-            [*driver(name), broker.door("kafka"), "consume", "orders", group, *security],
+            [*driver(name), broker.door("kafka"), action, "orders", group, *security],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         self.reader = threading.Thread(target=self.collect)
         self.reader.start()
@@ -158,6 +159,34 @@ def a_member_takes_over_from_a_killed_one(make_broker, survivor_name, victim_nam
         survivor.read(len(set(before)) + 40)
         assert set(survivor.lines[len(before):]) == {
             line for line in stored_lines(http) if " after/" in line}
+
+
+def a_served_member_comes_to_a_classic_one_and_goes(make_broker, classic_name, served_name):
+    broker = make_broker(*OPTIONS)
+    http = broker.client()
+    http.create_topic("orders", PARTITIONS)
+    configure(broker.kafka(), "readers", consumer_session_timeout_ms=3000)
+
+    def read_in(kind, *members):
+        def is_shared():
+            group = http.get("/groups/readers").json
+            return (group.get("kind"), group.get("state")) == (kind, "stable") and \
+                [len(m["assignment"]) for m in group["members"]] == shares
+
+        shares = [PARTITIONS // len(members)] * len(members)
+        members[-1].wait_until(is_shared)
+        before = set(stored_lines(http))
+        produce_over_http(http, pairs_of(len(before), 40))
+        lines = set(stored_lines(http)) - before
+        members[-1].wait_until(lambda: lines <= {line for m in members for line in m.lines} and all(
+            p["lag"] == 0 for p in http.get("/groups/readers").json["partitions"]))
+
+    with Member(classic_name, broker, "readers") as old:
+        read_in("classic", old)
+        with Member(served_name, broker, "readers", action="serve") as new:
+            read_in("served", old, new)
+        assert new.lines and not any(" 0/" in line for line in new.lines)
+        read_in("classic", old)
 
 
 def it_authenticates_over_tls(make_broker, folder, name):

@@ -204,3 +204,32 @@ def test_a_full_group_refuses_joins_and_lets_members_leave(start):
     members = [Consumer(kafka, SubscribedTopicNames=["x" * 30000] * 30) for _ in range(5)]
     assert [member.beat() for member in members] == [0, 0, 0, 0, 81]
     assert [members[0].beat(MemberEpoch=-1), members[4].beat()] == [0, 0]
+
+
+def test_a_move_goes_on_when_the_coordinator_is_killed(make_cluster):
+    def coordinator():
+        return cluster.until(lambda: next((node for node, kafka in doors.items() if node.running
+                                           and kafka.call("Heartbeat", 4, GroupId="g")["ErrorCode"]
+                                           == 25), None))
+
+    def hears(member, *partitions):
+        """Leadership may move once more."""
+        member.kafka = doors[coordinator()]
+        code = member.beat(**member.joining)
+        assert code in (0, 15, 16)
+        return code == 0 and member.partitions == list(partitions)
+
+    cluster = make_cluster(3, "--coord-member-timeout", "1h")
+    doors = {node: node.kafka() for node in cluster}
+    cluster[1].client().create_topic("orders", 4)
+    assert configure(doors[cluster[2]], "g", consumer_heartbeat_interval_ms=77) == 0
+    consumer = Consumer(None)
+    until(lambda: hears(consumer, 0, 1, 2, 3))
+    victim = coordinator()
+    other = HttpMember(next(node for node in cluster if node is not victim).client())
+    until(lambda: hears(consumer, 0, 1))
+    victim.kill9()
+    coordinator()
+    assert other.fetch() == []
+    until(lambda: hears(consumer, 0, 1))
+    assert [other.fetch(), consumer.answer["HeartbeatIntervalMs"]] == [[2, 3], 77]

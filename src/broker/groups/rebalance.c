@@ -83,6 +83,16 @@ static enum esk_err check_join(const struct eski_group *group, struct eski_membe
     return ESK_OK;
 }
 
+/* A node that was away may coordinate before it knows all topics, which it would take for deleted.
+ */
+static bool is_catalogue_behind(const struct eski_group *group,
+                                const struct esk_membership *membership) {
+    uint64_t newest =
+        membership->topic_count == 0 ? 0 : membership->topics[membership->topic_count - 1].id;
+    return !(newest & ESK_TOPIC_OF_TASKS) &&
+           newest >= group->coordinator->shard->catalogue.next_group;
+}
+
 /* Sends jobs away that there is nothing to do for. */
 static void check_jobs(struct rebalance *rebalance) {
     struct eski_group *group = rebalance->group;
@@ -96,6 +106,9 @@ static void check_jobs(struct rebalance *rebalance) {
         bool pass = false;
         if (!eski_group_is_ours(group)) {
             err = ESK_ERR_NOT_LEADER;
+        } else if (is_served && is_catalogue_behind(group, &state->membership)) {
+            err = ESK_ERR_UNAVAILABLE;
+            eski_group_refresh(group, job->act == ESKI_EXPIRE ? job->member_id : 0, RETRY_MS);
         } else if (!is_served && job->call != NULL && job->call->dialect == ESK_DIALECT_CLASSIC) {
             err = ESK_ERR_UNAVAILABLE; /* it comes again, to a classic group */
         } else if (is_join(job)) {

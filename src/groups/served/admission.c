@@ -89,7 +89,12 @@ static void take_traits(struct eski_work *work, struct eski_draft *draft,
     draft->subscribes |= changes_trait(seat, call, ESK_TRAIT_TOPICS) ||
                          changes_trait(seat, call, ESK_TRAIT_PATTERN) ||
                          changes_trait(seat, call, ESK_TRAIT_READABLE);
-    work->is_new_generation |= changes_trait(seat, call, ESK_TRAIT_PROCESS);
+    if (changes_trait(seat, call, ESK_TRAIT_PROCESS)) {
+        work->is_new_generation = true;
+        if (call->epoch == ESK_EPOCH_JOIN) { /* its new siblings may have the seat's tasks */
+            seat->assigned = ESK_NO_PLACES;
+        }
+    }
     for (size_t trait = 0; trait < ESK_TRAIT_COUNT; trait++) {
         if (call->traits[trait].data != NULL || call->epoch == ESK_EPOCH_JOIN) {
             seat->traits[trait] = call->traits[trait];

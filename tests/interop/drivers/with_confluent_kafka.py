@@ -25,10 +25,11 @@ if action == "produce":
     producer.flush()
     assert not any(results), results
 else:
+    options |= {"group.protocol": "consumer"} if action == "serve" else \
+        {"session.timeout.ms": 3000, "heartbeat.interval.ms": 300}
     consumer = Consumer(options | {"group.id": argument, "auto.offset.reset": "earliest",
-                                   "session.timeout.ms": 3000, "heartbeat.interval.ms": 300,
                                    "auto.commit.interval.ms": 200, "check.crcs": True})
-    consumer.subscribe([topic])
+    consumer.subscribe([f"^{topic}.*" if action == "serve" else topic])
     for record in iter(consumer.poll, None):
         assert record.error() is None, record.error()
         ((name, value),) = record.headers()

@@ -40,6 +40,9 @@ func runFranz(j job) {
 		check(client.ProduceSync(context.Background(), records...).FirstErr())
 		return
 	}
+	if j.action == "serve" {
+		options = append(options, kgo.ServerSideBalancer())
+	}
 	client := must(kgo.NewClient(append(options,
 		kgo.ConsumeTopics(j.topic), kgo.ConsumerGroup(j.argument),
 		kgo.SessionTimeout(3*time.Second), kgo.HeartbeatInterval(300*time.Millisecond),

@@ -23,6 +23,8 @@ public class Driver {
         if (words[1].equals("produce")) {
             produce(options, words[2], words[3]);
         } else {
+            options.putAll(words[1].equals("serve") ? Map.of("group.protocol", "consumer")
+                : Map.of("session.timeout.ms", 3000, "heartbeat.interval.ms", 300));
             consume(options, words[2], words[3]);
         }
     }
@@ -45,8 +47,7 @@ public class Driver {
 
     static void consume(Map<String, Object> options, String topic, String group) {
         options.putAll(Map.of(
-            "group.id", group, "auto.offset.reset", "earliest", "session.timeout.ms", 3000,
-            "heartbeat.interval.ms", 300, "auto.commit.interval.ms", 200));
+            "group.id", group, "auto.offset.reset", "earliest", "auto.commit.interval.ms", 200));
         var text = new StringDeserializer();
         var consumer = new KafkaConsumer<>(options, text, text);
         consumer.subscribe(List.of(topic));

@@ -29,8 +29,10 @@ async function produce (codec) {
 
 async function consume (groupId) {
   const consumer = new Consumer({
-    ...options, groupId, deserializers: stringDeserializers,
-    sessionTimeout: 3000, heartbeatInterval: 300, maxWaitTime: 300
+    ...options, groupId, deserializers: stringDeserializers, maxWaitTime: 300,
+    ...(action === 'serve'
+      ? { groupProtocol: 'consumer' }
+      : { sessionTimeout: 3000, heartbeatInterval: 300 })
   })
   const stream = await consumer.consume({
     topics: [topic], mode: 'committed', fallbackMode: 'earliest'
@@ -40,4 +42,4 @@ async function consume (groupId) {
   }
 }
 
-({ produce, consume })[action](argument)
+({ produce, consume, serve: consume })[action](argument)

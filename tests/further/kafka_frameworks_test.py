@@ -1,0 +1,219 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Kafka Connect, MirrorMaker 2 as docs/moving-from-kafka.md sets it up, and Kafka Streams in a
+streams group."""
+import contextlib
+import re
+import socket
+import subprocess
+import time
+
+import pytest
+
+from compare.sides import Kafka
+from harness.broker import ROOT
+from harness.http import HttpClient
+from harness.kafka import batch, batches
+from harness.members import commit
+from harness.registries import required
+from harness.served import configure, describe
+from interop.clients import DRIVERS, JAVA, jars
+
+PATIENCE_S = 150
+CONNECT = "org.apache.kafka.connect."
+
+
+class Program:
+    """A main class that takes a file of properties."""
+
+    def __init__(self, path, main, settings):
+        path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        folder = jars("connect" if main.startswith(CONNECT) else "word_count")
+        self.process = subprocess.Popen([*JAVA, f"-Djava.io.tmpdir={path.parent}", "-cp",
+                                         f"{path.parent}:{folder}/*", main, path])
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+def wait_until(program, holds):
+    """Fails if its process ends first."""
+    deadline = time.monotonic() + PATIENCE_S
+    while not holds():
+        assert time.monotonic() < deadline, "waited in vain"
+        with pytest.raises(subprocess.TimeoutExpired):
+            program.process.wait(0.2)
+
+
+@pytest.fixture
+def start(data_root):
+    programs = []
+
+    def run(main, settings):
+        programs.append(Program(data_root / f"{len(programs)}.properties", main, settings))
+        return programs[-1]
+
+    yield run
+    for program in programs:
+        program.kill()
+
+
+def records(client, topic, partition=0):
+    found, answer = [], {"next_offset": 0, "high_watermark": 1}
+    while answer.get("next_offset", 0) < answer.get("high_watermark", 0):
+        answer = client.get(f"/topics/{topic}/consume?partition={partition}"
+                            f"&offset={answer['next_offset']}").json
+        found += answer.get("records", [])
+    return found
+
+
+# Connect
+
+
+def rest(address, method, path, body=None):
+    """None while the worker does not serve."""
+    with contextlib.suppress(OSError), contextlib.closing(HttpClient(address)) as worker:
+        answer = worker.request(method, path, body)
+        return answer.json if answer.status < 300 else None
+    return None
+
+
+def test_a_connect_worker_takes_the_file_connectors_over(broker, client, start, data_root):
+    def start_worker():
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            address = f"127.0.0.1:{free.getsockname()[1]}"
+        return address, start(CONNECT + "cli.ConnectDistributed", {
+            "bootstrap.servers": broker.door("kafka"), "group.id": "workers",
+            "listeners": f"http://{address}", "plugin.discovery": "service_load",
+            "key.converter": CONNECT + "storage.StringConverter",
+            "value.converter": CONNECT + "storage.StringConverter",
+            "exactly.once.source.support": "enabled", "offset.flush.interval.ms": 200,
+            "consumer.isolation.level": "read_committed",
+            "session.timeout.ms": 6000, "heartbeat.interval.ms": 500,
+            "scheduled.rebalance.max.delay.ms": 0, "consumer.group.protocol": "consumer",
+            **{f"{store}.storage.{name}": value for store in ("config", "offset", "status")
+               for name, value in (("topic", store), ("replication.factor", -1))}})
+
+    def pass_through(worker, more):
+        with source.open("a") as file:
+            file.writelines(f"{line}\n" for line in more)
+        lines = source.read_text().split()
+        wait_until(worker, lambda: list(dict.fromkeys(sink.read_text().split())) == lines)
+        assert [record["value"] for record in records(client, "lines")] == lines
+
+    source, sink = data_root / "in.txt", data_root / "out.txt"
+    source.touch()
+    sink.touch()
+    client.create_topic("lines")
+    configure(broker.kafka(), "connect-Sink", consumer_session_timeout_ms=6000)
+    address, first = start_worker()
+    for name, file in ("Source", source), ("Sink", sink):
+        config = {"connector.class": f"FileStream{name}", "file": str(file), "topic": "lines",
+                  "topics": "lines"}
+        wait_until(first, lambda n=name, c=config:
+                   rest(address, "PUT", f"/connectors/{n}/config", c))
+    _, second = start_worker()
+    pass_through(first, range(500))
+    wait_until(second, lambda: len(client.get("/groups/workers").json["members"]) == 2)
+    first.kill()
+    pass_through(second, range(500, 1000))
+
+
+# MirrorMaker
+
+
+def mirror_settings(title, kafka, broker):
+    page = (ROOT / "docs" / "moving-from-kafka.md").read_text()
+    blocks = re.findall(rf"```properties\n# (?:both ways|{title})\n(.*?)```", page, re.DOTALL)
+    return dict(line.split(" = ") for line in "".join(blocks).splitlines()) | {
+        "kafka.bootstrap.servers": kafka.address, "esker.bootstrap.servers": broker.door("kafka"),
+        "kafka.security.protocol": "SASL_PLAINTEXT", "kafka.sasl.mechanism": "PLAIN",
+        "kafka.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule "
+                                  f"required username=admin password={kafka.passwords['admin']};",
+        # only to be quick
+        "tasks.max": 1, "emit.checkpoints.interval.seconds": 1,
+        "sync.group.offsets.interval.seconds": 1,
+        **{f"{side}.{name}": value for side in ("kafka", "esker") for name, value in (
+            ("plugin.discovery", "service_load"), ("offset.storage.partitions", 1),
+            ("status.storage.partitions", 1))}}
+
+
+def committed_in(kafka):
+    topics = kafka.call("OffsetFetch", 7, GroupId="billing", Topics=None)["Topics"]
+    return topics and topics[0]["Partitions"][0]["CommittedOffset"]
+
+
+@pytest.fixture
+def kafka(data_root):
+    with contextlib.closing(Kafka(jars(), data_root)) as side:
+        side.start()
+        yield side
+
+
+def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, client, start):
+    there, here = kafka.connect(), broker.kafka()
+    there.call("CreateTopics", 7, timeoutMs=60000, Topics=[{
+        "Name": "orders", "NumPartitions": 2, "ReplicationFactor": 1,
+        "Configs": [{"Name": "retention.ms", "Value": "123456789"}]}])
+    sent = [{"key": f"k{i}", "value": f"v{i}", "timestamp": 1700000000000 + i,
+             "headers": [("h", "x")]} for i in range(300)]
+    wait_until(kafka, lambda: there.produce("orders", batch(*sent), 1)["ErrorCode"] == 0)
+    there.call("DeleteRecords", 2, TimeoutMs=60000, Topics=[  # so that the offsets differ
+        {"Name": "orders", "Partitions": [{"PartitionIndex": 1, "Offset": 100}]}])
+    there.call("FindCoordinator", 3, Key="billing")
+    wait_until(kafka, lambda: commit(there, "billing", {1: 300}) == [0])
+
+    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("to Esker", kafka, broker))
+    wait_until(mirror, lambda: committed_in(here) == 200)
+    assert [{"key": r["key"], "value": r["value"], "timestamp": r["timestamp_ms"],
+             "headers": list(r["headers"].items())}
+            for r in records(client, "orders", 1)] == sent[100:]
+    assert client.get("/topics/orders/config").json["retention_ms"] == 123456789
+    mirror.process.terminate()
+    mirror.process.wait(PATIENCE_S)
+
+    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("back", kafka, broker))
+    wait_until(mirror, lambda: client.produce("orders", {"partition": 0, "value": "probe"})
+                      and there.fetch("orders")["HighWatermark"] > 0)
+    client.produce("orders", *({"partition": 1, "value": f"new{i}"} for i in range(50)))
+    assert commit(here, "billing", {1: 250}) == [0]
+    wait_until(mirror, lambda: committed_in(there) == 350)
+    back = there.fetch("orders", 300, 1)["Records"]
+    assert sum(head["count"] for head in batches(back)) == 50
+    assert re.findall(rb"new\d+", back) == [b"new%d" % i for i in range(50)]
+
+
+# Streams
+
+
+def test_a_standby_takes_over_in_a_streams_group(broker, client, start, data_root):
+    def start_instance(number):
+        return start("Tally", {
+            "bootstrap.servers": broker.door("kafka"), "application.id": "tally",
+            "group.protocol": "streams", "processing.guarantee": "exactly_once_v2",
+            "state.dir": data_root / f"state-{number}",
+            "application.server": f"localhost:{number}"})
+
+    def has_two_with_standbys():
+        group = describe(kafka, "tally", "StreamsGroupDescribe")
+        return group["GroupState"] == "Stable" and \
+            [bool(m["Assignment"]["StandbyTasks"]) for m in group["Members"]] == [True] * 2
+
+    def vote(instance, total):
+        client.produce("votes", *"abcdefgh" * 10)
+        wait_until(instance, lambda: {r["key"]: int(r["value"]) for r in records(client, "tallies")}
+                            == dict.fromkeys("abcdefgh", total))
+
+    subprocess.run([required("javac"), "-proc:none", "-cp", f"{jars('word_count')}/*", "-d",
+                    data_root, DRIVERS / "word_count" / "Tally.java"], check=True)
+    kafka = broker.kafka()
+    configure(kafka, "tally", streams_num_standby_replicas=1, streams_session_timeout_ms=4000)
+    client.create_topic("votes", 4)
+    client.create_topic("tallies")
+    first = start_instance(1)
+    vote(first, 10)
+    second = start_instance(2)
+    wait_until(second, has_two_with_standbys)
+    vote(second, 20)
+    first.kill()
+    vote(second, 30)
