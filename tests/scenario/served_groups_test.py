@@ -119,12 +119,14 @@ def test_a_join_over_http_takes_a_classic_group_over_within_its_rebalance(broker
     assert len(describe(kafka)["Members"]) == 3
 
 
-def test_an_assignor_with_data_of_its_own_keeps_its_group(kafka, client):
-    old = classic.Member(kafka, "g")
+@pytest.mark.parametrize(("assignor", "codes"), [("stream", [409, 69, 0]),
+                                                 ("cooperative-sticky", [200, 0, 27])])
+def test_an_assignor_that_needs_its_own_data_keeps_its_group(kafka, client, assignor, codes):
+    old = classic.Member(kafka, "g", protocols=[assignor])
     old.join()
     old.sync({old.id: classic.assignment(orders=[0])[:-4] + b"\0\0\0\1x"})
-    assert client.post("/groups/g/join", {"topics": ["orders"]}).status == 409
-    assert [Consumer(kafka).beat(), old.heartbeat()] == [69, 0]
+    assert [client.post("/groups/g/join", {"topics": ["orders"]}).status, Consumer(kafka).beat(),
+            old.heartbeat()] == codes
 
 
 def test_subscriptions_follow_the_topics(kafka, client):

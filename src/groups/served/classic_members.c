@@ -64,10 +64,16 @@ common_protocol(const struct eski_work *work, const struct esk_member_protocol *
 
 /* --- from a classic group and back --- */
 
+/* librdkafka's adds the member's last assignment to the next one, and can do without. */
+static bool is_sticky(struct esk_slice protocol) {
+    return esk_slice_equal(protocol, esk_slice_text("cooperative-sticky"));
+}
+
 bool esk_served_can_adopt(const struct esk_classic *group) {
     ESK_CLASSIC_EACH(member, group) {
         if (!esk_consumer_subscription_is_valid(member->about.protocols[0].metadata) ||
-            !esk_consumer_assignment_is_plain(member->about.assignment)) {
+            !(is_sticky(esk_buffer_slice(&group->protocol)) ||
+              esk_consumer_assignment_is_plain(member->about.assignment))) {
             return false;
         }
     }
