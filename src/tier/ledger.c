@@ -192,7 +192,7 @@ void esk_ledger_apply(struct esk_ledger *ledger, const struct esk_ledger_entry *
 
 /* What was begun may have been done, and hold the only records behind the copy: it is left alone.
  */
-void esk_ledger_inherit(struct esk_ledger_copy *copy) {
+enum esk_err esk_ledger_inherit(struct esk_ledger_copy *copy, struct esk_error *error) {
     struct esk_ledger *ledger = copy->ledger;
     uint64_t end =
         ledger->end_offset > copy->start_offset ? ledger->end_offset : copy->start_offset;
@@ -203,4 +203,7 @@ void esk_ledger_inherit(struct esk_ledger_copy *copy) {
     if (esk_ledger_item_at(ledger, copy->start_offset) == NULL) {
         copy->start_offset = end;
     }
+    return end < ESK_LEDGER_OFFSET_MAX / 2
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CORRUPT, "its offsets are too large");
 }

@@ -13,6 +13,7 @@
 
 #define ESK_LEDGER_BEGUN_MAX 4 /* uploads of one partition at a time */
 #define ESK_LEDGER_MARKS_MAX 32
+#define ESK_LEDGER_OFFSET_MAX (UINT64_C(1) << 62)
 /* Between a restored log's end and its new records: the lost cluster had given out offsets there.
  */
 #define ESK_RESTORE_GAP (UINT64_C(1) << 32)
@@ -86,8 +87,9 @@ void esk_ledger_destroy(struct esk_ledger *ledger); /* NULL does nothing */
 /* Any entry but those of a restore, which are the partition's. One that does not fit changes no
  * list. */
 void esk_ledger_apply(struct esk_ledger *ledger, const struct esk_ledger_entry *entry);
-/* Turns a lost cluster's copy into what its heir begins with. */
-void esk_ledger_inherit(struct esk_ledger_copy *copy);
+/* Turns a lost cluster's copy into what its heir begins with. ESK_ERR_CORRUPT: no offsets are left.
+ */
+enum esk_err esk_ledger_inherit(struct esk_ledger_copy *copy, struct esk_error *error);
 
 size_t esk_ledger_page_count(const struct esk_ledger *ledger);
 /* The first item that ends behind the offset, from the open page if it is there; NULL: none. */

@@ -4,7 +4,6 @@
 
 #define VERSION 1
 #define STRAY_BYTES_MIN 21
-#define OFFSET_MAX (UINT64_C(1) << 62)
 
 static void carry_bounded(struct esk_parcel *parcel, size_t *count, size_t most) {
     ESK_CARRY(parcel, *count);
@@ -99,7 +98,8 @@ static bool carry_copy(struct esk_parcel *parcel, struct esk_ledger_copy *copy) 
         esk_cold_name_carry(parcel, &ledger->strays[i].name);
         ESK_CARRY(parcel, ledger->strays[i].deleted_ms);
     }
-    esk_parcel_require(parcel, copy->start_offset < OFFSET_MAX && ledger->end_offset < OFFSET_MAX &&
+    esk_parcel_require(parcel, copy->start_offset < ESK_LEDGER_OFFSET_MAX &&
+                                   ledger->end_offset < ESK_LEDGER_OFFSET_MAX &&
                                    esk_cold_items_find(items, ledger->end_offset) == items->count);
     return version <= VERSION;
 }

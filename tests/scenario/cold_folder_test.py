@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, until, value
+from harness.cold_format import TIME_MS, forge_store, record_batch
 from harness.es01 import Es01Client
 from harness.kafka import records_of
 from harness.transactions import Producer
@@ -280,3 +281,25 @@ def test_uploads_wait_for_transactions_and_aborts_stay_hidden(start, broker, cli
     assert heir.restart().client().values("t") == [value(n) for n in range(20)]
     answer = fetch(heir.kafka(), 8, IsolationLevel=1)
     assert answer["AbortedTransactions"] == [{"ProducerId": producer.id, "FirstOffset": 8}]
+
+
+def test_a_long_list_lies_in_pages(start, store):
+    written = [0, 1023, 1024, 1500, 2045, 2046]
+    forge_store(store, 2047, written)
+    broker = start()
+    broker.esk("tier", "restore")
+    configure(broker.client(), **COLD, segment_ms=0)
+    broker.client().produce("t", "the last one of the second page")
+    until(lambda: len(list(store.glob("*/topics/*/0/*.page"))) == 2)
+    client = broker.restart().client()
+    until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == 2)
+    assert len(objects(client)) == 2048
+    for offset in written:
+        assert client.consume("t", offset=offset)["records"][0]["value"] == f"{offset:09}"
+    assert listed(broker.kafka(), TIME_MS + 1500)[0] == 1500
+    assert client.consume("t", offset=2047)["records"][0]["offset"] == GAP + 2047
+    broker.esk("tier", "adopt")
+    configure(client, retention_bytes=figures(client)["cold_bytes"] - 1500 * len(record_batch(0)))
+    until(lambda: len(list(store.glob("*/topics/*/0/0*"))) == 5)
+    assert (figures(client)["start_offset"], figures(client)["objects"]) == (1500, 548)
+    until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == 1)

@@ -100,9 +100,8 @@ static enum esk_err restore_partition(struct eski_restore *restore, struct esk_c
     } else if (err == ESK_OK) {
         err = esk_ledger_copy_decode(esk_buffer_slice(&old), &copy, restore->error);
     }
-    if (copy.ledger != NULL) {
+    if (copy.ledger != NULL && (err = esk_ledger_inherit(&copy, restore->error)) == ESK_OK) {
         copy.ledger->owner = owner;
-        esk_ledger_inherit(&copy);
         esk_ledger_sum(copy.ledger, copy.start_offset, &bytes, &count);
         restore->operation->object_count += count;
         restore->operation->bytes += bytes;

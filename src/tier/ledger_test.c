@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The ledger's rules, and the bytes of cold storage against tests/golden/cold. */
+#include "tier/ledger.h"
+
+#include "tier/object.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define TIME_MS 1700000000000
+
+/* Until the next call. */
+static struct esk_slice golden(const char *name) {
+    static uint8_t bytes[4096];
+    char path[64];
+    snprintf(path, sizeof(path), "tests/golden/cold/%s-v1.bin", name);
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    size_t size = fread(bytes, 1, sizeof(bytes), file);
+    fclose(file);
+    return esk_slice(bytes, size);
+}
+
+static void an_object_and_its_page_have_their_golden_bytes(void **state) {
+    (void)state;
+    const uint64_t ones = 0x1111111111111111;
+    const uint8_t aborted[ESK_OBJECT_ABORTED_BYTES] = {[7] = 7, [15] = 5, [23] = 8, [31] = 9};
+    struct esk_cold_item item = {.name = {esk_uuid(ones, ones), 0xc1a1, 11, 5, false},
+                                 .end_offset = 6,
+                                 .newest = {TIME_MS, TIME_MS}};
+    const struct esk_cold_owner owner = {esk_uuid(2 * ones, 2 * ones), 0};
+    const struct esk_slice object = golden("object");
+    struct esk_object_builder builder;
+    struct esk_batch_header header;
+    assert_null(esk_batch_frame(object.data + ESK_OBJECT_HEAD_BYTES, object.size, &header));
+    esk_object_begin(&builder, &item, &owner, "t", false);
+    esk_object_add(&builder, object.data + ESK_OBJECT_HEAD_BYTES, &header);
+    esk_object_end(&builder, esk_slice(aborted, sizeof(aborted)));
+    assert_int_equal(item.size, object.size);
+    assert_memory_equal(builder.head, object.data, ESK_OBJECT_HEAD_BYTES);
+    assert_memory_equal(builder.tail.data, object.data + item.index_position, builder.tail.size);
+    esk_object_builder_fini(&builder);
+
+    struct esk_cold_item head = {0};
+    struct esk_cold_items objects = {0};
+    struct esk_buffer page = {0};
+    esk_cold_page_encode(&(struct esk_cold_items){&item, 1}, &head, &page);
+    assert_true(esk_slice_equal(esk_buffer_slice(&page), golden("page")));
+    for (size_t at = 0; at < page.size; page.data[at++] ^= 1) {
+        page.data[at] ^= 1;
+        assert_int_equal(esk_cold_page_decode(esk_buffer_slice(&page), &head, &objects, NULL),
+                         ESK_ERR_CORRUPT);
+    }
+    esk_buffer_fini(&page);
+}
+
+static void a_list_has_its_golden_bytes(void **state) {
+    (void)state;
+    struct esk_ledger_copy copy;
+    struct esk_slice payload;
+    struct esk_buffer again = {0};
+    assert_int_equal(esk_cold_frame_decode(golden("list"), &(uint64_t){0}, &payload, NULL), ESK_OK);
+    assert_int_equal(esk_ledger_copy_decode(payload, &copy, NULL), ESK_OK);
+    assert_int_equal(esk_ledger_page_count(copy.ledger), 1);
+    assert_int_equal(copy.ledger->begun[0].base_offset, copy.ledger->end_offset);
+    assert_int_equal(copy.ledger->marks[0].offset, 4);
+    assert_int_equal(copy.ledger->strays[0].deleted_ms, TIME_MS);
+    esk_ledger_copy_encode(&copy, &again);
+    esk_ledger_destroy(copy.ledger);
+    assert_true(esk_slice_equal(esk_buffer_slice(&again), payload));
+    while (payload.size-- > 0) {
+        assert_int_equal(esk_ledger_copy_decode(payload, &copy, NULL), ESK_ERR_CORRUPT);
+    }
+    again.data[0] += 2;
+    assert_int_equal(esk_ledger_copy_decode(esk_buffer_slice(&again), &copy, NULL),
+                     ESK_ERR_VERSION);
+    esk_buffer_fini(&again);
+}
+
+static void each_entry_has_its_golden_bytes(void **state) {
+    (void)state;
+    struct esk_reader reader = esk_reader(golden("entries"));
+    for (unsigned verb = ESK_LEDGER_BEGIN; verb <= ESK_LEDGER_FORGOTTEN; verb++) {
+        struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
+        struct esk_ledger_entry entry;
+        assert_int_equal(esk_ledger_entry_decode(bytes, &entry, NULL), ESK_OK);
+        assert_int_equal(entry.verb, verb);
+        struct esk_block *again = esk_ledger_entry_encode(&entry);
+        assert_true(esk_slice_equal(esk_slice(again->data, again->size), bytes));
+        esk_block_release(again);
+    }
+}
+
+static void begin(struct esk_ledger *ledger, uint64_t id) {
+    esk_ledger_apply(
+        ledger, &(struct esk_ledger_entry){ESK_LEDGER_BEGIN, .names[0].id = id, .name_count = 1});
+}
+
+static void done(struct esk_ledger *ledger, uint64_t id, uint64_t from, uint64_t to) {
+    const struct esk_cold_item item = {.name = {.id = id, .base_offset = from}, .end_offset = to};
+    esk_ledger_apply(ledger, &(struct esk_ledger_entry){ESK_LEDGER_DONE, .item = item});
+}
+
+static void each_offset_is_done_once_and_other_names_are_given_up(void **state) {
+    (void)state;
+    struct esk_ledger *ledger = esk_alloc_zeroed(1, sizeof(*ledger));
+    begin(ledger, 1);
+    begin(ledger, 2);
+    done(ledger, 1, 0, 10); /* an earlier leader's */
+    done(ledger, 2, 0, 20);
+    done(ledger, 2, 0, 20);
+    begin(ledger, 3);
+    done(ledger, 3, 10, 30);
+    begin(ledger, 4);
+    done(ledger, 4, 21, 30);
+    esk_ledger_apply(ledger, &(struct esk_ledger_entry){ESK_LEDGER_RELEASED, .offset = 30});
+    assert_int_equal(ledger->items.count, 1);
+    assert_int_equal(ledger->end_offset, 20);
+    assert_int_equal(ledger->released_offset, 0);
+    assert_int_equal(ledger->stray_count, 3);
+    assert_int_equal(ledger->strays[1].name.id, 3);
+    esk_ledger_destroy(ledger);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_object_and_its_page_have_their_golden_bytes),
+        cmocka_unit_test(a_list_has_its_golden_bytes),
+        cmocka_unit_test(each_entry_has_its_golden_bytes),
+        cmocka_unit_test(each_offset_is_done_once_and_other_names_are_given_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

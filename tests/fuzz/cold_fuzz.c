@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What comes from cold storage: a bucket's answers, pages, indexes and lists; and rows of a
+ * ledger's entries, each behind one byte of size. A list that is accepted can be inherited and
+ * stored. */
+#include "fuzz.h"
+
+#include "base/assert.h"
+#include "store/store_private.h"
+#include "tier/ledger.h"
+#include "tier/object.h"
+
+static bool check_name(struct esk_store_call *call, struct esk_slice name) {
+    ESK_ASSERT(name.size < ESK_STORE_NAME_BYTES && memcmp(name.data, call->name, 2) == 0);
+    return true;
+}
+
+static void read_as_answer(struct esk_slice bytes) {
+    struct esk_store_call call = {.method = ESK_STORE_LIST, .name = "c/", .receive = check_name};
+    struct eski_s3_head head = {0};
+    struct esk_error error;
+    eski_s3_head_add(&head, bytes);
+    (void)eski_s3_refusal(&head, bytes, &call, &error);
+    (void)eski_s3_listing(bytes, "p/", &call, &(struct esk_slice){0}, &error);
+}
+
+static void read_as_list(struct esk_slice bytes) {
+    struct esk_ledger_copy copy;
+    struct esk_buffer again = {0};
+    if (esk_ledger_copy_decode(bytes, &copy, NULL) != ESK_OK) {
+        return;
+    }
+    if (esk_ledger_inherit(&copy, NULL) == ESK_OK) {
+        esk_ledger_copy_encode(&copy, &again);
+        esk_ledger_destroy(copy.ledger);
+        ESK_ASSERT(esk_ledger_copy_decode(esk_buffer_slice(&again), &copy, NULL) == ESK_OK);
+    }
+    esk_ledger_destroy(copy.ledger);
+    esk_buffer_fini(&again);
+}
+
+static void read_as_entries(struct esk_slice bytes) {
+    struct esk_ledger *ledger = esk_alloc_zeroed(1, sizeof(*ledger));
+    struct esk_reader reader = esk_reader(bytes);
+    struct esk_ledger_entry entry;
+    while (!esk_ledger_entry_decode(esk_read_bytes(&reader, esk_read_u8(&reader)), &entry, NULL)) {
+        esk_ledger_apply(ledger, &entry);
+        esk_ledger_sum(ledger, entry.offset, &(uint64_t){0}, &(uint64_t){0});
+    }
+    esk_ledger_destroy(ledger);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    const struct esk_cold_item item = {.end_offset = 6};
+    struct esk_cold_items objects = {0};
+    read_as_answer(esk_slice(data, size));
+    read_as_list(esk_slice(data, size));
+    read_as_entries(esk_slice(data, size));
+    (void)esk_object_index_fits(esk_slice(data, size), &item);
+    (void)esk_cold_page_decode(esk_slice(data, size), &item, &objects, NULL);
+    esk_cold_items_fini(&objects);
+    return 0;
+}

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Cold storage with three nodes."""
+from harness.bucket import COLD, Bucket, figures, fill, freeze, objects, until, value
+
+
+def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatch):
+    with Bucket() as bucket:
+        for name, text in bucket.environment.items():
+            monkeypatch.setenv(name, text)
+        options = (*bucket.options, "--tier-interval", "50ms", "--tier-delete-delay", "100ms",
+                   "--retention-interval", "50ms")
+        cluster = make_cluster(1, *options)
+        cluster[1].client().create_topic("t", **COLD)
+        freeze(cluster[1].client(), 0, 12)
+        cluster.add()  # these two never have the first records
+        cluster.add()
+        first = cluster.settle().leader("t")
+        kept = bucket.names(".records")
+        bucket.behave = lambda call: bucket.honestly(call) and (
+            None if ".records" in call.name else bucket.honestly(call))
+        fill(first.client(), 12, 16)
+        until(lambda: bucket.names(".records") != kept)
+        first.kill9()
+        bucket.behave = bucket.honestly
+        client = cluster.settle().running[0].client()
+        freeze(client, 16, 28)
+        until(lambda: bucket.names(".records") == [row["object"] for row in objects(client)])
+        first.start()
+        for node in cluster.settle():
+            assert node.client().values("t") == [value(n) for n in range(28)]
+            until(lambda node=node: len(list(node.data_dir.glob("groups/*/*.segment"))) <= 1)
+            node.wait_for_event("tier-claimed")
+            assert not node.events("tier-contested")
+        assert not any(bucket.count("DELETE", name) for name in kept)
+        for node in cluster:
+            node.kill9()
+
+        heirs = make_cluster(3, *options)
+        heirs[2].esk("tier", "restore")
+        heirs.leader("t").kill9()
+        client = heirs.settle().running[0].client()
+        freeze(client, 24, 32)
+        assert client.values("t") == [value(n) for n in range(32)]
+        assert figures(client)["high_watermark"] == 2**32 + 32
