@@ -1,38 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/cluster: the Raft groups as /raft tells them, and a partition's segments in cold storage.
-import { path } from './api.js';
+// #/cluster: the Raft groups as /raft tells them, and cold storage.
+import { coldDialog, coldPanel } from './cold.js';
 import { h, update } from './dom.js';
-import { count, size } from './format.js';
-import { dialog } from './forms.js';
+import { count } from './format.js';
 import { listPanel } from './list.js';
-import { panel } from './panel.js';
-import { Table } from './table.js';
-import { second, zone } from './time.js';
-import { badge, button, curlBox, facts, heading } from './widgets.js';
+import { badge, button, facts, heading } from './widgets.js';
 
 const nameOf = ({ topic, partition }) => topic === null ? 'catalogue' : `${topic} / ${partition}`;
 const holdsRecords = ({ topic }) => topic !== null && !topic.startsWith('$');
 
 const replicasOf = group => group.replicas.map(({ node, voter, match_index }) =>
   `node ${node}${voter ? '' : ' (learner)'} at ${match_index}`).join(', ');
-
-function coldDialog(page, group) {
-  const request = { path: path`/admin/tiered/${group.topic}/${group.partition}` };
-  const table = new Table(page, {
-    label: 'Segments',
-    keyOf: row => row.start_offset,
-    columns: [
-      { title: 'Object', kind: 'main', cell: row => row.object },
-      { title: 'Offsets', cell: row => `${row.start_offset}–${row.end_offset}` },
-      { title: 'Size', kind: 'number', cell: row => size(row.size_bytes) },
-      { title: `Uploaded (${zone})`, kind: 'minor', cell: row => second(row.uploaded_ms) },
-    ],
-  });
-  const show = ({ segments }) =>
-    table.show(segments, { empty: 'No segment of this partition is in cold storage.' });
-  dialog(`Cold storage of ${nameOf(group)}`,
-    panel(page, { request, show }, table.node, curlBox({}, request)));
-}
 
 export function clusterPage(page) {
   const summary = h('div');
@@ -67,5 +45,6 @@ export function clusterPage(page) {
     keyOf: nameOf,
     empty: () => 'The broker names no groups.',
   });
-  return [heading('Cluster', button('Refresh', list.refresh)), summary, list];
+  return [heading('Cluster', button('Refresh', list.refresh)), summary, coldPanel(page),
+    h('h2', 'Raft groups'), list];
 }

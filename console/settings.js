@@ -27,6 +27,7 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config) {
     const text = control.value.trim();
     if (!unit && unlimited && text === row.default) return null;
     if (!unit) return /^(\d+(\.\d+)?|true|false)$/.test(text) ? JSON.parse(text) : text;
+    if (text === row.default && /^-\d$/.test(text)) return Number(text);
     const amount = unit.read(text);
     if (amount !== null || unlimited && ['unlimited', '-1'].includes(text)) return amount;
     throw new Error(`${name}: “${text}” is no ${type}. ` +

@@ -85,7 +85,7 @@ static enum esk_err fill_file(const struct visit *visit, struct esk_file *file) 
 static enum esk_err put_file(const struct visit *visit) {
     const unsigned flags = ESK_FILE_WRITE | ESK_FILE_CREATE;
     struct esk_file *file = NULL;
-    eski_thread_step_back();
+    eski_thread_step_back(visit->call);
     enum esk_err err = esk_file_open(visit->platform, visit->beside, flags, &file, visit->error);
     if (err == ESK_ERR_NOT_FOUND && (err = make_parents(visit)) == ESK_OK) {
         err = esk_file_open(visit->platform, visit->beside, flags, &file, visit->error);

@@ -240,9 +240,7 @@ static enum esk_err call_bucket(struct esk_store *store, struct esk_store_call *
     struct exchange exchange = {.bucket = bucket, .call = call};
     struct esk_slice token = {0};
     enum esk_err err = ESK_OK;
-    if (call->method == ESK_STORE_PUT) {
-        eski_thread_step_back();
-    }
+    eski_thread_step_back(call);
     if (call->method == ESK_STORE_PUT && !atomic_load(&bucket->refuses_checksums)) {
         uint8_t checksum[4];
         esk_store_u32(checksum, call->checksum);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/store_private.h"
 
+#include <sched.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define MUCH_BYTES (1u << 20)
 #define UPLOAD_NICENESS 10 /* a tenth of a serving thread's share, where both want a core */
 
 const char *eski_variable(const char *name, const char *other_name) {
@@ -15,8 +17,11 @@ const char *eski_variable(const char *name, const char *other_name) {
     return value == NULL || *value == '\0' ? NULL : value;
 }
 
-void eski_thread_step_back(void) {
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), UPLOAD_NICENESS);
+void eski_thread_step_back(const struct esk_store_call *call) {
+    if (call->method == ESK_STORE_PUT && call->object_bytes >= MUCH_BYTES) {
+        (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0}); /* it preempts nobody */
+        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), UPLOAD_NICENESS);
+    }
 }
 
 enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_store **store,

@@ -14,8 +14,8 @@ enum esk_err eski_s3_open(const struct esk_store_options *options, struct esk_st
                           struct esk_error *error);
 /* The first of these variables that has a value, or NULL; the second may be NULL. */
 const char *eski_variable(const char *name, const char *other_name);
-/* The calling thread uploads: from now on it leaves the processor to those that serve. */
-void eski_thread_step_back(void);
+/* If the call uploads much, its thread from now on leaves the processor to those that serve. */
+void eski_thread_step_back(const struct esk_store_call *call);
 
 /* --- s3_address.c --- */
 

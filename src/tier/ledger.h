@@ -51,7 +51,7 @@ struct esk_ledger {
 
 /* On disk: added, never reused. */
 enum esk_ledger_verb {
-    ESK_LEDGER_BEGIN = 1, /* owner, names; offset: at most the log start, if above the cold end */
+    ESK_LEDGER_BEGIN = 1, /* owner, names; offset: the least cold end, at most the log start */
     ESK_LEDGER_DONE,      /* item */
     ESK_LEDGER_RELEASED,  /* offset */
     ESK_LEDGER_COPIED,    /* offset, time_ms */

@@ -151,17 +151,22 @@ static void load_ahead(struct esk_cold_cache *cache, struct esk_cold_lookup look
     descend(&(struct descent){cache, &lookup, range_bytes, .is_ahead = true});
 }
 
+/* The next range, and near an object's end the next index. */
+static void load_behind(const struct eski_piece *range, const struct esk_cold_lookup *lookup) {
+    uint64_t bytes = 2 * range->planned_bytes;
+    bytes = bytes < RANGE_BYTES_MAX ? bytes : RANGE_BYTES_MAX;
+    load_ahead(range->cache, *lookup, range->end_offset, bytes);
+    if (range->position + range->bytes + bytes >= range->item.index_position) {
+        load_ahead(range->cache, *lookup, range->item.end_offset, 0);
+    }
+}
+
 /* A glance at the first block of a range is no reason to load more. */
 static void note_reading(struct eski_piece *range, const struct esk_cold_lookup *lookup) {
     bool is_last = lookup->block == range->blocks[range->index.size / ESK_OBJECT_POINT_BYTES - 1];
     if (lookup->since_ms <= 0 &&
         (range->is_ahead || is_last || lookup->block != range->blocks[0])) {
-        uint64_t bytes = 2 * range->planned_bytes;
-        bytes = bytes < RANGE_BYTES_MAX ? bytes : RANGE_BYTES_MAX;
-        load_ahead(range->cache, *lookup, range->end_offset, bytes);
-        if (range->position + range->bytes + bytes >= range->item.index_position) {
-            load_ahead(range->cache, *lookup, range->item.end_offset, 0);
-        }
+        load_behind(range, lookup);
     }
     if (is_last || lookup->since_ms > 0) {
         eski_cache_unpin(range);
@@ -181,6 +186,10 @@ enum esk_err esk_cold_cache_find(struct esk_cold_cache *cache, struct esk_cold_l
         return esk_fail(error, ESK_ERR_COLD_STORAGE, "cold storage: too many reads wait for it");
     }
     if (descent.piece->state != ESKI_PIECE_FAILED) {
+        if (descent.piece->kind == ESKI_PIECE_RANGE && descent.piece->is_ahead &&
+            lookup->since_ms <= 0) {
+            load_behind(descent.piece, lookup); /* the reader is faster than one connection */
+        }
         lookup->waiters = &descent.piece->waiters;
         return ESK_ERR_AGAIN;
     }

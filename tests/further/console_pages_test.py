@@ -7,6 +7,7 @@ import os
 import pathlib
 import random
 
+from harness.bucket import COLD, QUICK, freeze
 from harness.registries import NPM, installed
 
 pytest_plugins = ["console_fixtures"]
@@ -218,6 +219,17 @@ def stock(client):
     client.post("/groups/billing/join", {"topics": ["orders"]})
     register(client, "orders-value", "order")
     register(client, "orders-value", "order", "state")
+
+
+def test_cold_storage_is_shown_with_its_objects(make_broker, data_root, visit):
+    broker = make_broker("--tier", f"file://{data_root}/<b>store", *QUICK)
+    broker.client().create_topic("t", **COLD)
+    freeze(broker.client(), 0, 8)
+    tab = visit(broker, "/cluster")
+    tab.see("<b>store")
+    tab.see("in use")
+    tab.click("1")
+    tab.see("0–3")
 
 
 # name, address, what is clicked there, what it shows in the end

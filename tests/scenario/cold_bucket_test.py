@@ -59,7 +59,7 @@ def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
     bucket.calls.clear()
     assert client.values("t") == values
     ranges = [part[6:].split("-") for _, _, part in bucket.calls if part]
-    assert [(int(last) - int(first)) >> 20 for first, last in ranges][:5] == [0, 1, 2, 4, 8]
+    assert {(int(last) - int(first)) >> 20 for first, last in ranges} == {0, 1, 2, 4, 8}
     broker.restart("--memory", "32MiB")
     with concurrent.futures.ThreadPoolExecutor(12) as readers:
         assert values[::4] == list(readers.map(

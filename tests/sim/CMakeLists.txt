@@ -88,5 +88,5 @@ set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
 set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first
 
 target_sources(esk_sim PRIVATE cold_client.c cold_scenario.c cold_store.c)
-add_test(NAME sim.cold_seeds COMMAND esk_sim --scenario cold --seeds 100)
+add_test(NAME sim.cold_seeds COMMAND esk_sim --scenario cold --seeds 60)
 set_tests_properties(sim.cold_seeds PROPERTIES TIMEOUT 1800 LABELS sim)

@@ -11,7 +11,7 @@
 #define SEEDS_DEFAULT 2000
 
 static const char *const usage =
-    "esk_sim [--scenario broker|journal|group|cluster] [--first S] [--jobs J] and one of\n"
+    "esk_sim [--scenario broker|journal|group|cluster|cold] [--first S] [--jobs J] and one of\n"
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
     "  --twice N       runs N seeds twice and compares the hashes of all that happened\n"

@@ -29,6 +29,10 @@ static void settled(struct esk_partition *partition) {
     }
     eski_retention_settled(partition);
     eski_compaction_settled(partition);
+    const struct eski_cleaning *cleaning = partition->shard->cleaning;
+    if (cleaning->upkeep != NULL) {
+        cleaning->tell_upkeep(cleaning->upkeep, partition);
+    }
 }
 
 static void stop(struct esk_shard *shard) {

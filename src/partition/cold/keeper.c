@@ -5,6 +5,7 @@
 
 #include "base/mutation.h"
 #include "observe/exposition.h"
+#include "partition/cleaning/cleaning.h"
 
 #include <stdlib.h>
 
@@ -208,6 +209,15 @@ void esk_upkeep_tend(struct esk_upkeep *upkeep, struct esk_partition *partition,
     line_up(keeper, 2);
 }
 
+/* Large segments go as they come, one by one. Small ones wait for the tick, and go together. */
+static void note_settled(struct esk_upkeep *upkeep, struct esk_partition *partition) {
+    struct eski_keeper *keeper = esk_u64_map_get(&upkeep->by_group, partition->group_id);
+    if (keeper != NULL &&
+        partition->settings.segment_bytes > keeper->tier->options.object_bytes / 2) {
+        line_up(keeper, 1);
+    }
+}
+
 static void drop_untended(struct esk_upkeep *upkeep) {
     for (struct esk_link *link = upkeep->keepers.next; link != &upkeep->keepers;) {
         struct eski_keeper *keeper = ESK_CONTAINER(link, struct eski_keeper, link);
@@ -255,6 +265,8 @@ struct esk_upkeep *esk_upkeep_create(struct esk_shard *shard,
     esk_metrics_add(options->metrics, ESK_METRIC_TIER_OBJECTS, NULL, &upkeep->objects);
     esk_metrics_add(options->metrics, ESK_METRIC_TIER_STORED_BYTES, NULL, &upkeep->stored_bytes);
     esk_metrics_add(options->metrics, ESK_METRIC_TIER_LAG_BYTES, NULL, &upkeep->pending_bytes);
+    shard->cleaning->upkeep = upkeep;
+    shard->cleaning->tell_upkeep = note_settled;
     shard->reads.tier = options->tier;
     shard->reads.cold_cache = upkeep->cache;
     return upkeep;

@@ -171,10 +171,13 @@ void eski_chore_upload(struct eski_keeper *keeper, struct esk_partition *partiti
     struct esk_ledger_entry begin = {.verb = ESK_LEDGER_BEGIN,
                                      .owner = keeper->orders.owner,
                                      .offset = next_cold_offset(partition)};
+    uint64_t from = begin.offset;
+    if (from > partition->log_start) {
+        begin.offset = 0; /* a FORGOTTEN that is on its way may still take the cold end back */
+    }
     eski_shipments_drop(keeper, keeper->shipment_count);
     plan_page(keeper, ledger);
     if (keeper->shipment_count == 0 && eski_uploads(partition)) {
-        uint64_t from = begin.offset;
         while (keeper->shipment_count < ESK_LEDGER_BEGUN_MAX && ready_segment(partition, from)) {
             from = plan_object(keeper, partition, from);
         }
