@@ -119,7 +119,9 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
     if (esk_tier_is_closing(tier)) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker stops");
     }
+    atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);
+    atomic_fetch_sub(&tier->calls_out, 1);
     if (call->date_ms > 0 && call->method != ESK_STORE_GET) { /* whose head may be long past */
         atomic_store(&tier->clock_ms, call->date_ms - steady_ms(tier));
     }

@@ -56,6 +56,7 @@ struct esk_tier {
     _Atomic uint64_t claimed_ns; /* when the making of it began */
     atomic_bool wants_claim;     /* set by who is about to delete */
     /* tier.c's */
+    atomic_uint calls_out;
     _Atomic uint64_t pause_ns, paused_until_ns;
     _Atomic int64_t clock_ms; /* the store's, less the monotonic one; 0: unknown */
     _Atomic uint64_t silent_until_ns;

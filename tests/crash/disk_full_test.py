@@ -10,6 +10,8 @@ import threading
 
 import pytest
 
+from harness.bucket import COLD, QUICK, until
+
 from harness.broker import esk_binary, esker_binary
 from harness.queues import ack, seen, take
 
@@ -93,6 +95,20 @@ def small_disk(data_root):
         pytest.skip("needs the right to mount")
     yield folder
     subprocess.run(["umount", "-l", folder], check=True)
+
+
+def test_a_store_that_returns_frees_a_full_disk(make_broker, small_disk, data_root):
+    (small_disk / "taken").write_bytes(bytes(100 << 20))
+    broker = make_broker("--tier", f"file://{data_root}/mount/store", *QUICK, "--shards", "1",
+                         data_dir=small_disk / "data")
+    client, writer = broker.client(), Writer("t")
+    client.create_topic("t", **COLD | {"segment_bytes": 4 << 20})
+    writer.until(client, 507)
+    (data_root / "mount").mkdir()
+    until(lambda: client.get("/topics/t").json["partitions"][0]["size_bytes"] < 5 << 20)
+    until(lambda: writer.produce(client) == 200)
+    writer.check(client)
+    assert broker.stop() == 0
 
 
 def test_a_full_disk_refuses_produces_and_a_deleted_topic_brings_them_back(make_broker,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage in a bucket that hangs, refuses, loses answers and lies."""
 import concurrent.futures
+import time
 
 import pytest
 
@@ -120,6 +121,14 @@ def test_failed_uploads_go_again_with_the_same_name_and_bytes(broker, bucket, cl
     assert sent == [sent[0]] * 5 and bucket.objects[sent[0][0]] == sent[0][1]
     assert "503 SlowDown, request id R42" in broker.wait_for_event("tier-failed")["text"]
     assert "not for the log" not in broker.log_text() and bucket.secret not in broker.log_text()
+
+
+def test_a_store_that_is_busy_is_asked_less_and_less_often(start, bucket):
+    times = []
+    bucket.behave = lambda _: times.append(time.monotonic()) or refusal(503, "SlowDown")
+    start()
+    until(lambda: len(times) >= 5)
+    assert times[4] - times[3] > 0.14
 
 
 def test_a_name_that_was_given_up_is_deleted_twice_and_no_other(broker, bucket, client):

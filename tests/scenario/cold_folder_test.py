@@ -303,3 +303,15 @@ def test_a_long_list_lies_in_pages(start, store):
     until(lambda: len(list(store.glob("*/topics/*/0/0*"))) == 5)
     assert (figures(client)["start_offset"], figures(client)["objects"]) == (1500, 548)
     until(lambda: len(list(broker.data_dir.glob("groups/*/*.page"))) == 1)
+
+
+def test_gaps_that_compaction_left_are_passed(broker, client):
+    client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
+    for key in "abbbcbbdb":
+        client.produce("t", *[{"key": key, "value": key * 1000}] * 4)
+    client.post("/admin/run-compaction")
+    before = fetched(broker.kafka(), 36)
+    configure(client, cleanup_policy="delete", **COLD)
+    until(lambda: figures(client)["local_start_offset"] == 32)
+    assert len(before) < 10 and fetched(broker.kafka(), 36) == before
+    assert client.consume("t", offset=4)["records"][0]["offset"] == 19

@@ -279,6 +279,9 @@ static enum esk_err drain(struct esk_broker *broker, struct esk_error *error) {
             esk_pause(broker->options.platform, POLL_NS);
             patience_ns -= atomic_load(&broker->full) > 0 ? POLL_NS : 0;
         }
+        if (esk_broker_tier_check_stop(broker, error) != ESK_OK) {
+            return ESK_ERR_COLD_STORAGE;
+        }
         if (patience_ns == 0) {
             return esk_fail(error, ESK_ERR_NO_SPACE,
                             "the disk is full: changes in the journal wait for room");

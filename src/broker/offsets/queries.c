@@ -294,6 +294,9 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                         "offset %" PRId64 " lies outside partition %" PRIu32
                         ", which ends at %" PRIu64,
                         query->value, query->partition, query->high_watermark);
+    case ESK_ERR_COLD_STORAGE:
+        return esk_fail(error, query->err,
+                        "cold storage failed the search; esk tier status names the object");
     case ESK_ERR_POLICY:
         return esk_fail(error, query->err,
                         "a topic whose cleanup_policy is compact alone cannot be trimmed");

@@ -23,6 +23,7 @@ struct eski_archivist {
     bool is_round_out;      /* shard 0's */
     atomic_uint operations; /* of administrators */
     _Atomic int64_t copied_ms;
+    uint64_t stopped_ns; /* of the thread that stops the broker */
     /* The worker's: */
     uint64_t checked_ns; /* the claims, */
     uint64_t rival;      /* of which this one was found to be somebody else's */

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define CACHE_SHARE 8 /* of the memory budget */
+#define STOP_PATIENCE_NS UINT64_C(15000000000)
 #define INQUIRERS 2
 #define STEPS_PER_TURN 256
 #define PAUSE_TICKS 3           /* between two claims or copies, whatever calls for them */
@@ -203,6 +204,19 @@ void esk_broker_tier_stop(struct esk_broker_shard *shard) {
         esk_timer_stop(shard->loop, &archivist->tendings[shard->index].timer);
         esk_upkeep_stop(archivist->tendings[shard->index].upkeep);
     }
+}
+
+enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_error *error) {
+    struct eski_archivist *archivist = broker->archivist;
+    if (archivist == NULL || atomic_load(&archivist->tier->calls_out) == 0) {
+        return ESK_OK;
+    }
+    uint64_t now_ns = esk_monotonic_ns(broker->options.platform);
+    archivist->stopped_ns = archivist->stopped_ns != 0 ? archivist->stopped_ns : now_ns;
+    return now_ns - archivist->stopped_ns < STOP_PATIENCE_NS
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_COLD_STORAGE,
+                          "cold storage hangs: the next start takes the rest from the journal");
 }
 
 void esk_broker_tier_destroy(struct esk_broker *broker) {

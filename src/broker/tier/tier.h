@@ -85,6 +85,8 @@ extern const struct esk_ask_kind esk_tier_ask;
 void esk_broker_tier_prepare(struct esk_broker_shard *shard);
 void esk_broker_tier_start(struct esk_broker_shard *shard); /* in its loop, as the next */
 void esk_broker_tier_stop(struct esk_broker_shard *shard);
+/* While a stop waits: an error once it is in vain, as the kernel holds a call to a folder. */
+enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_error *error);
 void esk_broker_tier_destroy(struct esk_broker *broker);
 
 #endif
