@@ -120,8 +120,10 @@ static void plot_rival(struct story *story) {
 /* The store's clock has lagged since the start. */
 static void plot_clocks(struct story *story) {
     take_up_log(story);
+    produce_some(story, 5);
+    await_uploads(story);
     story->client.start_rests = look(story).object_count > 0 && story->client.retention_bytes < 0;
-    pass_intervals(story, 30);
+    pass_intervals(story, 5 + (uint64_t)(story->client.retention_ms / COLD_INTERVAL_MS));
     look(story);
     story->client.start_rests = false;
 }
