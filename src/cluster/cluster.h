@@ -19,7 +19,7 @@ struct esk_node_vitals {
     uint64_t revision;   /* of its catalogue */
     uint64_t free_bytes; /* on its disk */
     uint32_t write_ms;   /* the age of the oldest unfinished write of any of its shards */
-    bool is_willing;
+    bool is_willing, is_full;
 };
 
 /* Each in the loop of the shard, which is the context that its courier was opened with; never

@@ -36,6 +36,7 @@ struct esk_node_status {
     enum esk_liveness liveness;
     uint64_t start;  /* differs with each of its starts; 0: never heard */
     bool is_willing; /* to lead: its doors are open, its disk has room, it does not stop */
+    bool is_full;    /* its disk */
 };
 /* Of another node. */
 struct esk_node_status esk_courier_status(const struct esk_courier *courier, uint32_t node);

@@ -32,6 +32,7 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u64(&writer, frame->echo.vitals.free_bytes);
         esk_write_u32(&writer, frame->echo.vitals.write_ms);
         esk_write_u8(&writer, frame->echo.vitals.is_willing);
+        esk_write_u8(&writer, frame->echo.vitals.is_full);
         break;
     case ESKI_FRAME_MESSAGE:
         esk_write_u8(&writer, (uint8_t)frame->message.kind);
@@ -74,6 +75,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         frame->echo.vitals.free_bytes = esk_read_u64(&reader);
         frame->echo.vitals.write_ms = esk_read_u32(&reader);
         frame->echo.vitals.is_willing = esk_read_u8(&reader) != 0;
+        frame->echo.vitals.is_full = esk_read_u8(&reader) != 0;
         break;
     case ESKI_FRAME_MESSAGE:
         frame->message.kind = (enum esk_delivery_kind)esk_read_u8(&reader);

@@ -26,7 +26,7 @@ static void set_status(struct esk_cluster *cluster, struct eski_watched *watched
                 events[status.liveness], why, esk_field_u64("node", contact->node),
                 esk_field_text("address", contact->address));
     }
-    if (is_news || before.is_willing != status.is_willing) {
+    if (is_news || before.is_willing != status.is_willing || before.is_full != status.is_full) {
         contact->status = status;
         eski_contact_spread(cluster, watched);
     }
@@ -34,7 +34,8 @@ static void set_status(struct esk_cluster *cluster, struct eski_watched *watched
 
 static void declare_dead(struct esk_cluster *cluster, struct eski_watched *watched,
                          const char *why) {
-    const struct esk_node_status dead = {ESK_NODE_DEAD, watched->contact.status.start, false};
+    const struct esk_node_status dead = {.liveness = ESK_NODE_DEAD,
+                                         .start = watched->contact.status.start};
     set_status(cluster, watched, dead, why);
 }
 
@@ -83,9 +84,9 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_watched *wa
     if (frame->type == ESKI_FRAME_ECHO) {
         bool is_stalled =
             frame->echo.vitals.write_ms > ESK_STALL_MS && !ESK_MUTATED(STALL_UNNOTICED);
-        const struct esk_node_status status = {is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE,
-                                               frame->echo.start,
-                                               frame->echo.vitals.is_willing && !is_stalled};
+        const struct esk_node_status status = {
+            is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE, frame->echo.start,
+            frame->echo.vitals.is_willing && !is_stalled, frame->echo.vitals.is_full};
         watched->vitals = frame->echo.vitals;
         watched->silent_beats = 0;
         watched->has_echoed = true;

@@ -16,8 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (eski_node_frame_decode(esk_slice(data, size), &frame)) {
         size_t head_size = eski_node_frame_encode(&frame, head);
         ESK_ASSERT(head_size <= size);
-        ESK_ASSERT(memcmp(head, data, head_size - (frame.type == ESKI_FRAME_ECHO)) ==
-                   0); /* a flag */
+        ESK_ASSERT(memcmp(head, data, head_size - 2u * (frame.type == ESKI_FRAME_ECHO)) ==
+                   0); /* flags */
     }
     if (size == 0 || data[0] < ESK_CATALOGUE_REVISED || data[0] > ESK_CATALOGUE_CLUSTER_REFOUNDED) {
         return 0;

@@ -25,6 +25,7 @@ struct esk_node_vitals eski_own_vitals(const struct esk_broker_shard *zero) {
     }
     return (struct esk_node_vitals){
         .revision = zero->revision,
+        .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->presence->free_bytes),
         .write_ms = (uint32_t)((now_ns - oldest_ns) / ESKI_NS_PER_MS),
         .is_willing =

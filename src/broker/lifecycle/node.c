@@ -172,7 +172,10 @@ static void disconnect_run(struct esk_mail *mail) {
     eski_shard_told(shard);
 }
 
+/* It goes on refusing for a moment: a question that left before the new leader was known, and meets
+ * a closed channel, has an unknown outcome. */
 bool eski_node_disconnect(struct esk_broker *broker) {
+    esk_pause(broker->options.platform, ESK_HEARTBEAT_MS * ESKI_NS_PER_MS);
     if (!eski_run_in_shards(broker, disconnect_run)) {
         return false;
     }

@@ -75,9 +75,9 @@ static bool is_awaited(const struct esk_broker_shard *home, enum esk_change_reac
     if (node->id == home->broker->node || reach == ESK_REACH_THIS_NODE) {
         return false;
     }
-    return reach == ESK_REACH_ALL_NODES ||
-           (node->state != ESK_NODE_JOINING &&
-            esk_broker_status(home, node->id).liveness == ESK_NODE_ALIVE);
+    const struct esk_node_status status = esk_broker_status(home, node->id);
+    bool can_store = status.liveness == ESK_NODE_ALIVE && !status.is_full;
+    return reach == ESK_REACH_ALL_NODES || (node->state != ESK_NODE_JOINING && can_store);
 }
 
 void eski_change_confirm(struct esk_broker_shard *home, struct esk_change *change) {

@@ -33,8 +33,9 @@ bool esk_broker_group_exists(const struct esk_broker_shard *shard, uint64_t grou
 struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, uint32_t node) {
     const struct esk_broker *broker = shard->broker;
     if (node == broker->node) {
-        return (struct esk_node_status){ESK_NODE_ALIVE, broker->start,
-                                        atomic_load(&broker->is_willing)};
+        return (struct esk_node_status){.liveness = ESK_NODE_ALIVE,
+                                        .start = broker->start,
+                                        .is_willing = atomic_load(&broker->is_willing)};
     }
     return shard->courier != NULL ? esk_courier_status(shard->courier, node)
                                   : (struct esk_node_status){.liveness = ESK_NODE_DEAD};

@@ -38,7 +38,7 @@ bool esk_broker_is_alone(const struct esk_broker_shard *shard); /* without --clu
 /* False too for a group that this node's catalogue does not have yet. */
 bool esk_broker_group_exists(const struct esk_broker_shard *shard, uint64_t group_id);
 
-/* Of any node, this one too. */
+/* Of any node, this one too, which is never stalled or full here. */
 struct esk_node_status esk_broker_status(const struct esk_broker_shard *shard, uint32_t node);
 
 /* Texts are borrowed for this turn of the loop, and empty where there is no such thing: without
