@@ -2,7 +2,7 @@
 # esk_raft: the Rust library of src/consensus/raft. It is the same for every preset, so they share
 # one folder. Only linking waits for it: cargo runs beside the C compilers.
 
-set(ESK_CARGO_TARGET ${CMAKE_BINARY_DIR}/../cargo CACHE PATH "Where cargo builds")
+set(ESK_CARGO_TARGET ${CMAKE_SOURCE_DIR}/build/cargo CACHE PATH "Where cargo builds")
 set(ESK_RAFT_LIBRARY "$ENV{ESK_RAFT_LIBRARY}" CACHE FILEPATH "A libesk_raft.a, already built")
 
 add_library(esk_raft INTERFACE)

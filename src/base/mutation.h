@@ -135,7 +135,8 @@
 
 #define ESK_ALL_MUTATIONS(X)                                                                       \
     ESK_MUTATION_TABLE(X)                                                                          \
-    ESK_GROUP_MUTATION_TABLE(X) ESK_CLUSTER_MUTATION_TABLE(X) ESK_COLD_MUTATION_TABLE(X)
+    ESK_GROUP_MUTATION_TABLE(X)                                                                    \
+    ESK_REPLICA_MUTATION_TABLE(X) ESK_CLUSTER_MUTATION_TABLE(X) ESK_COLD_MUTATION_TABLE(X)
 #define ESK_ALL_REACHED(X)                                                                         \
     ESK_REACHED_TABLE(X) ESK_CLUSTER_REACHED_TABLE(X) ESK_COLD_REACHED_TABLE(X)
 #define ESK_MUTATION_NAME(name, text) ESK_MUTATION_##name,

@@ -17,8 +17,8 @@
     X(REMOVED_LEADER_STAYS, "a leader that lost its vote goes on")                                 \
     X(TWO_CHANGES_AT_ONCE, "a configuration is submitted before the last one is applied")
 
-/* By that of several brokers, as the states behind them. */
-#define ESK_CLUSTER_MUTATION_TABLE(X)                                                              \
+/* By staged orders of events: tests/sim/replica_rules.c. */
+#define ESK_REPLICA_MUTATION_TABLE(X)                                                              \
     X(REPLAY_APPLIES_ALL, "a start applies entries that are not known to be committed")            \
     X(LAYOUT_DROPS_OPEN_ENTRIES, "a change of layout drops what is not known as committed")        \
     X(ACTS_BEFORE_COMMIT_STORED, "files go behind an entry that a start would not apply")          \
@@ -42,15 +42,17 @@
     X(REFUSES_UNCONFIRMED, "a deposed leader refuses a submit by its old state")                   \
     X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
-    X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")                         \
+    X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")
+
+/* By the scenario of several brokers, as the states behind them. */
+#define ESK_CLUSTER_MUTATION_TABLE(X)                                                              \
     X(STALL_UNNOTICED, "a node whose disk hangs counts as alive")                                  \
     X(SILENCE_UNNOTICED, "a node that does not answer counts as alive")                            \
     X(REFUSAL_UNNOTICED, "a killed node is found dead by its silence only")                        \
     X(START_AWAITS_LEADER, "a start waits until the catalogue has a leader")                       \
     X(JOINER_FOUNDS, "a replica that a move adds takes itself for a founder")                      \
     X(DELETED_BEFORE_REPLACED, "a replica is deleted while its group still counts on it")          \
-    X(CATALOGUE_GOES_BACK, "a start deletes replicas by a catalogue older than they are")          \
-    X(INSTALL_KEEPS_ENTRIES, "entries from before an install come back at a start")
+    X(CATALOGUE_GOES_BACK, "a start deletes replicas by a catalogue older than they are")
 
 #define ESK_CLUSTER_REACHED_TABLE(X)                                                               \
     X(BACKLOG_OVERFLOWS, "entries that a replica lacks are forgotten for want of memory")          \

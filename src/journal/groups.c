@@ -112,8 +112,7 @@ void eski_group_store(struct eski_groups *groups, const struct esk_group_state *
         group->state.checkpoint = state->checkpoint;
         group->state.clock = state->clock;
     }
-    bool all = (part == ESK_STATE_INSTALL && !ESK_MUTATED(INSTALL_KEEPS_ENTRIES)) ||
-               ESK_MUTATED(RECYCLE_BEFORE_SYNC);
+    bool all = part == ESK_STATE_INSTALL || ESK_MUTATED(RECYCLE_BEFORE_SYNC);
     release_upto(groups, group, all ? UINT64_MAX : group->state.checkpoint.applied_index);
 }
 

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/mutation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -62,8 +61,7 @@ static void take_record(struct esk_journal_recovery *recovery, struct eski_file 
         return;
     }
     struct eski_journal_group *group = eski_group_find(&recovery->groups, record->group_id);
-    bool voids = record->kind == ESKI_RECORD_FORGET ||
-                 (record->part == ESK_STATE_INSTALL && !ESK_MUTATED(INSTALL_KEEPS_ENTRIES));
+    bool voids = record->kind == ESKI_RECORD_FORGET || record->part == ESK_STATE_INSTALL;
     if (group && voids) { /* a group that was forgotten may come back, with another replica */
         cutoffs_add(recovery, record->group_id, ordinal, 0);
         eski_group_remove(&recovery->groups, group);

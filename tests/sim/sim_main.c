@@ -99,7 +99,8 @@ static const enum esk_mutation transactions_notices[] = {
 static const enum esk_reached broker_reaches[] = {ESK_REACHED_TABLE(ESK_REACHED_NAME)};
 static const enum esk_mutation broker_notices[] = {ESK_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached cluster_reaches[] = {ESK_CLUSTER_REACHED_TABLE(ESK_REACHED_NAME)};
-static const enum esk_mutation cluster_notices[] = {ESK_CLUSTER_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_mutation cluster_notices[] = {
+    ESK_REPLICA_MUTATION_TABLE(ESK_MUTATION_NAME) ESK_CLUSTER_MUTATION_TABLE(ESK_MUTATION_NAME)};
 
 #define LIST(array) array, sizeof(array) / sizeof(*array)
 static const struct scenario scenarios[] = {
@@ -198,13 +199,19 @@ static bool can_notice(const struct scenario *scenario, unsigned mutation) {
     return false;
 }
 
+static bool is_staged(unsigned mutation) {
+    static const enum esk_mutation staged[] = {ESK_REPLICA_MUTATION_TABLE(ESK_MUTATION_NAME)};
+    return mutation >= staged[0] && mutation < staged[0] + sizeof(staged) / sizeof(*staged);
+}
+
 /* named: only the rules that this scenario is for; NULL: all. */
 static int run_mutations(const struct scenario *named, uint64_t first, uint64_t count,
                          unsigned jobs) {
     int survivors = 0;
     unsigned only = esk_mutation_active;
     for (unsigned m = ESK_MUTATION_NONE + 1; m < ESK_MUTATION_COUNT; m++) {
-        if ((only != ESK_MUTATION_NONE && m != only) || (named && !can_notice(named, m))) {
+        if ((only != ESK_MUTATION_NONE ? m != only : is_staged(m)) ||
+            (named && !can_notice(named, m))) {
             continue;
         }
         esk_mutation_active = (enum esk_mutation)m;
