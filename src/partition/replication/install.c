@@ -16,6 +16,7 @@
 #define PIECE_BYTES (1u << 20)
 #define HURRIED_PIECE_BYTES (4u << 20)
 #define DESCRIPTION_BYTES_MAX (UINT64_C(1) << 32)
+#define SETTLE_NS (30000 * ESKI_MS) /* on a full disk it never would, nor drop old segments */
 #define SETTLE_LOOK_NS (2 * ESKI_MS)
 #define PULL_AGAIN_NS (250 * ESKI_MS) /* times the number of tries, */
 #define PULLS_MAX 8                   /* 9 s in all */
@@ -32,7 +33,7 @@ struct eski_install {
     uint64_t session, image; /* our name for it, and the leader's */
     bool is_hurried, is_leader_busy, has_carried;
     uint64_t position;
-    uint64_t pulled_ns;
+    uint64_t begun_ns, pulled_ns;
     unsigned pulls; /* of this piece */
     size_t piece_bytes;
     struct esk_timer timer;
@@ -329,6 +330,8 @@ static void install_is_due(struct esk_timer *timer) {
         give_up(install);
     } else if (install->stage == PULLING || settle_for_install(install)) {
         pull_piece(install);
+    } else if (eski_now_ns(partition) >= install->begun_ns + SETTLE_NS) {
+        fail_install(install, "its own files did not come to rest");
     } else {
         esk_timer_start(partition->shard->loop, timer, eski_now_ns(partition) + SETTLE_LOOK_NS);
     }
@@ -348,7 +351,7 @@ static void begin_install(struct esk_partition *partition) {
     install->partition = partition;
     install->leader = leader;
     install->term = esk_group_term(partition->group);
-    install->session = now_ns;
+    install->session = install->begun_ns = now_ns;
     install->is_hurried = replica->installed_ns != 0 && now_ns < replica->installed_ns + ROUND_NS;
     install->timer.run = install_is_due;
     replica->install = install;
