@@ -75,7 +75,7 @@ struct eski_replica {
     uint64_t campaign_ns;   /* 0: not planned */
     uint64_t doubt_ns;      /* since when its leader is in doubt; 0: it is not */
     unsigned campaigns;     /* since it had a leader */
-    bool stands_first;
+    bool stands_first, awaits_founder;
     bool had_heartbeat; /* in this life: the last one may have confirmed more than it stored */
     struct esk_link offered;
     struct eski_install *install; /* meanwhile nothing is applied */

@@ -54,6 +54,7 @@ static void ask_who_leads(struct esk_partition *partition) {
 void eski_replication_found(struct esk_partition *partition, bool leads_first) {
     partition->replica->stands_first = leads_first;
     if (!leads_first) {
+        partition->replica->awaits_founder = true;
         plan_campaign(partition, FOUNDING_NS, 0);
         ask_who_leads(partition);
     }
@@ -106,8 +107,23 @@ static void stand(struct esk_partition *partition) {
     }
 }
 
+static bool has_dead_partner(const struct eski_replica *replica) {
+    for (uint32_t i = 0; i < replica->partner_count; i++) {
+        uint64_t id = replica->partners[i].replica;
+        if (id != replica->id && !eski_replica_health(replica->partition->shard, id).is_alive) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void eski_election_attend(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
+    replica->awaits_founder &= esk_group_term(partition->group) == 0;
+    if (replica->awaits_founder && has_dead_partner(replica)) { /* it may be the first leader */
+        replica->awaits_founder = false;
+        plan_campaign(partition, TURN_NS, 0);
+    }
     if (esk_group_leader_replica(partition->group) != 0 || !eski_majority_lives(partition)) {
         replica->election_term = esk_group_term(partition->group);
         replica->campaign_ns = 0;

@@ -195,6 +195,28 @@ static void a_deposed_leader_calls_no_offset_out_of_range(void **state) {
     assert_int_equal(outcome_of(&beyond), ESK_ERR_OUT_OF_RANGE);
 }
 
+static void created(struct esk_partition_creation *creation) {
+    creation->specs = NULL;
+}
+
+static void a_new_group_does_not_wait_for_a_dead_first_leader(void **state) {
+    (void)state;
+    struct esk_partition *made[NODES + 1];
+    for (uint32_t node = 2; node <= NODES; node++) {
+        const struct esk_partition_spec spec = {
+            .group_id = 7, .replica = node, .founders = all_nodes()};
+        struct esk_partition_creation creation = {.specs = &spec, .count = 1, .done = created};
+        esk_shard_create_partitions(on_node(node)->shard, &creation);
+        pass_ms(500);
+        assert_null(creation.specs);
+        made[node] = esk_shard_find(on_node(node)->shard, 7);
+    }
+    assert_int_equal(esk_partition_leader(made[2]), 0);
+    set_dead(1, true);
+    pass_ms(300);
+    assert_true(esk_partition_leads(made[2]) || esk_partition_leads(made[3]));
+}
+
 static void confirmed(struct esk_confirmation *confirmation, enum esk_err err) {
     confirmation->done = NULL;
     assert_int_equal(confirmation->err, err);
@@ -398,6 +420,7 @@ int main(void) {
         ON_THREE(a_follower_flushes_whatever_its_option_says),
         ON_THREE(what_is_written_during_an_install_follows_as_entries),
         ON_THREE(a_group_has_one_clock),
+        ON_THREE(a_new_group_does_not_wait_for_a_dead_first_leader),
         ON_THREE(a_deposed_leader_calls_no_offset_out_of_range),
         ON_THREE(a_deposed_leader_confirms_no_read),
         ON_THREE(a_replica_that_lost_its_disk_is_given_up),
