@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REFUSALS_MAX 8 /* of one request for a gap, each after numbers were given anew */
+#define REFUSALS_MAX 8 /* of one request for a gap that no earlier failure explains */
 
 void eski_request_end(struct esk_pipeline *pipeline, struct eski_slot *slot,
                       const struct esk_pipeline_answer *answer) {
@@ -27,6 +27,8 @@ void eski_request_end(struct esk_pipeline *pipeline, struct eski_slot *slot,
     pipeline->sent -= slot->is_sent;
     pipeline->in_flight--;
     pipeline->has_hole |= slot->topic && answer->code != ESK_CLIENT_OK;
+    /* Others may wait for a sequence 0 that failed, and so never be refused. */
+    pipeline->is_settling |= slot->topic && pipeline->has_hole;
     pipeline->callbacks++;
     slot->is_sent = false;
     esk_list_remove(&slot->link);
@@ -226,6 +228,7 @@ void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
     bool is_in_part = strstr(text, "some of the records were written") != NULL;
     /* What is written in part cannot get new numbers, so nothing would ever close a hole. */
     bool is_gap = code == ESK_CLIENT_SEQUENCE_GAP && !(is_in_part && pipeline->has_hole);
+    bool is_explained = pipeline->holds || pipeline->has_hole || pipeline->is_settling;
     slot->is_retried |= code == ESK_CLIENT_LOST || is_in_part; /* it keeps its numbers */
     pipeline->is_server_failing |= code == ESK_CLIENT_UNAVAILABLE;
     if (!slot->topic) {
@@ -233,7 +236,7 @@ void eski_request_refused(struct esk_pipeline *pipeline, struct eski_slot *slot,
     } else if (is_passing) {
         pipeline->hold_ns = pipeline->now_ns + eski_pipeline_pause_ns(pipeline, pipeline->holds++);
         send_again(pipeline, slot, false);
-    } else if (is_gap && (pipeline->holds || ++slot->refusals <= REFUSALS_MAX)) {
+    } else if (is_gap && (is_explained || ++slot->refusals <= REFUSALS_MAX)) {
         send_again(pipeline, slot, !is_in_part);
     } else if (code == ESK_CLIENT_SEQUENCE_TOO_LOW && slot->is_retried && slot->is_one_partition) {
         end_as_written(pipeline, slot);

@@ -152,6 +152,7 @@ impl Requests {
             (Some(blanks), Ok(_)) => {
                 self.numbering.acknowledge(blanks);
                 self.holds = 0;
+                self.is_settling |= self.has_hole; // others may wait for a sequence 0 that failed
             }
             (Some(_), Err(_)) => {
                 self.has_hole = true;
@@ -249,6 +250,7 @@ impl Requests {
             return self.end(place, Err(error));
         };
         let partition = records[0].0;
+        let is_explained = self.holds > 0 || self.has_hole || self.is_settling;
         request.is_uncertain |= error.kind() == Lost || error.is_in_part();
         match error.kind() {
             Throttled | Unavailable | NoSpace | Lost => {
@@ -260,8 +262,8 @@ impl Requests {
             SequenceGap if error.is_in_part() && self.has_hole => {
                 self.end(place, Err(in_doubt(&error)));
             }
-            SequenceGap if self.holds > 0 || request.refusals < REFUSALS_MAX => {
-                request.refusals += u32::from(self.holds == 0);
+            SequenceGap if is_explained || request.refusals < REFUSALS_MAX => {
+                request.refusals += u32::from(!is_explained);
                 request.is_uncertain = error.is_in_part();
                 self.is_settling = true;
             }
