@@ -34,7 +34,8 @@ void eski_outbox_add(void *context, const struct esk_message *message) {
 void eski_outbox_hold(struct esk_group *group) {
     struct eski_peers *peers = group->peers;
     bool leads = group->role == ESK_ROLE_LEADER;
-    bool hasty = leads ? ESK_MUTATED(LEADS_BEFORE_TERM_STORED) : ESK_MUTATED(VOTES_BEFORE_STORED);
+    bool hasty = (leads && ESK_MUTATED(LEADS_BEFORE_TERM_STORED)) ||
+                 (!leads && ESK_MUTATED(VOTES_BEFORE_STORED));
     for (uint32_t i = peers->held_end;
          i-- > peers->held_first && peers->held[i].states == NOT_KNOWN;) {
         peers->held[i].states = hasty ? 0 : peers->vote_state;

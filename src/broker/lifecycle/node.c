@@ -156,9 +156,6 @@ static void hand_over_run(struct esk_mail *mail) {
 void esk_broker_hand_over(struct esk_broker *broker) {
     if (broker->cluster != NULL && !atomic_exchange(&broker->presence->is_leaving, true)) {
         eski_run_in_shards(broker, hand_over_run);
-        /* What others pass on until they know the new leaders must still be refused: a channel
-         * that ends leaves its outcome unknown. */
-        esk_pause(broker->options.platform, ESK_HEARTBEAT_MS * ESKI_NS_PER_MS);
     }
 }
 

@@ -132,6 +132,7 @@ static void trip_back(struct eski_trip *trip, enum esk_err err) {
     bool is_refused = err == ESK_ERR_NOT_LEADER || (is_unknown && trip->ask->kind->is_repeatable);
     if (trip->state == TRIP_ABROAD) {
         esk_u64_map_remove(&trip->home->asks->abroad, trip->id);
+        esk_list_remove(&trip->watch.link);
     }
     if (lane != NULL) {
         lane->out--;
@@ -220,6 +221,9 @@ static void try_trip(struct eski_trip *trip) {
         uint64_t patience_ms = (uint64_t)trip->ask->wait_ms + ESK_ASK_PATIENCE_MS;
         trip->state = TRIP_ABROAD;
         esk_u64_map_put(&home->asks->abroad, trip->id, trip);
+        if (audience == ESKI_FOR_LEADER && trip->ask->kind->is_repeatable) {
+            esk_broker_watch_leaders(home, &trip->watch);
+        }
         esk_timer_start(home->loop, &trip->timer,
                         esk_loop_now_ns(home->loop) + patience_ms * ESKI_NS_PER_MS);
     } else {
@@ -262,8 +266,22 @@ static void resume_trip(struct eski_trip *trip) {
     }
 }
 
+/* Its node lost the group since its disk hangs, and a read from that disk may never end. */
+static bool is_stranded(const struct eski_trip *trip) {
+    uint32_t leader = esk_broker_leader(trip->home, trip->ask->group_id);
+    return leader != 0 && leader != trip->node &&
+           esk_courier_status(trip->home->courier, trip->node).liveness == ESK_NODE_STALLED;
+}
+
 static void leaders_changed(struct esk_leader_watch *watch) {
-    resume_trip(ESK_CONTAINER(watch, struct eski_trip, watch));
+    struct eski_trip *trip = ESK_CONTAINER(watch, struct eski_trip, watch);
+    if (trip->state != TRIP_ABROAD) {
+        resume_trip(trip);
+    } else if (is_stranded(trip)) {
+        trip_back(trip, ESK_ERR_OUTCOME_UNKNOWN);
+    } else {
+        esk_broker_watch_leaders(trip->home, watch);
+    }
 }
 
 static void time_passed(struct esk_timer *timer) {
