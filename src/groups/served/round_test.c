@@ -280,7 +280,9 @@ static void start_from_snapshot(struct model *model) {
     model->offsets.machine.ops->snapshot(&model->offsets.machine, apply_payload, &restored);
     assert_int_equal(restored.seat_bytes, model->offsets.seat_bytes);
     esk_offsets_fini(&model->offsets);
-    model->offsets = restored;
+    esk_offsets_init(&model->offsets); /* it holds lists, so it cannot be moved */
+    restored.machine.ops->snapshot(&restored.machine, apply_payload, &model->offsets);
+    esk_offsets_fini(&restored);
 }
 
 static void run_round(struct model *model) {
