@@ -74,7 +74,14 @@ void esk_aborted_trim(struct esk_aborted *aborted, uint64_t start_offset) {
     } else {
         aborted->ranges += passed;
         aborted->count -= passed;
+        if (aborted->count < aborted->store->capacity / 4) {
+            move_to_new_store(aborted);
+        }
     }
+}
+
+size_t esk_aborted_bytes(const struct esk_aborted *aborted) {
+    return aborted->store == NULL ? 0 : aborted->store->capacity * sizeof(*aborted->ranges);
 }
 
 bool esk_aborted_has_batch(const struct esk_aborted *aborted,

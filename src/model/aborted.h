@@ -26,7 +26,8 @@ void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range
 void esk_aborted_trim(struct esk_aborted *aborted, uint64_t start_offset);
 /* Of those whose markers lie at the offset or behind it; ended by esk_aborted_fini. */
 struct esk_aborted esk_aborted_share(const struct esk_aborted *aborted, uint64_t from_offset);
-void esk_aborted_fini(struct esk_aborted *aborted); /* leaves it all zero */
+void esk_aborted_fini(struct esk_aborted *aborted);          /* leaves it all zero */
+size_t esk_aborted_bytes(const struct esk_aborted *aborted); /* of memory */
 
 /* Whether the batch, which may be the marker, belongs to one of them. */
 bool esk_aborted_has_batch(const struct esk_aborted *aborted, const struct esk_batch_header *batch);

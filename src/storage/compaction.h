@@ -14,8 +14,8 @@
  *    names it, replaces the old one in one rename. Whatever no index names is removed at the next
  *    start. One index may stand for several old ones behind it: what it covers, counts.
  *  - Nothing at or above the stable offset is touched. Aborted records never count as newest, and
- *    go. Markers go too, but for those that end an aborted range: Kafka's consumers need these, and
- *    nothing else reads a marker in a segment.
+ *    go. So do the markers of commits. Those of aborts stay: Kafka's consumers need one for each
+ *    range that they are told, and a start may bring a dropped range back from an older snapshot.
  *
  * All calls block and are for one worker. */
 #ifndef ESK_STORAGE_COMPACTION_H

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "model/transaction.h"
 
 #define INFLATED_BYTES_MAX (64u * 1024 * 1024) /* as for every reader: far above the body limit */
 
@@ -201,10 +202,8 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
     };
     uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
     if ((header->attributes & ESK_BATCH_CONTROL) != 0) {
-        bool ends_range =
-            esk_aborted_has_batch(&filter->aborted, header) && !ESK_MUTATED(ABORT_MARKER_GOES);
-        if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !ends_range &&
-            end != filter->log_end) {
+        bool aborts = !esk_marker_batch_commits(outcome->batch) && !ESK_MUTATED(ABORT_MARKER_GOES);
+        if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !aborts && end != filter->log_end) {
             outcome->changed = true;
             outcome->batch = esk_slice(NULL, 0);
         }

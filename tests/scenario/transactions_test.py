@@ -193,6 +193,26 @@ def test_compaction_keeps_the_newest_committed_value(broker, client):
     assert shown(broker) == ["f" * 4096]
 
 
+def test_compaction_drops_aborted_ranges_with_their_records(broker, client):
+    def listed():
+        return broker.kafka().call("Fetch", 12, ReplicaId=-1, IsolationLevel=1, Topics=[
+            {"Topic": "t", "Partitions": [{"PartitionMaxBytes": 1 << 20}]}
+        ])["Responses"][0]["Partitions"][0]["AbortedTransactions"]
+
+    client.create_topic("t", cleanup_policy="compact", segment_bytes=4096)
+    producer = Producer(broker.kafka())
+    for letters in ("abc", "def"):  # the second round meets markers without ranges
+        for letter in letters:
+            producer.run(False, "t", {"key": letter, "value": "aborted"})
+            producer.run(True, "t", {"key": letter, "value": letter * 4096})
+        assert len(listed()) == 3
+        client.post("/admin/run-compaction", {})
+        assert listed() == []
+    broker.kill9()
+    broker.start()
+    assert shown(broker) == [letter * 4096 for letter in "abcdef"]
+
+
 def test_a_start_within_an_aborted_transaction_shows_none_of_it(broker, client):
     client.create_topic("t")
     producer = Producer(broker.kafka())

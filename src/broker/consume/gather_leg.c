@@ -42,11 +42,10 @@ static uint64_t end_of(const struct esk_gather_item *item) {
 }
 
 /* For the batches that the item got from this offset on; is_first: it had none before. */
-static void note_aborted(struct esk_gather_item *item, const struct esk_partition *partition,
+static void note_aborted(struct esk_gather_item *item, const struct esk_aborted *aborted,
                          uint64_t from, bool is_first) {
     if (item->leg->gather->ends_at_stable && item->err == ESK_OK && item->offset > from) {
-        esk_aborted_collect(esk_partition_aborted(partition), from, item->offset, is_first,
-                            &item->aborted);
+        esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
     }
 }
 
@@ -121,7 +120,6 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     struct esk_partition *partition = esk_shard_find(leg->owner->log, item->group_id);
     item->start_offset = read->start_offset;
     item->high_watermark = read->high_watermark;
-    item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
     /* A read passes over what retention took meanwhile; this client is to hear of it. */
     item->err = partition == NULL                   ? eski_missing_partition(leg->owner)
                 : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
@@ -139,7 +137,9 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     if (read->part_count == 0 && item->err == ESK_OK && read->next_offset > item->offset) {
         bridge_gap(item, read->next_offset);
     }
-    note_aborted(item, partition, read->offset, is_first);
+    note_aborted(item, &leg->aborted, read->offset, is_first);
+    esk_aborted_fini(&leg->aborted);
+    item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
     leg->unfit_bytes += leg->bytes == bytes_before ? read->bytes : 0;
     if (leg->unfit_bytes > UNFIT_BYTES_MAX) {
         leg->bytes_max = leg->bytes;
@@ -160,6 +160,7 @@ static void start_read(struct esk_gather_item *item, struct esk_partition *parti
     leg->read.records_max = UINT32_MAX;
     leg->read.as_stored = true;
     leg->read.done = on_read;
+    leg->aborted = esk_aborted_share(esk_partition_aborted(partition), item->offset);
     leg->is_reading = leg->is_read_early = true;
     esk_partition_read(partition, &leg->read);
     leg->is_read_early = false;
@@ -209,7 +210,7 @@ static bool take_span(struct esk_gather_item *item, struct esk_partition *partit
         return false;
     }
     item->offset = part.span.next_offset;
-    note_aborted(item, partition, from, item->bytes == 0);
+    note_aborted(item, esk_partition_aborted(partition), from, item->bytes == 0);
     count_bytes(item, part.span.size);
     add_part(item, &part);
     return true;

@@ -22,6 +22,9 @@ struct eski_gather_leg {
     bool is_read_early; /* and its done need not go on, since its caller does */
     struct esk_gather_item *current;
     struct esk_read read;
+    /* A share from the read's beginning, since compaction may drop ranges meanwhile. It is complete
+     * up to the stable offset of that moment, so batches are taken only so far. */
+    struct esk_aborted aborted;
     struct esk_confirmation confirmation; /* in the place of a read */
     struct esk_mail mail;
     void (*back)(struct esk_mail *mail);

@@ -30,11 +30,20 @@ static void finish_round(struct eski_compaction *compaction, bool complete) {
     eski_compact_work(compaction, ESKI_COMPACT_FINISH);
 }
 
+/* Whether what compaction removed here is gone for good. Another replica compacts in its own time,
+ * and may be given this one's aborted ranges by an install, or upload what this one will read. */
+static bool is_only_copy(const struct esk_partition *partition) {
+    return partition->replica == NULL && partition->producers.ledger == NULL;
+}
+
 static void round_finished(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
     bool complete = compaction->err == ESK_OK && compaction->complete;
     if (complete && compaction->map_end > partition->cleaned_offset) {
         partition->cleaned_offset = compaction->map_end;
+        if (is_only_copy(partition)) {
+            eski_producers_trim_aborted(&partition->producers, compaction->map_end);
+        }
     }
     if ((complete || compaction->again) && !eski_cleaning_ends(compaction->pass.shard) &&
         !partition->removed) {

@@ -122,7 +122,7 @@ static enum esk_err apply_log_start(struct esk_partition *partition, const struc
     enum esk_err err = read_offset(entry, &offset, error);
     if (err == ESK_OK && offset > partition->log_start) {
         partition->log_start = offset < partition->next_offset ? offset : partition->next_offset;
-        esk_aborted_trim(&partition->producers.transactions.aborted, partition->log_start);
+        eski_producers_trim_aborted(&partition->producers, partition->log_start);
         partition->shard->cleaner->log_start_applied(partition);
     }
     return err;

@@ -76,6 +76,7 @@ enum esk_err eski_cold_apply(struct esk_partition *partition, const struct esk_e
     }
     if (change.verb == ESK_LEDGER_ABORTED && partition->next_offset == 0) {
         restore_aborted(&state->transactions, change.bytes, entry->index);
+        eski_producers_count_aborted(state);
     }
     esk_ledger_apply(state->ledger, &change);
     state->ledger->index = entry->index;

@@ -178,6 +178,7 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
     }
     if (is_first_version && bytes.data[0] == ESKI_TRANSACTIONS_KIND) {
         enum esk_err err = eski_transactions_decode(&producers->transactions, bytes, error);
+        eski_producers_count_aborted(producers);
         if (producers->transactions.index > producers->applied_index) {
             producers->applied_index = producers->transactions.index;
         }

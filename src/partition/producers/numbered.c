@@ -228,6 +228,7 @@ void eski_numbered_apply(struct eski_producers *producers, const struct esk_batc
                          const struct eski_numbered_trailer *trailer, uint64_t index) {
     if (trailer->serial > 0) {
         eski_transactions_apply(&producers->transactions, header, trailer, index);
+        eski_producers_count_aborted(producers);
         eski_producers_note_change(producers, index);
     }
     if (header->attributes & ESK_BATCH_CONTROL) {

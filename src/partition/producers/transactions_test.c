@@ -84,9 +84,32 @@ static void ends_are_forgotten_in_time_and_open_ones_never(void **state) {
     eski_transactions_fini(&transactions);
 }
 
+static void aborted_ranges_count_as_memory_until_they_go(void **state) {
+    (void)state;
+    struct esk_counter bytes = {0};
+    struct eski_producer_index index;
+    struct eski_producers producers;
+    eski_producer_index_init(&index, 1000, &bytes);
+    eski_producers_init(&producers, &index, 1);
+    for (int64_t offset = 0; offset < 200; offset += 2) {
+        const struct esk_batch_header marker = {
+            .base_offset = offset + 1, .producer_id = 7, .attributes = ESK_BATCH_CONTROL};
+        apply_step(&producers.transactions, offset, 7, WRITE, 1000);
+        eski_numbered_apply(&producers, &marker, &(struct eski_numbered_trailer){.serial = 3},
+                            producers.transactions.index + 1);
+    }
+    assert_false(eski_producer_index_has_room(&index));
+    eski_producers_trim_aborted(&producers, 198);
+    assert_in_range(esk_counter_get(&bytes), 32, 320);
+    eski_producers_fini(&producers);
+    assert_int_equal(esk_counter_get(&bytes), 0);
+    eski_producer_index_fini(&index);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_marker_has_the_golden_bytes),
+        cmocka_unit_test(aborted_ranges_count_as_memory_until_they_go),
         cmocka_unit_test(a_snapshot_has_the_golden_bytes_and_is_read_back),
         cmocka_unit_test(a_marker_shuts_batches_out_before_it_is_applied),
         cmocka_unit_test(ends_are_forgotten_in_time_and_open_ones_never),

@@ -114,6 +114,20 @@ void eski_producers_fini(struct eski_producers *producers) {
     esk_u64_map_fini(&producers->by_id);
     esk_u64_map_fini(&producers->numbered_by_id);
     eski_transactions_fini(&producers->transactions);
+    eski_producers_count_aborted(producers);
+}
+
+void eski_producers_count_aborted(struct eski_producers *producers) {
+    uint64_t bytes = esk_aborted_bytes(&producers->transactions.aborted);
+    if (bytes != producers->aborted_bytes) {
+        eski_producer_bytes_count(producers->index, bytes, producers->aborted_bytes);
+        producers->aborted_bytes = bytes;
+    }
+}
+
+void eski_producers_trim_aborted(struct eski_producers *producers, uint64_t offset) {
+    esk_aborted_trim(&producers->transactions.aborted, offset);
+    eski_producers_count_aborted(producers);
 }
 
 void eski_producer_release(struct eski_producer *producer) {

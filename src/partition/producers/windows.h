@@ -30,6 +30,7 @@ struct eski_producers {
     struct esk_link numbered; /* the longest unused first */
     struct esk_link *numbered_cursor;
     struct eski_transactions transactions;
+    uint64_t aborted_bytes; /* what the index counts for these */
     /* From this offset on writers that know null have written; UINT64_MAX: none has. */
     uint64_t empty_stays_from;
     struct esk_ledger *ledger; /* of cold storage (ledger.h), or NULL */
@@ -93,6 +94,10 @@ bool eski_producer_index_has_room(const struct eski_producer_index *index);
 void eski_producers_init(struct eski_producers *producers, struct eski_producer_index *index,
                          uint64_t group_id);
 void eski_producers_fini(struct eski_producers *producers);
+/* After the aborted transactions have changed: counts their memory with that of the windows. */
+void eski_producers_count_aborted(struct eski_producers *producers);
+/* Drops those that end below the offset. No read that begins now may find their records. */
+void eski_producers_trim_aborted(struct eski_producers *producers, uint64_t offset);
 /* Forgets what is in flight; looks through all. */
 void eski_producers_discard(struct eski_producers *producers);
 /* Frees up to `most` of them; false: there are more. */
