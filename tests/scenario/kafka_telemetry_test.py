@@ -61,6 +61,13 @@ def test_a_push_is_shown_until_the_next_replaces_it(make_broker):
     assert push(kafka, asked, data) == 42
 
 
+def test_a_client_that_was_asked_for_nothing_adds_no_series(broker, client):
+    kafka = broker.kafka()
+    assert push(kafka, subscribe(kafka), payload(gauge("unasked", point(1)))) == 0
+    assert shown(client) == []
+    assert "esker_telemetry_dropped_series_total 1" in shown(client, "dropped_series")
+
+
 def test_a_subscription_outlasts_the_broker(broker):
     broker.kafka().call("AlterConfigs", 2, Resources=[{
         "ResourceType": 16, "ResourceName": "s", "Configs": [
@@ -75,7 +82,9 @@ def test_a_subscription_outlasts_the_broker(broker):
         assert subscribe(kafka)["RequestedMetrics"] == ["a."]
 
 
-def test_no_push_can_spoil_the_page(broker, client):
+def test_no_push_can_spoil_the_page(make_broker):
+    broker = make_broker("--client-metrics-interval", "5m")
+    client = broker.client()
     kafka = broker.kafka()
     kafka.client_id = 'a"\n\\'
     assert push(kafka, subscribe(kafka), payload(gauge(
@@ -89,7 +98,9 @@ def test_no_push_can_spoil_the_page(broker, client):
     assert push(kafka, asked, gzip.compress(bytes(5 << 20)), CompressionType=1) == 118
 
 
-def test_series_are_bounded_by_client_and_in_all(broker, client):
+def test_series_are_bounded_by_client_and_in_all(make_broker):
+    broker = make_broker("--client-metrics-interval", "5m")
+    client = broker.client()
     kafka = broker.kafka()
     many = payload(gauge("x", *(point(1, ("n", f"{n:250}")) for n in range(1200))))
     assert push(kafka, subscribe(kafka), many) == 0

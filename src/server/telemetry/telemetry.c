@@ -172,7 +172,9 @@ static enum esk_err store_draft(struct esk_telemetry *telemetry,
                        push->now_ms + (kept_ms > KEPT_MS_MIN ? kept_ms : KEPT_MS_MIN));
     instance->pushed_ms = push->now_ms;
     instance->has_ended = push->is_last;
-    if (draft->series != NULL || !push->is_last) {
+    if (push->is_unasked) {
+        drop_series(telemetry, instance);
+    } else if (draft->series != NULL || !push->is_last) {
         drop_series(telemetry, instance);
         adopt_series(telemetry, instance, draft);
     }
