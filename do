@@ -171,11 +171,13 @@ check_further() {
     else
         step "clang-tidy: skipped, its checks follow version 14"
     fi
-    step "fuzz each target briefly"
-    fuzz_targets | while read -r target; do
-        echo "-- $target"
-        fuzz "$target" -max_total_time="${ESKER_FUZZ_SECONDS:-10}" -print_final_stats=0 \
-            -verbosity=0 </dev/null
+    step "fuzz each target briefly, from a fixed seed"
+    for target in $(fuzz_targets); do
+        fuzz "$target" -seed=1 -max_total_time="${ESKER_FUZZ_SECONDS:-10}" \
+            >"$root/build/fuzz/$target.log" 2>&1 || {
+            tail -n 60 "$root/build/fuzz/$target.log"
+            exit 1
+        }
     done
     step "tests under the address and undefined behaviour sanitizers"
     compile asan
