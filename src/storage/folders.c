@@ -35,6 +35,7 @@ static enum esk_err sweep_any(void *context, const char *name, bool is_folder) {
 
 struct listing {
     struct sweep sweep;
+    bool sweeps;
     struct esk_segment_file *files;
     size_t count;
     size_t capacity;
@@ -47,7 +48,7 @@ static enum esk_err visit_file(void *context, const char *name, bool is_folder) 
         return ESK_OK;
     }
     if (is_temporary(name)) {
-        return remove_named(&listing->sweep, name);
+        return listing->sweeps ? remove_named(&listing->sweep, name) : ESK_OK;
     }
     file.lone_index = eski_name_parse(name, 10, ESKI_INDEX_SUFFIX, &file.base_offset);
     if (!file.lone_index && !eski_name_parse(name, 10, ESKI_SEGMENT_SUFFIX, &file.base_offset) &&
@@ -75,11 +76,11 @@ static int compare_files(const void *a, const void *b) {
     return left->revision < right->revision ? -1 : left->revision > right->revision;
 }
 
-enum esk_err esk_segment_list(const struct esk_storage *storage, uint64_t group_id,
-                              struct esk_segment_file **files, size_t *count,
-                              struct esk_error *error) {
+static enum esk_err list_segments(const struct esk_storage *storage, uint64_t group_id, bool sweeps,
+                                  struct esk_segment_file **files, size_t *count,
+                                  struct esk_error *error) {
     char *folder = eski_group_path(storage, group_id);
-    struct listing listing = {.sweep = {storage, folder, error}};
+    struct listing listing = {.sweep = {storage, folder, error}, .sweeps = sweeps};
     enum esk_err err = esk_folder_list(storage->platform, folder, visit_file, &listing, error);
     free(folder);
     if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
@@ -100,6 +101,18 @@ enum esk_err esk_segment_list(const struct esk_storage *storage, uint64_t group_
     *files = listing.files;
     *count = kept;
     return ESK_OK;
+}
+
+enum esk_err esk_segment_list(const struct esk_storage *storage, uint64_t group_id,
+                              struct esk_segment_file **files, size_t *count,
+                              struct esk_error *error) {
+    return list_segments(storage, group_id, false, files, count, error);
+}
+
+enum esk_err esk_segment_sweep_and_list(const struct esk_storage *storage, uint64_t group_id,
+                                        struct esk_segment_file **files, size_t *count,
+                                        struct esk_error *error) {
+    return list_segments(storage, group_id, true, files, count, error);
 }
 
 enum esk_err esk_segment_remove_revision(const struct esk_storage *storage, uint64_t group_id,

@@ -72,8 +72,14 @@ static void segments_are_listed_in_order_of_offset(void **state) {
         assert_int_equal(files[i].lone_index, expected[i].lone_index);
     }
     free(files);
-    assert_false(
-        fake_disk_has(&fixture->disk, FOLDER "/00000000000000000009.index" ESK_FILE_BESIDE_SUFFIX));
+    /* A reader lists while the writer stores an index. */
+    const char *unfinished = FOLDER "/00000000000000000009.index" ESK_FILE_BESIDE_SUFFIX;
+    assert_true(fake_disk_has(&fixture->disk, unfinished));
+    assert_int_equal(esk_segment_sweep_and_list(&fixture->storage, GROUP, &files, &count, NULL),
+                     ESK_OK);
+    assert_int_equal(count, sizeof(expected) / sizeof(expected[0]));
+    free(files);
+    assert_false(fake_disk_has(&fixture->disk, unfinished));
     assert_true(fake_disk_has(&fixture->disk, FOLDER "/9.segment"));
 }
 

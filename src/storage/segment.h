@@ -121,10 +121,14 @@ struct esk_segment_file {
     bool lone_index;
 };
 /* The group's segment files, ascending by base offset and revision; *files is owned, free(). A
- * missing folder has none. Unknown file names are ignored, temporary ones removed. */
+ * missing folder has none. Other file names are ignored. It changes nothing: any thread may ask. */
 enum esk_err esk_segment_list(const struct esk_storage *storage, uint64_t group_id,
                               struct esk_segment_file **files, size_t *count,
                               struct esk_error *error);
+/* Also removes what interrupted replacements left. Only while nobody writes the group's files. */
+enum esk_err esk_segment_sweep_and_list(const struct esk_storage *storage, uint64_t group_id,
+                                        struct esk_segment_file **files, size_t *count,
+                                        struct esk_error *error);
 /* The file goes to the pool or, stepwise, away; its index too (first: after a crash in between the
  * segment is there without it). A missing one is fine. Handles still open keep reading. */
 enum esk_err esk_segment_remove(const struct esk_storage *storage, uint64_t group_id,

@@ -149,7 +149,8 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
     struct esk_segment_file *files = NULL;
     size_t count = 0;
     bool open_on_disk = false;
-    enum esk_err err = esk_segment_list(storage, partition->group_id, &files, &count, error);
+    enum esk_err err =
+        esk_segment_sweep_and_list(storage, partition->group_id, &files, &count, error);
     if (err == ESK_OK && count > 0 && partition->recovered.term == 0) {
         err =
             lost(partition, files[0].base_offset, "the journal knows nothing of its group", error);
