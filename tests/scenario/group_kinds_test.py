@@ -138,10 +138,10 @@ def test_names_that_a_path_cannot_hold_make_no_group(broker, client):
     assert names(client) == ["..."]
 
 
-def test_only_groups_have_a_coordinator(broker):
-    for kind, code in (1, 53), (2, 42):
+def test_only_groups_and_transactions_have_a_coordinator(broker):
+    for kind, code, node in (0, 0, 1), (1, 0, 1), (2, 42, -1):
         answer = broker.kafka().call("FindCoordinator", 6, KeyType=kind, CoordinatorKeys=["x"])
-        assert [(c["ErrorCode"], c["NodeId"]) for c in answer["Coordinators"]] == [(code, -1)]
+        assert [(c["ErrorCode"], c["NodeId"]) for c in answer["Coordinators"]] == [(code, node)]
 
 
 def test_a_group_is_closed_to_other_keys(start):

@@ -26,7 +26,8 @@ LATER = re.compile(r"""
     |andn|bextr|bls(i|r|msk)|bzhi|mulx|pdep|pext|rorx|s(ar|hl|hr)x|ad[co]x
     |aes\w+|sha(1|256)\w+|pclmul\w+|v(?!err|erw)\w+
     """, re.VERBOSE)
-CHOSEN = re.compile(r"_(ssse3|sse42)(\.\w+)*$")
+# Ours, and those of the crate that gives raft-rs its random numbers.
+CHOSEN = re.compile(r"_(ssse3|sse42)(\.\w+)*$|rand_chacha.*impl_(ssse3|sse41|avx)")
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("objdump"),
