@@ -114,7 +114,8 @@ export function groupPage(page) {
     update(actions, writeButton('Delete…', remove, 'danger'),
       writeButton('Move offsets…', () => seekDialog(page, group, body.refresh), 'primary'));
     update(summary, facts({ Lag: lagOf(group), Trend: trendOf(group), State: stateOf(group),
-      Members: group.members.length, Generation: group.generation, Assignor: group.protocol }));
+      Kind: group.kind, Members: group.members.length, Generation: group.generation,
+      Assignor: group.protocol }));
     members.show(group.members, { empty: 'Nobody is in the group now, so it can be moved.' });
     partitions.show(group.partitions, { empty: 'It has no commits on topics that you may read.' });
   }

@@ -4,6 +4,7 @@ import { isAdmin } from './api.js';
 import { h, update } from './dom.js';
 import { counted, duration, rate, size } from './format.js';
 import { GROUPS, NO_GROUPS, groupColumns, withTrends } from './groups.js';
+import { CLUSTER, clusterLine } from './nodes.js';
 import { panel } from './panel.js';
 import { bar, plot } from './plot.js';
 import { Table, sorted } from './table.js';
@@ -85,6 +86,7 @@ function topPanel(page, { label, request, columns, keyOf, rowsOf, empty }) {
 
 export const overviewPage = page => [
   heading('Overview'),
+  isAdmin() && clusterLine(page),
   statusPanel(page),
   h('div.halves',
     topPanel(page, {
@@ -104,5 +106,5 @@ export const overviewPage = page => [
       empty: () => NO_GROUPS,
     })),
   isAdmin() && historyPanel(page),
-  curlBox({}, STATUS, TOPICS, GROUPS, ...isAdmin() ? [HISTORY] : []),
+  curlBox({}, STATUS, TOPICS, GROUPS, ...isAdmin() ? [CLUSTER, HISTORY] : []),
 ];

@@ -79,7 +79,8 @@ export const topicsPage = page => [
 ];
 
 export const topicSummary = topic => [counted(topic.partitions, 'partition'),
-  `at most ${counted(topic.records_max, 'record')}`, size(topic.size_bytes)].join(' · ');
+  `at most ${counted(topic.records_max, 'record')}`,
+  `${size(topic.size_bytes)} on disk`].join(' · ');
 
 /** `tab` is the end of the page's address. */
 export function topicHead({ name }, tab, { summary, produced }) {

@@ -221,6 +221,16 @@ def stock(client):
     register(client, "orders-value", "order", "state")
 
 
+def test_a_dead_node_is_shown(cluster, visit):
+    tab = visit(cluster[1], "/", hurry=True)
+    tab.see("All in place")
+    cluster[3].kill9()
+    tab.see("Node 3: dead")
+    tab.go("/cluster")
+    tab.see(cluster[3].door("http"))
+    tab.see("17 partitions under-replicated")
+
+
 def test_cold_storage_is_shown_with_its_objects(make_broker, data_root, visit):
     broker = make_broker("--tier", f"file://{data_root}/<b>store", *QUICK)
     broker.client().create_topic("t", **COLD)

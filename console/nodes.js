@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// The nodes of a cluster, and what is amiss with them, as /cluster tells it.
+import { h, update } from './dom.js';
+import { count, counted } from './format.js';
+import { panel } from './panel.js';
+import { Table } from './table.js';
+import { badge, curlBox, facts, link } from './widgets.js';
+
+export const CLUSTER = { path: '/cluster' };
+
+const TROUBLES = [
+  ['leaderless', 'bad', 'without a leader'],
+  ['under_replicated', 'warn', 'under-replicated'],
+  ['moving', 'plain', 'moving'],
+  ['to_move', 'plain', 'still to move'],
+  ['displaced_leaders', 'plain', 'led by a stand-in'],
+];
+
+const toneOf = ({ health }) => ({ alive: 'good', dead: 'bad' })[health] ?? 'warn';
+
+function verdicts({ nodes, partitions }) {
+  const found = [
+    ...nodes.filter(each => each.health !== 'alive').map(each =>
+      badge(toneOf(each), `Node ${each.node}: ${each.health}`)),
+    ...TROUBLES.filter(([name]) => partitions[name]).map(([name, tone, words]) =>
+      badge(tone, `${counted(partitions[name], 'partition')} ${words}`)),
+  ];
+  return found.length ? found : badge('good', 'All in place');
+}
+
+/** A line for the overview; nothing for a single broker. */
+export function clusterLine(page) {
+  const body = h('div.stack');
+  const show = view => {
+    line.hidden = view.nodes.length === 1;
+    update(body, h('p.row', link('/cluster', `Cluster of ${view.nodes.length}`), verdicts(view)),
+      h('h2', `This is node ${view.node}`));
+  };
+  const line = panel(page, { request: CLUSTER, show, polls: true }, body);
+  return line;
+}
+
+export function nodesPanel(page) {
+  const summary = h('div.card');
+  const text = (title, name, width) => ({ title, width, cell: row => row[name] || '–' });
+  const figure = (title, name) =>
+    ({ title, kind: 'number', width: 7, cell: row => count(row[name]) });
+  const table = new Table(page, {
+    label: 'Nodes',
+    keyOf: row => String(row.node),
+    columns: [
+      { title: 'Node', kind: 'main', width: 6, cell: row => `node ${row.node}` },
+      { title: 'Health', kind: 'bare', width: 7, cell: row => badge(toneOf(row), row.health) },
+      text('State', 'state', 7), text('Rack', 'rack'), text('Address', 'address'),
+      text('HTTP', 'http'), figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
+    ],
+  });
+
+  function show(view) {
+    update(summary, facts({
+      'This node': view.node,
+      Nodes: view.nodes.length === 1 ? '1, so nothing is replicated' : view.nodes.length,
+      Partitions: count(view.partitions.total),
+      State: h('div.row', verdicts(view)),
+    }));
+    table.show(view.nodes);
+  }
+
+  return panel(page, { request: CLUSTER, show, polls: true },
+    summary, table.node, curlBox({}, CLUSTER));
+}
