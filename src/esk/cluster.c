@@ -13,6 +13,7 @@
 
 #define KEY_BYTES 32
 #define POLL_MS 200
+#define POLLS_PER_NOTE 25
 
 int esk_cluster_key(struct esk_session *session) {
     uint8_t key[KEY_BYTES];
@@ -61,6 +62,57 @@ static bool is_settled(const struct esk_json_value *root) {
     return settled;
 }
 
+static void print_partitions(struct esk_buffer *out, const struct esk_json_value *root) {
+    esk_buffer_format(out, "%" PRIu64 " partitions", partitions_that_are(root, "total"));
+    for (size_t i = 0; troubles[i][0] != NULL; i++) {
+        uint64_t count = partitions_that_are(root, troubles[i][0]);
+        if (count > 0) {
+            esk_buffer_format(out, ", %" PRIu64 " %s", count, troubles[i][1]);
+        }
+    }
+    esk_buffer_append_text(out, is_settled(root) ? ", all in place" : "");
+}
+
+/* Such as "node 3 dead; 20 partitions, 20 under-replicated". */
+static void print_summary(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
+    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
+        struct esk_slice health = esk_json_field_text(&node, "health");
+        if (health.size > 0 && !esk_slice_equal(health, esk_slice_text("alive"))) {
+            esk_buffer_format(out, "node %" PRIu64 " %.*s; ", esk_json_field_number(&node, "node"),
+                              (int)health.size, (const char *)health.data);
+        }
+    }
+    print_partitions(out, root);
+}
+
+void esk_cluster_print_status(struct esk_session *session) {
+    struct esk_json_value root;
+    if (esk_session_exchange(session, "GET", "/cluster", esk_slice(NULL, 0)) != ESK_EXIT_DONE ||
+        session->client.answer.status != 200 ||
+        esk_session_read(session, &session->client.answer, &root) != ESK_EXIT_DONE) {
+        return;
+    }
+    uint32_t count = 0;
+    struct esk_json_iterator nodes = esk_json_field_elements(&root, "nodes");
+    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
+        count++;
+    }
+    if (count > 1) {
+        esk_buffer_format(&session->out, "cluster       %" PRIu32 " nodes; ", count);
+        print_summary(&session->out, &root);
+        esk_buffer_u8(&session->out, '\n');
+    }
+}
+
+static void say_what_is_awaited(const struct esk_json_value *root) {
+    struct esk_buffer text;
+    esk_buffer_init(&text);
+    print_summary(&text, root);
+    esk_complain(ESK_EXIT_DONE, "waiting: %.*s", (int)text.size, (const char *)text.data);
+    esk_buffer_fini(&text);
+}
+
 static void print_overview(struct esk_buffer *out, const struct esk_json_value *root) {
     static const struct esk_column nodes[] = {{">NODE", "node", false},
                                               {"STATE", "state", false},
@@ -79,14 +131,9 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
                                               {">REMAINING", "remaining_bytes", false},
                                               {0}};
     esk_listing_table(out, root, "nodes", nodes);
-    esk_buffer_format(out, "\n%" PRIu64 " partitions", partitions_that_are(root, "total"));
-    for (size_t i = 0; troubles[i][0] != NULL; i++) {
-        uint64_t count = partitions_that_are(root, troubles[i][0]);
-        if (count > 0) {
-            esk_buffer_format(out, ", %" PRIu64 " %s", count, troubles[i][1]);
-        }
-    }
-    esk_buffer_append_text(out, is_settled(root) ? ", all in place\n" : "\n");
+    esk_buffer_u8(out, '\n');
+    print_partitions(out, root);
+    esk_buffer_u8(out, '\n');
     if (partitions_that_are(root, "moving") > 0) {
         esk_buffer_u8(out, '\n');
         esk_listing_table(out, root, "moves", moves);
@@ -96,8 +143,12 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
 int esk_cluster_nodes(struct esk_session *session) {
     struct esk_json_value root;
     int code = esk_session_get(session, "/cluster", &root);
+    uint64_t polls = 0;
     while (code == ESK_EXIT_DONE && esk_arguments_given(session->arguments, "wait") &&
            !is_settled(&root)) {
+        if (++polls % POLLS_PER_NOTE == 0) {
+            say_what_is_awaited(&root);
+        }
         code = esk_session_pause(session, POLL_MS);
         code = code == ESK_EXIT_DONE ? esk_session_get(session, "/cluster", &root) : code;
     }

@@ -62,6 +62,7 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
     if (esk_json_find(root, "disk", &part)) {
         print_disk(session, &part);
     }
+    esk_cluster_print_status(session);
 }
 
 int esk_status_command(struct esk_session *session) {

@@ -230,8 +230,8 @@ int esk_tier_verify(struct esk_session *session) {
                             verifying.faults, verifying.objects);
     }
     if (code == ESK_EXIT_DONE && !session->is_json) {
-        esk_buffer_format(&session->out, "sound: %" PRIu64 " objects, %s\n", verifying.objects,
-                          esk_figure_size(verifying.bytes).text);
+        esk_buffer_format(&session->out, "sound: %" PRIu64 " object%s, %s\n", verifying.objects,
+                          verifying.objects == 1 ? "" : "s", esk_figure_size(verifying.bytes).text);
     }
     return code == ESK_EXIT_DONE ? esk_session_flush(session) : code;
 }

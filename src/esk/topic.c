@@ -5,6 +5,7 @@
 #include "esk/table.h"
 #include "esk/topic_settings.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -91,6 +92,20 @@ int esk_topic_list(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+static void print_open_transactions(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator partitions = esk_json_field_elements(root, "partitions");
+    struct esk_json_value stable;
+    for (struct esk_json_value partition; esk_json_next_element(&partitions, &partition);) {
+        if (esk_json_find(&partition, "stable_offset", &stable)) {
+            esk_buffer_format(out,
+                              "partition %" PRIu64
+                              ": an open transaction holds readers at offset %" PRIu64 "\n",
+                              esk_json_field_number(&partition, "partition"),
+                              esk_json_field_number(&partition, "stable_offset"));
+        }
+    }
+}
+
 int esk_topic_describe(struct esk_session *session) {
     static const struct esk_column columns[] = {
         {">PARTITION", "partition", false}, {">START", "start_offset", false},
@@ -106,6 +121,7 @@ int esk_topic_describe(struct esk_session *session) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
     esk_listing_table(&session->out, &root, "partitions", columns);
+    print_open_transactions(&session->out, &root);
     if (esk_json_find(&root, "config", &part)) {
         esk_buffer_append_text(&session->out, "\n");
         print_settings(session, &part);

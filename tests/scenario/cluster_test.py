@@ -39,6 +39,7 @@ def test_a_single_broker_gets_two_nodes_and_is_then_not_needed(make_broker, make
     metrics = client.get("/metrics").body.decode()
     assert "esker_cluster_nodes_down 1\n" in metrics
     assert "esker_cluster_partitions_under_replicated 26\n" in metrics
+    assert "3 nodes; node 1 dead; 26 partitions" in cluster[2].esk("status").stdout
 
     cluster[1].start()
     assert cluster[1].client().get("/topics/meanwhile").status == 200

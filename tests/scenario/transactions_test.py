@@ -69,6 +69,7 @@ def test_readers_end_before_an_open_transaction(make_broker, tmp_path):
         page = client.consume("t", offset=offset)
         assert (page["next_offset"], page["high_watermark"]) == (end, end)
     assert client.get("/topics/t").json["partitions"][0]["stable_offset"] == 4
+    assert "holds readers at offset 4\n" in broker.esk("topic", "describe", "t").stdout
     assert values_of(client.get("/topics/t/records?order=newest&max_records=1").json) == ["kept"]
     for path in ("consume?partition=0&offset=0", "records?order=oldest"):
         page = client.get(f"/topics/t/{path}&isolation=read_uncommitted").json
