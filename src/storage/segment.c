@@ -394,6 +394,14 @@ enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct
     return err;
 }
 
+void esk_segment_drop_cache(struct esk_segment *segment) {
+    struct esk_file *file;
+    if (eski_segment_use(segment, 0, &file, NULL) == ESK_OK) {
+        (void)esk_file_drop_cache(file, NULL);
+        eski_segment_unuse(segment);
+    }
+}
+
 enum esk_err esk_segment_read(struct esk_segment *segment, void *buffer, size_t size,
                               uint64_t position, uint64_t bytes_end, unsigned flags, size_t *got,
                               struct esk_error *error) {

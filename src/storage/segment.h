@@ -81,6 +81,8 @@ enum esk_err esk_segment_cut(struct esk_segment *segment, uint64_t bytes, struct
 enum esk_err esk_segment_read(struct esk_segment *segment, void *buffer, size_t size,
                               uint64_t position, uint64_t bytes_end, unsigned flags, size_t *got,
                               struct esk_error *error);
+/* Has the page cache forget a segment that is synced, if it can. Blocks. */
+void esk_segment_drop_cache(struct esk_segment *segment);
 
 /* --- index files --- */
 

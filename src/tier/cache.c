@@ -12,6 +12,8 @@
 #define IN_LINE_MAX 16384
 #define LISTS_MIN 8 /* held whatever their size: a reader needs a page and an index at once */
 #define LISTS_SHARE 8
+#define UNREAD_TICKS 30
+#define COUNTED_MAX 1024  /* of the ranges that were used last */
 #define LOOKS_PER_TICK 16 /* for room, while loads wait for it */
 
 static struct eski_pool *pool_of(const struct eski_piece *piece) {
@@ -55,12 +57,23 @@ static bool has_room_for(const struct eski_piece *piece) {
            esk_tier_is_closing(piece->cache->options.tier); /* it fails at once */
 }
 
-static bool make_room_for(const struct eski_piece *piece) {
+static bool is_pinned(const struct eski_piece *piece) {
+    return piece->until_ns > now_ns(piece->cache);
+}
+
+/* It was not read to its end, and a slow reader may still come for the rest. */
+static bool is_unread(const struct eski_piece *piece) {
+    uint64_t patience_ns = UNREAD_TICKS * esk_tier_tick_ns(piece->cache->options.tier);
+    return piece->until_ns != 0 && piece->until_ns + patience_ns > now_ns(piece->cache);
+}
+
+static bool make_room_for(const struct eski_piece *piece,
+                          bool (*stays)(const struct eski_piece *old)) {
     struct esk_link *held = &pool_of(piece)->held;
     for (struct esk_link *link = held->next; link != held && !has_room_for(piece);) {
         struct eski_piece *old = ESK_CONTAINER(link, struct eski_piece, link);
         link = link->next;
-        if (old->until_ns <= now_ns(piece->cache)) {
+        if (!stays(old)) {
             ESK_REACHED(COLD_EVICTION);
             drop_piece(old);
         }
@@ -79,6 +92,7 @@ static void piece_loaded(struct esk_mail *mail) {
     if (piece->kind == ESKI_PIECE_RANGE) { /* it may have got less than it asked for */
         size_t last = piece->index.size / ESK_OBJECT_POINT_BYTES - 1;
         piece->end_offset = esk_object_point(esk_buffer_slice(&piece->index), last).end_offset;
+        piece->overhang_bytes = piece->overhang != NULL ? piece->overhang_bytes : 0;
     }
     esk_list_append(&pool_of(piece)->held, &piece->link);
     cache->options.wake(&piece->waiters);
@@ -118,7 +132,7 @@ static void serve_line(struct esk_cold_cache *cache, struct eski_pool *pool) {
         struct eski_piece *piece = ESK_CONTAINER(link, struct eski_piece, link);
         if (is_abandoned(piece)) {
             drop_piece(piece);
-        } else if (make_room_for(piece)) {
+        } else if (make_room_for(piece, is_unread) || make_room_for(piece, is_pinned)) {
             begin_load(piece);
         } else {
             esk_timer_start(cache->options.loop, &cache->timer,
@@ -162,6 +176,16 @@ static void mark_used(struct eski_piece *piece) {
         esk_list_remove(&piece->link);
         esk_list_append(&pool_of(piece)->held, &piece->link);
     }
+}
+
+size_t eski_cache_count_unread(const struct esk_cold_cache *cache) {
+    const struct esk_link *held = &cache->ranges.held;
+    struct esk_link *link = held->previous;
+    size_t count = cache->loading + cache->in_line;
+    for (size_t i = 0; i < COUNTED_MAX && link != held; i++, link = link->previous) {
+        count += is_unread(ESK_CONTAINER(link, struct eski_piece, link));
+    }
+    return count;
 }
 
 void eski_cache_unpin(struct eski_piece *piece) {

@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* From an offset to its block: list, page, index, range. The list is in memory and pages are local,
  * so a first record takes two round trips. Only the list and the index say where a gap is; what
- * cannot be loaded is an error, never a reason to go on behind it. */
+ * cannot be loaded is an error, never a reason to go on behind it.
+ *
+ * Stores keep an object in chunks, and read every chunk whole that a range touches: SeaweedFS does
+ * twice the work for 8 MiB that begin anywhere. So ranges meet at multiples of their largest size,
+ * though that is within a block. If its halves do not come together, it is loaded anew. */
 #include "tier/piece_private.h"
 
+#include "base/assert.h"
+#include "base/checked.h"
 #include "base/mutation.h"
 #include "tier/object.h"
 
@@ -16,6 +22,7 @@ struct descent {
     struct esk_cold_lookup *lookup;
     uint64_t range_bytes; /* of one that is to be loaded; 0: it goes no further than the index */
     bool is_ahead;
+    uint32_t lacking_bytes;   /* of the block at the offset: the range before loads them */
     struct eski_piece *piece; /* the last one that it came to; NULL: there is no room for it */
 };
 
@@ -83,17 +90,41 @@ static bool seek_point(struct esk_cold_lookup *lookup, const struct eski_piece *
     return false;
 }
 
+/* Many readers get shorter ranges, or they would wait for room and push out each other's. */
+static uint64_t fair_range_bytes(const struct esk_cold_cache *cache) {
+    uint64_t share = cache->ranges.bytes_max / (eski_cache_count_unread(cache) * 3 / 2 + 1);
+    uint64_t most = cache->ranges.bytes_max / RANGES_MIN + 1;
+    share = share > RANGE_BYTES_MIN ? share : RANGE_BYTES_MIN;
+    return share < most ? share : most;
+}
+
 static struct eski_piece *add_range(const struct descent *descent, const struct eski_piece *index,
                                     size_t first) {
     struct eski_piece *range = new_piece(descent, &index->item, ESKI_PIECE_RANGE);
-    uint64_t most = descent->cache->ranges.bytes_max / RANGES_MIN + 1;
+    uint64_t most = fair_range_bytes(descent->cache);
     most = descent->range_bytes < most ? descent->range_bytes : most;
+    const struct esk_slice points = esk_buffer_slice(&index->index);
     size_t end = 0;
-    for (; end < index->index.size / ESK_OBJECT_POINT_BYTES && range->bytes < most; end++) {
-        struct esk_object_point point = esk_object_point(esk_buffer_slice(&index->index), end);
-        *(end < first ? &range->position : &range->bytes) += point.size;
-        *(end < first ? &range->base_offset : &range->end_offset) = point.end_offset;
+    for (; end < first; end++) {
+        struct esk_object_point point = esk_object_point(points, end);
+        range->position += point.size;
+        range->base_offset = point.end_offset;
     }
+    uint64_t at = range->position, first_end = at + esk_object_point(points, first).size;
+    uint64_t border = ESK_ALIGN_UP(first_end, RANGE_BYTES_MAX);
+    range->lacking_bytes = descent->lacking_bytes;
+    range->position += range->lacking_bytes;
+    ESK_ASSERT(range->position < first_end);
+    for (; end < points.size / ESK_OBJECT_POINT_BYTES && at < range->position + most; end++) {
+        struct esk_object_point point = esk_object_point(points, end);
+        if (at + point.size > border) {
+            range->overhang_bytes = (uint32_t)(border - at);
+            break;
+        }
+        at += point.size;
+        range->end_offset = point.end_offset;
+    }
+    range->bytes = at + range->overhang_bytes - range->position;
     esk_buffer_append(&range->index, index->index.data + first * ESK_OBJECT_POINT_BYTES,
                       (end - first) * ESK_OBJECT_POINT_BYTES);
     range->planned_bytes = descent->range_bytes;
@@ -107,7 +138,10 @@ static bool descend_into(struct descent *descent, const struct esk_cold_item *ob
     size_t number;
     descent->piece = eski_cache_get(descent->cache, object, ESKI_PIECE_RANGE, offset);
     if (is_ready(descent->piece) && seek_point(lookup, descent->piece, &number)) {
-        lookup->block = descent->piece->blocks[number];
+        bool joins = number == 0 && descent->piece->lacking_bytes > 0 && !descent->is_ahead;
+        if (!joins || eski_range_join(descent->piece)) {
+            lookup->block = descent->piece->blocks[number];
+        }
     }
     if (descent->piece != NULL) {
         return is_ready(descent->piece);
@@ -145,19 +179,28 @@ static bool descend(struct descent *descent) {
     return true;
 }
 
-static void load_ahead(struct esk_cold_cache *cache, struct esk_cold_lookup lookup, uint64_t offset,
-                       uint64_t range_bytes) {
-    lookup.offset = offset;
-    descend(&(struct descent){cache, &lookup, range_bytes, .is_ahead = true});
+static void load_next_range(const struct eski_piece *range, struct esk_cold_lookup lookup,
+                            uint64_t bytes) {
+    struct descent descent = {range->cache, &lookup, bytes, .is_ahead = true,
+                              .lacking_bytes = range->overhang_bytes};
+    lookup.offset = range->end_offset;
+    descend(&descent);
+    struct eski_piece *next = descent.piece;
+    if (is_ready(range) && range->overhang != NULL && next != NULL && next->front == NULL &&
+        next->lacking_bytes == range->overhang->size) {
+        next->front = esk_block_retain(range->overhang);
+    }
 }
 
 /* The next range, and near an object's end the next index. */
 static void load_behind(const struct eski_piece *range, const struct esk_cold_lookup *lookup) {
     uint64_t bytes = 2 * range->planned_bytes;
     bytes = bytes < RANGE_BYTES_MAX ? bytes : RANGE_BYTES_MAX;
-    load_ahead(range->cache, *lookup, range->end_offset, bytes);
+    load_next_range(range, *lookup, bytes);
     if (range->position + range->bytes + bytes >= range->item.index_position) {
-        load_ahead(range->cache, *lookup, range->item.end_offset, 0);
+        struct esk_cold_lookup further = *lookup;
+        further.offset = range->item.end_offset;
+        descend(&(struct descent){range->cache, &further, .is_ahead = true});
     }
 }
 

@@ -3,6 +3,7 @@
  * on to little more than it was sent. Each is checked as it arrives. */
 #include "tier/piece_private.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "tier/object.h"
@@ -47,7 +48,7 @@ static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) 
     struct range_call *range = (struct range_call *)call;
     struct eski_piece *piece = range->piece;
     esk_tier_count(&piece->place.tier->metrics.downloaded_bytes, bytes.size);
-    while (bytes.size > 0 && !range->is_damaged) {
+    while (bytes.size > 0 && !range->is_damaged && range->sound_count < point_count(piece)) {
         const struct esk_object_point point =
             esk_object_point(esk_buffer_slice(&piece->index), range->sound_count);
         struct esk_block **block = &piece->blocks[range->sound_count];
@@ -59,9 +60,16 @@ static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) 
         (*block)->size = range->filled += size;
         if (range->filled == point.size) {
             range->filled = 0;
-            range->is_damaged = !accept_block(piece, *block, &point);
+            bool is_whole = range->sound_count > 0 || piece->lacking_bytes == 0;
+            range->is_damaged = is_whole && !accept_block(piece, *block, &point);
             range->sound_count += !range->is_damaged;
         }
+    }
+    if (bytes.size > 0 && !range->is_damaged) {
+        struct esk_block *overhang = piece->overhang;
+        ESK_ASSERT(overhang != NULL && bytes.size <= overhang->capacity - overhang->size);
+        memcpy(overhang->data + overhang->size, bytes.data, bytes.size);
+        overhang->size += (uint32_t)bytes.size;
     }
     return !range->is_damaged;
 }
@@ -72,6 +80,7 @@ static enum esk_err load_range(struct eski_piece *piece, struct esk_error *error
     enum esk_err err;
     unsigned tries = 0;
     piece->blocks = esk_alloc_zeroed(point_count(piece), sizeof(struct esk_block *));
+    piece->overhang = piece->overhang_bytes > 0 ? esk_block_create(piece->overhang_bytes) : NULL;
     do {
         range = (struct range_call){.call = {.method = ESK_STORE_GET,
                                              .name = path.text,
@@ -79,7 +88,8 @@ static enum esk_err load_range(struct eski_piece *piece, struct esk_error *error
                                              .position = piece->position,
                                              .size = piece->bytes,
                                              .receive = receive_blocks},
-                                    .piece = piece};
+                                    .piece = piece,
+                                    .filled = piece->lacking_bytes};
         err = esk_tier_call(piece->place.tier, &range.call, error);
     } while (range.sound_count == 0 && esk_tier_retries(err, &tries));
     if (range.sound_count == 0 && range.is_damaged) {
@@ -88,6 +98,10 @@ static enum esk_err load_range(struct eski_piece *piece, struct esk_error *error
                        "%s: damaged: the checksum of offsets %" PRIu64 " to %" PRIu64 " is wrong",
                        path.text, piece->base_offset,
                        esk_object_point(esk_buffer_slice(&piece->index), 0).end_offset - 1);
+    }
+    if (err != ESK_OK) {
+        esk_block_release(piece->overhang);
+        piece->overhang = NULL;
     }
     /* What lies before the trouble is good; the next range meets it first. */
     size_t kept = range.sound_count > 0 ? range.sound_count : 1;
@@ -114,10 +128,26 @@ void eski_piece_load(struct eski_piece *piece) {
     }
 }
 
+bool eski_range_join(struct eski_piece *range) {
+    const struct esk_object_point point = esk_object_point(esk_buffer_slice(&range->index), 0);
+    ESK_ASSERT(range->state == ESKI_PIECE_READY);
+    if (range->front != NULL) {
+        memcpy(range->blocks[0]->data, range->front->data, range->lacking_bytes);
+    }
+    bool is_sound = range->front != NULL && accept_block(range, range->blocks[0], &point);
+    range->base_offset = is_sound ? range->base_offset : point.end_offset;
+    range->lacking_bytes = 0;
+    esk_block_release(range->front);
+    range->front = NULL;
+    return is_sound;
+}
+
 void eski_piece_destroy(struct eski_piece *piece) {
     for (size_t i = 0; piece->blocks != NULL && i < point_count(piece); i++) {
         esk_block_release(piece->blocks[i]);
     }
+    esk_block_release(piece->overhang);
+    esk_block_release(piece->front);
     free(piece->blocks);
     free(piece->error);
     esk_buffer_fini(&piece->index);

@@ -23,7 +23,11 @@ struct eski_piece {
     uint64_t bytes;
     uint64_t planned_bytes; /* of a range, had its object been longer */
     bool is_restored;       /* its batches get epoch 0 */
+    /* A block may lie in two ranges (lookup.c says why); the second one answers for it. */
+    uint32_t lacking_bytes;  /* of its first block, which is unchecked until they are joined */
+    uint32_t overhang_bytes; /* that it loads of the block behind its last */
     /* The worker's while it loads: */
+    struct esk_block *overhang;    /* NULL: none, or not all of it came */
     struct esk_cold_items objects; /* of a page */
     struct esk_buffer index;       /* the whole, or a range's points */
     struct esk_block **blocks;     /* of a range, one for each point */
@@ -31,6 +35,7 @@ struct eski_piece {
     /* The loop's: */
     struct esk_cold_cache *cache;
     enum eski_piece_state state;
+    struct esk_block *front;    /* the lacking bytes, once the range before has passed them on */
     bool is_ahead;              /* it was loaded for a reader that had not come to it yet */
     uint64_t until_ns;          /* so long it is wanted, is pinned, or its failure is told */
     struct eski_piece *sibling; /* of the same item */
@@ -64,12 +69,16 @@ struct eski_piece *eski_cache_get(struct esk_cold_cache *cache, const struct esk
                                   enum eski_piece_kind kind, uint64_t offset);
 /* Takes a new piece and has it loaded. NULL: too many wait, or it is ahead and any waits. */
 struct eski_piece *eski_cache_add(struct esk_cold_cache *cache, struct eski_piece *piece);
+/* Ranges that readers are not done with, and pieces on their way. */
+size_t eski_cache_count_unread(const struct esk_cold_cache *cache);
 /* A loaded piece is pinned for a tick, or until its reader is done with it. */
 void eski_cache_unpin(struct eski_piece *piece);
 
 /* --- piece.c --- */
 
 void eski_piece_load(struct eski_piece *piece); /* blocks */
+/* Completes a loaded range's first block. false: it cannot, and answers for that one no more. */
+bool eski_range_join(struct eski_piece *range);
 void eski_piece_destroy(struct eski_piece *piece);
 
 #endif

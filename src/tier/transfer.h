@@ -55,6 +55,7 @@ struct esk_cold_source {
     uint64_t bytes;
     uint32_t revision;
     uint64_t skipped_bytes; /* out: of batches before the object's first offset */
+    bool was_uncached;      /* upload.c's: it alone brought the file into the page cache */
 };
 
 struct esk_cold_upload {
@@ -63,6 +64,7 @@ struct esk_cold_upload {
     size_t source_count;
     struct esk_buffer aborted;
     struct esk_cold_item item; /* in: name, end, newest time; out: the rest */
+    struct esk_buffer frame;   /* out, the caller's to free: head and tail, for the next try */
 };
 
 /* Makes one object of the segments and sees that it arrived. Every try sends the same bytes. */

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An upload reads its segments twice, mostly from the page cache. The first time every batch is
+/* An upload reads its segments twice. The first time every batch is
  * checked, and index, size and checksum become known, which the request's head needs; the second
- * time the bytes go to the store. So it takes no memory to speak of, whatever the object's size. */
+ * time the bytes go to the store. So it takes no memory to speak of, whatever the object's size.
+ *
+ * Segments that nobody reads were written around the page cache. They leave it again behind the
+ * upload, so that the next one gets their pages, not fresh ones or those of consumers. */
 #include "tier/transfer.h"
 
 #include "base/mutation.h"
@@ -18,6 +21,7 @@ struct sending {
     struct esk_cold_upload *upload;
     struct esk_object_builder builder;
     bool has_gaps;
+    bool is_all_sent;
     uint64_t next_offset;
     const struct esk_cold_source *open; /* one file at a time */
     struct esk_segment *file;
@@ -30,11 +34,9 @@ static enum esk_err report_segment(struct sending *sending, const char *what) {
                     sending->open->base_offset, sending->place->group_id, what);
 }
 
-static enum esk_err read_source(struct sending *sending, const struct esk_cold_source *source,
-                                uint64_t position, uint8_t *bytes, size_t size) {
+static enum esk_err open_source(struct sending *sending, const struct esk_cold_source *source) {
     const struct esk_cold_place *place = sending->place;
     enum esk_err err = ESK_OK;
-    size_t got = 0;
     if (esk_tier_is_closing(place->tier)) {
         return esk_fail(&sending->error, ESK_ERR_UNAVAILABLE, "the broker stops");
     }
@@ -45,11 +47,37 @@ static enum esk_err read_source(struct sending *sending, const struct esk_cold_s
         err = esk_segment_open_revision(place->storage, place->group_id, source->base_offset,
                                         source->revision, &sending->file, &sending->error);
     }
+    return err;
+}
+
+static enum esk_err read_source(struct sending *sending, const struct esk_cold_source *source,
+                                uint64_t position, uint8_t *bytes, size_t size) {
+    size_t got = 0;
+    enum esk_err err = open_source(sending, source);
     if (err == ESK_OK) {
         err = esk_segment_read(sending->file, bytes, size, position, source->bytes, 0, &got,
                                &sending->error);
     }
     return err == ESK_OK && got < size ? report_segment(sending, "the file is too short") : err;
+}
+
+/* By the byte in its middle. */
+static void note_caching(struct sending *sending, struct esk_cold_source *source) {
+    uint8_t byte;
+    size_t got;
+    source->was_uncached =
+        open_source(sending, source) == ESK_OK &&
+        esk_segment_read(sending->file, &byte, 1, source->bytes / 2, source->bytes, ESK_READ_NOWAIT,
+                         &got, NULL) == ESK_ERR_AGAIN;
+}
+
+static void leave_cache(struct sending *sending) {
+    for (size_t i = 0; i < sending->upload->source_count; i++) {
+        const struct esk_cold_source *source = &sending->upload->sources[i];
+        if (source->was_uncached && open_source(sending, source) == ESK_OK) {
+            esk_segment_drop_cache(sending->file);
+        }
+    }
 }
 
 /* --- the first reading --- */
@@ -79,6 +107,7 @@ static const char *note_batch(struct sending *sending, struct esk_cold_source *s
 static enum esk_err scan_source(struct sending *sending, struct esk_cold_source *source,
                                 struct esk_buffer *held) {
     source->skipped_bytes = 0;
+    note_caching(sending, source);
     for (uint64_t position = 0; position < source->bytes;) {
         size_t size = source->bytes - position < SCAN_BYTES ? source->bytes - position : SCAN_BYTES;
         enum esk_err err =
@@ -119,6 +148,11 @@ static enum esk_err build_object(struct sending *sending) {
         err = scan_source(sending, &upload->sources[i], &held);
     }
     esk_object_end(&sending->builder, esk_buffer_slice(&upload->aborted));
+    if (err == ESK_OK) {
+        esk_buffer_append(&upload->frame, sending->builder.head, ESK_OBJECT_HEAD_BYTES);
+        esk_buffer_append(&upload->frame, sending->builder.tail.data, sending->builder.tail.size);
+    }
+    esk_object_builder_fini(&sending->builder);
     esk_buffer_fini(&held);
     return err;
 }
@@ -130,11 +164,13 @@ static bool supply_object(struct esk_store_call *call, uint64_t position, uint8_
                           size_t size) {
     struct sending *sending = (struct sending *)call;
     const struct esk_cold_upload *upload = sending->upload;
+    const struct esk_slice head = {upload->frame.data, ESK_OBJECT_HEAD_BYTES};
+    const struct esk_slice tail = {head.data + head.size, upload->frame.size - head.size};
+    sending->is_all_sent |= position + size == call->object_bytes;
     for (size_t i = 0; size > 0; i++) {
         const struct esk_cold_source *source =
             i > 0 && i <= upload->source_count ? &upload->sources[i - 1] : NULL;
-        struct esk_slice made = i == 0 ? esk_slice(sending->builder.head, ESK_OBJECT_HEAD_BYTES)
-                                       : esk_buffer_slice(&sending->builder.tail);
+        struct esk_slice made = i == 0 ? head : tail;
         uint64_t length = source != NULL ? source->bytes - source->skipped_bytes : made.size;
         if (position >= length) {
             position -= length;
@@ -157,7 +193,7 @@ enum esk_err esk_cold_upload(const struct esk_cold_place *place, struct esk_cold
                              struct esk_error *error) {
     const struct esk_cold_path path = esk_cold_path(&place->owner, &upload->item.name);
     struct sending sending = {.place = place, .upload = upload};
-    enum esk_err err = build_object(&sending);
+    enum esk_err err = upload->frame.size > 0 ? ESK_OK : build_object(&sending);
     if (err == ESK_OK) {
         sending.error.code = ESK_OK;
         sending.call = (struct esk_store_call){.method = ESK_STORE_PUT,
@@ -170,8 +206,12 @@ enum esk_err esk_cold_upload(const struct esk_cold_place *place, struct esk_cold
     if (err != ESK_OK && sending.error.code != ESK_OK) {
         *error = sending.error;
     }
+    leave_cache(&sending);
     esk_segment_release(sending.file);
-    esk_object_builder_fini(&sending.builder);
+    /* A store that is away costs no second scan; one that refuses the bytes may be right. */
+    if (sending.is_all_sent) {
+        esk_buffer_fini(&upload->frame);
+    }
     if (err == ESK_OK && !ESK_MUTATED(COLD_NOT_READ_BACK)) {
         err = esk_cold_verify(place, &upload->item, !sending.call.is_checked, error);
     }

@@ -75,6 +75,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             key = hmac.digest(key, part.encode(), "sha256")
         return key.hex() == signature
 
+    def handle_expect_100(self):
+        self.close_connection = not self.server.admit(self)
+        return not self.close_connection and super().handle_expect_100()
+
     def serve(self):
         bucket = self.server
         url = urllib.parse.urlsplit(self.path)
@@ -114,6 +118,7 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.objects, self.calls = {}, []
         self.secret, self.clock_s, self.has_checksums = "s3cr3t/+", 0, False
         self.behave = self.honestly
+        self.admit = lambda _: True  # false drops a large PUT before its body
         self.thaw = threading.Event()
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         self.options = ("--tier", f"s3://bucket/{self.PREFIX}", "--tier-endpoint", self.endpoint)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage in a bucket that hangs, refuses, loses answers and lies."""
 import concurrent.futures
+import pathlib
 import time
 
 import pytest
@@ -52,7 +53,7 @@ def test_an_upload_is_read_back_and_a_read_takes_two_requests(bucket, client, ha
 def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
     broker = start()
     client = broker.client()
-    client.create_topic("t", **COLD | {"segment_bytes": 16 << 20})
+    client.create_topic("t", **COLD | {"segment_bytes": (16 << 20) + 200000})
     values = [f"{n:03}" * 60000 for n in range(100)]
     for text in values:
         client.produce("t", text)
@@ -60,7 +61,19 @@ def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
     bucket.calls.clear()
     assert client.values("t") == values
     ranges = [part[6:].split("-") for _, _, part in bucket.calls if part]
-    assert {(int(last) - int(first)) >> 20 for first, last in ranges} == {0, 1, 2, 4, 8}
+    assert {(int(last) + 1 - int(first)) >> 20 for first, last in ranges} == {0, 1, 2, 4, 8}
+    assert [str(8 << 20), str((16 << 20) - 1)] in ranges
+    name, = bucket.names(".records")
+    sound = bucket.objects[name]
+    assert sum(int(last) + 1 - int(first) for first, last in ranges) < len(sound)
+    for at in ((8 << 20) - 1, 8 << 20):  # in each half of the block that lies in two ranges
+        bucket.objects[name] = sound[:at] + b"?" + sound[at + 1:]
+        client, offset = broker.restart().client(), 40
+        while (answer := client.get(FIRST[:-1] + str(offset))).status == 200:
+            offset = answer.json["next_offset"]
+            assert offset <= 46
+        assert offset == 46 and f"{name}: damaged" in answer.error
+    bucket.objects[name] = sound
     broker.restart("--memory", "32MiB")
     with concurrent.futures.ThreadPoolExecutor(12) as readers:
         assert values[::4] == list(readers.map(
@@ -68,6 +81,22 @@ def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
             range(0, 100, 4)))
     held = broker.client().get("/metrics").body.split(b"\nesker_tier_cache_bytes ")[1].split()[0]
     assert 0 < int(held) <= 4 << 20
+
+
+def test_many_readers_get_shorter_ranges(start, bucket):
+    broker = start("--memory", "128MiB", "--shards", "1")
+    client = broker.client()
+    client.create_topic("t", **COLD | {"segment_bytes": 20 << 20})
+    for _ in range(42):
+        client.produce("t", "v" * (1 << 19))
+    until(lambda: figures(client)["local_start_offset"] > 0)
+    client = broker.restart("--tier-interval", "30s").client()
+    bucket.calls.clear()
+    for step in range(6):
+        for first in range(0, 36, 6):
+            client.consume("t", offset=first + step, max_records=1)
+    ranges = [part[6:].split("-") for _, _, part in bucket.calls if part]
+    assert max(int(last) - int(first) for first, last in ranges) < 3 << 20
 
 
 def test_a_store_that_hangs_stalls_nothing_and_a_read_outlives_its_request(broker, bucket, client):
@@ -121,6 +150,25 @@ def test_failed_uploads_go_again_with_the_same_name_and_bytes(broker, bucket, cl
     assert sent == [sent[0]] * 5 and bucket.objects[sent[0][0]] == sent[0][1]
     assert "503 SlowDown, request id R42" in broker.wait_for_event("tier-failed")["text"]
     assert "not for the log" not in broker.log_text() and bucket.secret not in broker.log_text()
+
+
+def test_segments_are_not_read_again_while_the_store_is_away(broker, bucket, client):
+    def read_bytes():
+        return sum(int((task / "io").read_text().split()[1])
+                   for task in pathlib.Path(f"/proc/{broker.pid}/task").iterdir()
+                   if (task / "comm").read_text() == "uploader\n")
+
+    if not pathlib.Path("/proc/self/io").exists():
+        pytest.skip("this kernel does not count what a thread reads")
+    refused = []
+    bucket.admit = lambda call: ".records" not in call.path or refused.append(read_bytes())
+    client.produce("t", *["v" * 500000] * 4)
+    client.produce("t", "seals it")
+    until(lambda: len(refused) >= 7)
+    assert min(refused[n + 3] - refused[n] for n in range(4)) < 2000000 < refused[0]
+    bucket.admit = lambda _: True
+    until(lambda: figures(client)["local_start_offset"] == 4)
+    assert client.values("t")[:4] == ["v" * 500000] * 4
 
 
 def test_a_store_that_is_busy_is_asked_less_and_less_often(start, bucket):

@@ -28,6 +28,7 @@ void eski_shipments_drop(struct eski_keeper *keeper, size_t count) {
         }
         free(shipment->upload.sources);
         esk_buffer_fini(&shipment->upload.aborted);
+        esk_buffer_fini(&shipment->upload.frame);
         esk_buffer_fini(&shipment->page);
         free(shipment);
     }
