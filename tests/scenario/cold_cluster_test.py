@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage with three nodes."""
-from harness.bucket import COLD, Bucket, figures, fill, freeze, objects, until, value
+from harness.bucket import COLD, Bucket, figures, fill, freeze, objects, status, until, value
 
 
 def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatch):
@@ -37,8 +37,25 @@ def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatc
 
         heirs = make_cluster(3, *options)
         heirs[2].esk("tier", "restore")
+        hidden = bucket.objects.pop(kept[0])
+        for node in heirs.settle():
+            answer = node.client().get("/topics/t/consume?partition=0&timestamp_ms=1")
+            assert kept[0] in answer.error
+        bucket.objects[kept[0]] = hidden
         heirs.leader("t").kill9()
         client = heirs.settle().running[0].client()
         freeze(client, 24, 32)
         assert client.values("t") == [value(n) for n in range(32)]
         assert figures(client)["high_watermark"] == 2**32 + 32
+
+
+def test_nodes_that_begin_together_notice_that_their_stores_differ(make_cluster):
+    with Bucket() as one, Bucket() as other:
+        cluster = make_cluster(0, "--tier-interval", "10ms", "--tier-timeout", "10m")
+        for bucket in (one, other):
+            bucket.behave, bucket.thaw = bucket.hanging, one.thaw
+            cluster.add(*bucket.options, environment=bucket.environment)
+        cluster.settle()
+        one.thaw.set()
+        until(lambda: all(status(node.client())["state"] != "unreached" for node in cluster))
+        assert {status(node.client())["state"] for node in cluster} == {"claimed", "missing"}

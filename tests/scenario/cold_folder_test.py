@@ -175,6 +175,14 @@ def test_a_damaged_object_is_named_and_never_served(broker, client, store, harm,
     assert "sound: 2 objects" in broker.esk("tier", "verify", "t", "--quick").stdout
 
 
+def test_a_search_by_time_names_the_missing_object(client, store):
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    (store / (name := objects(client)[0]["object"])).unlink()
+    answer = client.get("/topics/t/consume?partition=0&timestamp_ms=1")
+    assert answer.status == 503 and name in answer.error
+
+
 def test_nothing_is_written_to_a_folder_that_is_not_mounted(broker, client, store, make_broker):
     client.create_topic("t", **COLD)
     freeze(client, 0, 8)
@@ -260,6 +268,23 @@ def test_a_restore_brings_back_all_that_was_uploaded(start, broker, client, stor
     heir.esk("tier", "adopt")
     until(lambda: not list(store.glob("*/topics/*/0/*.records")))
     broker.start().wait_for_event("tier-contested")
+
+
+def test_objects_have_one_owner(start, broker, client, store):
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    lost = lose(broker, store)
+    rehearsal, heir = start(), start()
+    for each in (rehearsal, heir):
+        assert each.client().post("/admin/tier/restore", {"cluster": lost}).status == 200
+    heir.esk("tier", "adopt")
+    heir.esk("tier", "adopt")
+    mark = f"{lost}/claims/heir-{status(heir.client())['cluster']}"
+    assert mark in rehearsal.esk("tier", "adopt", check=False).stderr
+    assert mark in broker.start().esk("tier", "claim", check=False).stderr
+    heir.esk("tier", "claim")
+    (store / mark).unlink()
+    rehearsal.esk("tier", "adopt")
 
 
 def test_uploads_wait_for_transactions_and_aborts_stay_hidden(start, broker, client, store):

@@ -29,6 +29,7 @@ struct round {
     struct eski_visits visits;
     struct esk_ask_round asks;
     struct esk_offset_queries *queries;
+    atomic_bool has_cold_error;
     struct share shares[];
 };
 
@@ -43,6 +44,14 @@ struct slow_query {
         struct esk_submit trim;
     };
 };
+
+static void keep_cause(struct round *round, struct esk_offset_query *query,
+                       const struct esk_error *error) {
+    if (!atomic_exchange(&round->has_cold_error, true)) {
+        round->queries->cold_error = *error;
+    }
+    query->cause = &round->queries->cold_error;
+}
 
 static void end_slow_query(struct slow_query *slow, enum esk_err err) {
     if (slow->ask != NULL) {
@@ -69,6 +78,10 @@ static void searched(struct esk_search *search, enum esk_err err) {
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_IO) {
         ESK_LOG(slow->shard->broker->options.log, ESK_LOG_ERROR, "search-failed",
                 "a partition could not be searched", esk_field_text("detail", search->error.text));
+    } else if (err == ESK_ERR_COLD_STORAGE && slow->ask != NULL) {
+        slow->ask->error = search->error;
+    } else if (err == ESK_ERR_COLD_STORAGE) {
+        keep_cause(slow->round, slow->query, &search->error);
     }
     end_slow_query(slow, err);
 }
@@ -234,6 +247,9 @@ static bool prepare_query(struct esk_ask_round *asks, size_t index, struct esk_a
 static void collect_finding(struct esk_ask_round *asks, size_t index, struct esk_ask *ask,
                             enum esk_err err) {
     query_of(ask)->err = err == ESK_ERR_UNAVAILABLE ? ESK_ERR_NOT_LEADER : err;
+    if (err == ESK_ERR_COLD_STORAGE) {
+        keep_cause(ESK_CONTAINER(asks, struct round, asks), query_of(ask), &ask->error);
+    }
     ESK_CONTAINER(asks, struct round, asks)->queries->items[index] = *query_of(ask);
 }
 
@@ -295,8 +311,7 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                         ", which ends at %" PRIu64,
                         query->value, query->partition, query->high_watermark);
     case ESK_ERR_COLD_STORAGE:
-        return esk_fail(error, query->err,
-                        "cold storage failed the search; esk tier status names the object");
+        return esk_fail(error, query->err, "%s", query->cause->text);
     case ESK_ERR_POLICY:
         return esk_fail(error, query->err,
                         "a topic whose cleanup_policy is compact alone cannot be trimmed");

@@ -39,8 +39,9 @@ struct esk_offset_query {
     int64_t timestamp_ms; /* of a record that was found by time; else -1 */
     int32_t leader_epoch; /* of what was searched for; else the current one */
     uint64_t start_offset, stable_offset, high_watermark;
-    struct esk_buffer producers; /* of struct esk_numbered_view; the caller's to free */
-    uint64_t group_id;           /* internal */
+    struct esk_buffer producers;   /* of struct esk_numbered_view; the caller's to free */
+    const struct esk_error *cause; /* internal: of ESK_ERR_COLD_STORAGE */
+    uint64_t group_id;             /* internal */
 };
 
 struct esk_offset_queries {
@@ -48,6 +49,7 @@ struct esk_offset_queries {
     size_t count;
     void (*done)(struct esk_offset_queries *queries);
     bool stays_here; /* ESK_ERR_NOT_LEADER for what another node leads; else that one is asked */
+    struct esk_error cold_error; /* internal: the first one stands for all */
 };
 void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_queries *queries);
 

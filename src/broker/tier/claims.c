@@ -146,7 +146,7 @@ static enum esk_err stand_back(const struct claiming *claiming) {
     } else {
         esk_fail(claiming->error, ESK_ERR_CONFLICT,
                  "the store has no claim of this cluster: nothing is written to it. Is it mounted, "
-                 "and the right one? To use it as it is: esk tier claim");
+                 "the right one, and the same for all nodes? To use it as it is: esk tier claim");
     }
     set_standing(claiming->archivist->tier, claiming->rival ? ESK_TIER_CONTESTED : ESK_TIER_MISSING,
                  claiming->error->text);

@@ -35,12 +35,20 @@ static bool is_time(const struct esk_tier *tier, uint64_t last_ns, bool is_calle
            (is_called_for && passed_ns >= PAUSE_TICKS * esk_tier_tick_ns(tier));
 }
 
+/* One node makes a cluster's first claim. The others must find it, or have another store. */
+static bool awaits_first_claim(struct eski_archivist *archivist) {
+    struct eski_facts facts = eski_archivist_facts(archivist);
+    bool awaits = !facts.has_claimed && !facts.leads;
+    eski_facts_fini(&facts);
+    return awaits;
+}
+
 static enum esk_err keep_claim(struct eski_archivist *archivist, struct esk_error *error) {
     const struct esk_tier *tier = archivist->tier;
     uint64_t age_ns = esk_monotonic_ns(tier->platform) - atomic_load(&tier->claimed_ns);
     bool renews = !esk_tier_is_writable(tier) || atomic_load(&tier->wants_claim) ||
                   age_ns / ESK_TIER_NS_PER_MS >= INTERVALS_PER_CLAIM * tier->options.interval_ms;
-    return is_time(tier, archivist->checked_ns, renews)
+    return is_time(tier, archivist->checked_ns, renews) && !awaits_first_claim(archivist)
                ? eski_archivist_claim(archivist, renews ? ESKI_CLAIM_RENEW : ESKI_CLAIM_CHECK,
                                       error)
                : ESK_OK;

@@ -2,12 +2,64 @@
 /* An administrator's operation on its way to an archivist's thread and back, and the short ones. */
 #include "broker/tier/archivist_private.h"
 
-#define OPERATIONS_MAX 32 /* at a time: each may hold megabytes */
+#define OPERATIONS_MAX 32             /* at a time: each may hold megabytes */
+#define HEIR ESK_STORE_CLAIMS "heir-" /* and the id of a cluster that adopted this one */
+
+static struct esk_cold_path heir_path(struct esk_uuid forebear, struct esk_uuid heir) {
+    struct esk_cold_path path = esk_cold_cluster_path(forebear, HEIR);
+    esk_cold_path_append(&path, "%s", esk_cold_cluster_path(heir, "").text);
+    return path;
+}
+
+/* Objects have one owner, or each would delete the other's records: so no cluster of our line may
+ * have an heir outside it. */
+static enum esk_err check_heirs(struct esk_tier *tier, const struct esk_archive *archive,
+                                struct esk_error *error) {
+    size_t count = eski_archive_cluster_count(archive);
+    struct esk_buffer names = {0};
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < count && err == ESK_OK; i++) {
+        const struct esk_uuid cluster = eski_archive_cluster(archive, i);
+        err = esk_tier_list(tier, esk_cold_cluster_path(cluster, ESK_STORE_CLAIMS).text, &names,
+                            error);
+        for (size_t at = 0; at < names.size && err == ESK_OK; at += sizeof(struct esk_cold_path)) {
+            const char *name = (const char *)names.data + at;
+            bool is_rival = strstr(name, HEIR) != NULL;
+            for (size_t j = 0; j < i; j++) {
+                is_rival &=
+                    strstr(name, heir_path(cluster, eski_archive_cluster(archive, j)).text) == NULL;
+            }
+            if (is_rival) {
+                err = esk_fail(error, ESK_ERR_CONFLICT,
+                               "another cluster has adopted these objects. If that one is gone for "
+                               "good, remove %s from the store",
+                               name);
+            }
+        }
+    }
+    esk_buffer_fini(&names);
+    return err;
+}
+
+/* As with claims: of two that write at once, at least one sees the other. */
+static enum esk_err become_heir(struct esk_tier *tier, const struct eski_facts *facts,
+                                struct esk_error *error) {
+    const struct esk_archive *archive = &facts->archive;
+    enum esk_err err = check_heirs(tier, archive, error);
+    for (size_t i = 1; i < eski_archive_cluster_count(archive) && err == ESK_OK; i++) {
+        err = esk_tier_put(tier, heir_path(eski_archive_cluster(archive, i), facts->cluster).text,
+                           esk_slice_text("This cluster has adopted the records.\n"), error);
+    }
+    return err ? err : check_heirs(tier, archive, error);
+}
 
 static enum esk_err take_store(struct eski_archivist *archivist,
                                struct esk_tier_operation *operation) {
+    struct eski_facts facts = eski_archivist_facts(archivist);
+    enum esk_err err = check_heirs(archivist->tier, &facts.archive, &operation->error);
+    eski_facts_fini(&facts);
     archivist->catalogue_hash = archivist->commits_hash = 0;
-    return eski_archivist_claim(archivist, ESKI_CLAIM_TAKE, &operation->error);
+    return err ? err : eski_archivist_claim(archivist, ESKI_CLAIM_TAKE, &operation->error);
 }
 
 /* A forebear that still runs finds a foreign claim and stops. Its copies go, since what they name
@@ -34,6 +86,7 @@ static enum esk_err adopt_objects(struct eski_archivist *archivist,
                            : esk_fail(error, ESK_ERR_CONFLICT,
                                       "this cluster was not restored: there is nothing to adopt");
     err = err == ESK_OK ? eski_archivist_copy(archivist, error) : err;
+    err = err == ESK_OK ? become_heir(archivist->tier, &facts, error) : err;
     for (size_t i = 1; i < count && err == ESK_OK; i++) {
         err = disown_forebear(archivist->tier, eski_archive_cluster(&facts.archive, i), error);
     }
