@@ -95,6 +95,7 @@ struct esk_replica_progress { /* of others only a leader knows more than the fir
     uint32_t node;
     bool votes;
     bool is_in_sync; /* alive, and what it lacks is little and in the leader's memory */
+    bool needs_install;
     uint64_t match_index;
     uint64_t copied_bytes, copy_bytes; /* of the files that it is being sent; else 0 */
 };

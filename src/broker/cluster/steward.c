@@ -111,6 +111,7 @@ struct standing {
     bool is_ahead;      /* it has a member of a later placement than this shard knows */
     bool has_straggler; /* on a live node */
     bool awaits_copy;   /* a new replica has not caught up */
+    bool is_source;     /* of an install, which a change of leader would end */
 };
 
 static struct standing standing_of(const struct esk_broker_shard *shard,
@@ -138,6 +139,8 @@ static struct standing standing_of(const struct esk_broker_shard *shard,
                 member->copy_bytes == 0 && is_new ? figures.size_bytes : member->copy_bytes;
             standing.has_straggler = true;
             standing.awaits_copy |= is_new;
+            standing.is_source |=
+                member->needs_install && !esk_broker_status(shard, member->node).is_full;
             standing.leadership.behind_bytes +=
                 to_copy > member->copied_bytes ? to_copy - member->copied_bytes : 0;
         }
@@ -183,8 +186,8 @@ static bool look_as_leader(struct eski_steward *steward, struct esk_partition *p
         (esk_partition_is_placed(partition) || ESK_MUTATED(DELETED_BEFORE_REPLACED))) {
         add_report(steward, placement, false);
     }
-    return moves || hand_back(steward, partition, placement->replicas[0].node) ||
-           standing.has_straggler;
+    return moves || standing.is_source ||
+           hand_back(steward, partition, placement->replicas[0].node) || standing.has_straggler;
 }
 
 static bool look_at_group(struct eski_steward *steward, uint64_t group_id) {

@@ -6,6 +6,8 @@
  * when its job is back. */
 #include "partition/cleaning/compact_private.h"
 
+#include "partition/log/agreement.h"
+
 #include <stdlib.h>
 
 #define WATCH_NS UINT64_C(50000000)      /* between two looks at what else goes on: 50 ms */
@@ -40,6 +42,10 @@ bool eski_compaction_defers(struct esk_shard *shard, struct esk_partition_remova
 
 void eski_compact_partition_done(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
+    if (partition->replica != NULL && partition->producers.transactions.aborted.count > 0) {
+        partition->replica->has_cleaned_news = true;
+        eski_partition_touch(partition);
+    }
     compaction->partition = NULL;
     compaction->waiting = false;
     eski_compact_post_removals(compaction);

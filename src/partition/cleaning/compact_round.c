@@ -30,8 +30,8 @@ static void finish_round(struct eski_compaction *compaction, bool complete) {
     eski_compact_work(compaction, ESKI_COMPACT_FINISH);
 }
 
-/* Whether what compaction removed here is gone for good. Another replica compacts in its own time,
- * and may be given this one's aborted ranges by an install, or upload what this one will read. */
+/* Whether what compaction removed here is gone for good. Replicas have to agree on that
+ * (replication/cleaned.c), and cold objects keep what they have. */
 static bool is_only_copy(const struct esk_partition *partition) {
     return partition->replica == NULL && partition->producers.ledger == NULL;
 }

@@ -39,6 +39,11 @@ struct eski_backlog {
     struct esk_link keeping;
 };
 
+/* How far a follower had compacted, and when. */
+struct eski_cleaned_report {
+    uint64_t term, applied_index, offset;
+};
+
 /* A member of the group, this replica included. The rest is a leader's. */
 struct eski_partner {
     uint64_t replica;
@@ -49,6 +54,7 @@ struct eski_partner {
     unsigned reminders;
     uint64_t commit_index; /* of what it has, when the leader last attended */
     uint64_t remind_ns;    /* when it gets a heartbeat unless it answers; 0: it owes nothing */
+    struct eski_cleaned_report cleaned;
 };
 
 struct eski_replica {
@@ -63,11 +69,13 @@ struct eski_replica {
     struct esk_link awake;
     uint64_t stuck_since_ns; /* something waits, and nothing was committed since; 0: no */
     bool told_lost;
+    bool has_cleaned_news; /* a pass of compaction came by, or a report of one */
 
     /* as a leader */
     struct esk_link line; /* submits that the group can't take now */
     struct esk_link confirmations;
     struct esk_link sources;      /* of others' installs */
+    uint64_t imaged_index;        /* of the last of them */
     uint64_t heir, heir_until_ns; /* whom it hands over to; 0: nobody */
 
     /* as a follower */
@@ -81,6 +89,7 @@ struct eski_replica {
     struct eski_install *install; /* meanwhile nothing is applied */
     uint64_t installed_ns;        /* when the last one was done, */
     uint64_t install_after_ns;    /* and, after one failed, when the next may begin */
+    unsigned refused_images;      /* for damage, since one was installed */
 };
 
 struct eski_known_node {

@@ -73,6 +73,7 @@ static void attend_replica(struct esk_partition *partition) {
         eski_leader_attend(partition);
     }
     eski_messages_send(partition);
+    eski_cleaned_attend(partition);
     eski_backlog_trim(partition->replica);
     eski_install_review(partition);
     wake_replica(partition->replica);

@@ -10,6 +10,15 @@
 
 #include <stdlib.h>
 
+static void begin_audit(struct eski_log_copy *copy) {
+    if (!eski_copy_is_whole(copy)) {
+        const struct esk_segment_summary *segment = &copy->image.segments[copy->segment];
+        copy->audit = (struct eski_audit){.next_offset = segment->base_offset,
+                                          .end_offset = segment->end_offset,
+                                          .bytes = segment->bytes - copy->segment_position};
+    }
+}
+
 bool eski_copy_init(struct eski_log_copy *copy, const struct esk_partition *partition,
                     struct esk_slice description) {
     struct eski_log_image *image = &copy->image;
@@ -25,11 +34,13 @@ bool eski_copy_init(struct eski_log_copy *copy, const struct esk_partition *part
     copy->target = image->replaces ? esk_incoming_storage(copy->storage) : *copy->storage;
     copy->group_id = partition->group_id;
     copy->segment_position = image->held_bytes;
+    begin_audit(copy);
     if (partition->machine != NULL || image->replaces) {
         return true;
     }
     const struct eski_segment *open = eski_segment_open_one(partition);
     copy->has_first_file = open->on_disk;
+    copy->audit.next_offset = partition->next_offset;
     return open->base_offset == image->segments[0].base_offset && open->bytes == image->held_bytes;
 }
 
@@ -87,6 +98,7 @@ static enum esk_err finish_segment(struct eski_log_copy *copy, struct esk_error 
     close_file(copy);
     copy->segment++;
     copy->segment_position = 0;
+    begin_audit(copy);
     return err;
 }
 
@@ -95,6 +107,10 @@ static enum esk_err write_piece(struct eski_log_copy *copy, struct esk_error *er
     if (bytes.size > copy->image.segments[copy->segment].bytes - copy->segment_position) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a piece reaches beyond its segment");
     }
+    bool was_sound = copy->audit.fault == NULL;
+    eski_audit_feed(&copy->audit, bytes);
+    copy->damage = was_sound ? copy->audit.fault : NULL;
+    copy->damage_offset = copy->audit.next_offset;
     enum esk_err err = obtain_file(copy, error);
     if (err == ESK_OK) {
         err = esk_segment_append(copy->file, copy->segment_position, &bytes, 1, 0, error);

@@ -3,6 +3,7 @@
 #ifndef ESK_PARTITION_REPLICATION_COPY_PRIVATE_H
 #define ESK_PARTITION_REPLICATION_COPY_PRIVATE_H
 
+#include "partition/replication/audit.h"
 #include "partition/replication/replication_private.h"
 
 /* The writer's while one of its jobs is out, else the loop's. */
@@ -17,6 +18,9 @@ struct eski_log_copy {
     uint64_t segment_position;
     struct esk_segment *file;
     struct esk_block *piece; /* to be written next, or NULL */
+    struct eski_audit audit; /* of that segment */
+    const char *damage;      /* what the last piece showed of the leader's files, or NULL; */
+    uint64_t damage_offset;  /* from here on */
 };
 
 /* In the loop. The description is borrowed from now on. false: it is malformed, or does not fit. */

@@ -23,6 +23,8 @@
 #define PAUSE_NS_MAX (200 * ESKI_MS)
 #define ROUND_NS (5000 * ESKI_MS)   /* an install so soon after another was outrun by the ingest */
 #define FAILURE_NS (5000 * ESKI_MS) /* after the disk refused one */
+#define REFUSAL_NS (500 * ESKI_MS)  /* after a damaged one, for its leader to hand over */
+#define REFUSALS_MAX 3
 
 enum stage { SETTLING, PULLING, WRITING, DISCARDING, RECORDING, SWITCHING };
 
@@ -153,6 +155,7 @@ static void adopt_image(struct eski_install *install) {
             "a replica has caught up from its leader's files",
             esk_field_u64("group", partition->group_id), esk_field_u64("bytes", install->position));
     partition->replica->installed_ns = eski_now_ns(partition);
+    partition->replica->refused_images = 0;
     if (!partition->removed) {
         esk_group_state_stored(partition->group);
         eski_partition_advance(partition, NULL);
@@ -263,9 +266,44 @@ static void fail_install(struct eski_install *install, const char *detail) {
     give_up(install);
 }
 
+/* Where no voter turns out to have better files, damage is copied: reads find it here as they do
+ * there, and a refusal for good would leave all the sound records without their replica. */
+static bool hopes_for_better(const struct eski_install *install) {
+    return install->partition->replica->refused_images < REFUSALS_MAX &&
+           esk_configuration_voter_count(&install->copy.image.snapshot.configuration) > 1;
+}
+
+static void log_damage(const struct eski_install *install) {
+    bool is_refused = hopes_for_better(install);
+    ESK_LOG(install->partition->shard->options.log, ESK_LOG_ERROR,
+            is_refused ? "damage-refused" : "damage-copied",
+            is_refused ? "a leader's segment is damaged; another replica is asked for"
+                       : "a leader's segment is damaged, and no better one is to be had",
+            esk_field_u64("node", esk_replica_node(install->leader)),
+            esk_field_u64("group", install->partition->group_id),
+            esk_field_u64("offset", install->copy.damage_offset),
+            esk_field_text("detail", install->copy.damage));
+}
+
+static void refuse_image(struct eski_install *install) {
+    struct esk_partition *partition = install->partition;
+    partition->replica->refused_images++;
+    partition->replica->install_after_ns = eski_now_ns(partition) + REFUSAL_NS;
+    eski_letter_send(partition, install->leader, &(struct eski_letter){.kind = ESKI_LETTER_DAMAGED},
+                     NULL);
+    give_up(install);
+}
+
 static void piece_written(struct eski_install *install) {
     if (is_outdated(install)) {
         give_up(install);
+        return;
+    }
+    if (install->copy.damage != NULL) {
+        log_damage(install);
+    }
+    if (install->copy.damage != NULL && hopes_for_better(install)) {
+        refuse_image(install);
     } else if (install->err != ESK_OK) {
         fail_install(install, install->error.text);
     } else if (eski_copy_is_whole(&install->copy)) {

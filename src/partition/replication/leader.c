@@ -29,6 +29,9 @@ void eski_leader_hear(struct esk_partition *partition, const struct eski_letter 
         partner->is_full = true;
         plan_reminder(partition, partner);
         esk_group_unreachable(partition->group, partner->replica);
+    } else if (letter->kind == ESKI_LETTER_DAMAGED &&
+               message->term == esk_group_term(partition->group)) {
+        (void)esk_partition_transfer(partition, 0);
     } else if (message->kind == ESK_RAFT_APPEND_ANSWER && !message->rejects) {
         partner->is_full = partner->is_offered = false;
         partner->reminders = 0;

@@ -23,6 +23,8 @@ static const size_t fields[][FIELDS_MAX] = {
     [ESKI_LETTER_PIECE] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size), FIELD(image),
                            FIELD(is_busy)},
     [ESKI_LETTER_GONE] = {ADDRESS, FIELD(session)},
+    [ESKI_LETTER_DAMAGED] = {ADDRESS},
+    [ESKI_LETTER_CLEANED] = {ADDRESS, FIELD(applied_index), FIELD(cleaned_offset)},
 };
 
 void eski_letter_write(struct esk_buffer *buffer, const struct eski_letter *letter,

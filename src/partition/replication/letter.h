@@ -14,7 +14,10 @@ enum eski_letter_kind { /* bytes between nodes: numbers are never used again */
                         ESKI_LETTER_OFFER = 4, /* you need an install */
                         ESKI_LETTER_PULL = 5,
                         ESKI_LETTER_PIECE = 6,
-                        ESKI_LETTER_GONE = 7, /* what you pull is not to be had */
+                        ESKI_LETTER_GONE = 7,    /* what you pull is not to be had */
+                        ESKI_LETTER_DAMAGED = 8, /* your files are: let another lead */
+                        ESKI_LETTER_CLEANED =
+                            9, /* how far I, or from a leader all, have compacted */
 };
 
 struct eski_letter {
@@ -23,6 +26,7 @@ struct eski_letter {
     uint64_t shared_index;      /* CONSENSUS of a leader, OFFER: it sends no entry up to this one */
     uint64_t log_start;         /* CONSENSUS of a leader */
     uint64_t time_ms;           /* likewise: the partition's clock */
+    uint64_t cleaned_offset;    /* CLEANED, with applied_index */
     uint64_t session;           /* PULL, PIECE, GONE: the follower's name for one install */
     uint64_t position;          /* PULL, PIECE: in the image */
     uint64_t size;              /* PULL: at most so much; PIECE: of the image's description */

@@ -28,7 +28,7 @@ static struct esk_slice read_golden(unsigned kind, struct eski_letter *letter) {
 
 static void each_kind_has_its_golden_bytes_and_no_shorter_form(void **state) {
     (void)state;
-    for (unsigned kind = ESKI_LETTER_CONSENSUS; kind <= ESKI_LETTER_GONE; kind++) {
+    for (unsigned kind = ESKI_LETTER_CONSENSUS; kind <= ESKI_LETTER_CLEANED; kind++) {
         struct eski_letter letter;
         struct esk_buffer written = {0};
         struct esk_slice golden = read_golden(kind, &letter);

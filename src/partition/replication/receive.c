@@ -108,6 +108,8 @@ void esk_shard_receive(struct esk_shard *shard, uint32_t node, uint64_t group_id
         hear_consensus(partition, &letter, entries);
     } else if (letter.kind == ESKI_LETTER_PULL) {
         eski_source_pull(partition, &letter);
+    } else if (letter.kind == ESKI_LETTER_CLEANED) {
+        eski_cleaned_hear(partition, &letter);
     } else {
         eski_install_hear(partition, &letter);
     }

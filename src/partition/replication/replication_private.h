@@ -71,6 +71,11 @@ void eski_election_drop_leader(struct esk_partition *partition);
 void eski_election_attend(struct esk_partition *partition);
 bool eski_election_look(struct esk_partition *partition); /* false: it may rest */
 
+/* --- cleaned.c --- */
+
+void eski_cleaned_hear(struct esk_partition *partition, const struct eski_letter *letter);
+void eski_cleaned_attend(struct esk_partition *partition);
+
 /* --- source.c: the leader's side of installs --- */
 
 struct eski_copy_progress {

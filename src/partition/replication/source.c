@@ -13,6 +13,7 @@
 #define FORSAKEN_NS (30000 * ESKI_MS) /* without a pull */
 #define BUSY_NS (1000 * ESKI_MS)      /* since the last entry */
 #define PIECE_BYTES_MAX (4u << 20)
+#define FAILED_READS_MAX 3 /* then another replica is to lead, and be the source */
 
 struct eski_source {
     struct esk_link link; /* in no list: it has ended, and goes when its read is back */
@@ -22,6 +23,7 @@ struct eski_source {
     struct eski_log_image image;
     struct esk_buffer description;
     uint64_t bytes; /* of description and batches */
+    unsigned failed_reads;
 
     /* the piece that was pulled last */
     uint64_t position;
@@ -143,6 +145,7 @@ static struct eski_source *create_source(struct esk_partition *partition,
     source->session = pull->session;
     source->made_ns = eski_now_ns(partition);
     source->image = image;
+    partition->replica->imaged_index = image.snapshot.index;
     eski_description_write(&source->description, &image);
     if (partition->machine != NULL || !ESK_MUTATED(INSTALL_WITHOUT_WINDOWS)) {
         eski_applied_encode(partition, &source->description); /* the state is its end */
@@ -203,6 +206,9 @@ static void piece_was_read(struct esk_mail *mail) {
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "copy-unreadable",
                 "a segment can't be read for another replica",
                 esk_field_text("detail", source->error.text));
+        if (++source->failed_reads == FAILED_READS_MAX) {
+            (void)esk_partition_transfer(partition, 0);
+        }
     } else {
         send_piece(source, esk_block_retain(block));
     }

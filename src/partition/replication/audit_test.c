@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "partition/replication/audit.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define FIRST_OFFSET 5
+#define BATCHES 3
+
+static struct esk_buffer make_segment(void) {
+    struct esk_buffer segment = {0};
+    for (int i = 0; i < BATCHES; i++) {
+        struct esk_batch_builder builder;
+        esk_batch_builder_begin(&builder, 1, 0);
+        assert_int_equal(esk_batch_builder_add(&builder, esk_slice_text("key"),
+                                               esk_slice_text("value"), NULL, 0),
+                         ESK_OK);
+        struct esk_block *batch = esk_batch_builder_finish(&builder);
+        esk_batch_patch(batch->data, FIRST_OFFSET + i, 1);
+        esk_buffer_append(&segment, batch->data, batch->size);
+        esk_block_release(batch);
+    }
+    return segment;
+}
+
+static struct eski_audit audit_in_pieces(const struct esk_buffer *segment, size_t size) {
+    struct eski_audit audit = {
+        .next_offset = FIRST_OFFSET, .end_offset = FIRST_OFFSET + BATCHES, .bytes = segment->size};
+    for (size_t at = 0; at < segment->size; at += size) {
+        size_t left = segment->size - at;
+        eski_audit_feed(&audit, esk_slice(segment->data + at, size < left ? size : left));
+    }
+    return audit;
+}
+
+static void sound_batches_pass_however_they_are_cut(void **state) {
+    (void)state;
+    struct esk_buffer segment = make_segment();
+    for (size_t size = 1; size <= segment.size; size++) {
+        const struct eski_audit audit = audit_in_pieces(&segment, size);
+        assert_null(audit.fault);
+        assert_int_equal(audit.next_offset, FIRST_OFFSET + BATCHES);
+    }
+    esk_buffer_fini(&segment);
+}
+
+static void each_flipped_bit_is_found_but_those_of_the_leader_epoch(void **state) {
+    (void)state;
+    struct esk_buffer segment = make_segment();
+    for (size_t bit = 0; bit < 8 * segment.size; bit++) {
+        size_t at = bit / 8 % (segment.size / BATCHES);
+        segment.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        assert_int_equal(audit_in_pieces(&segment, 1 + bit % 100).fault == NULL,
+                         at >= ESK_BATCH_AT_LEADER_EPOCH && at < ESK_BATCH_AT_MAGIC);
+        segment.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+    esk_buffer_fini(&segment);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sound_batches_pass_however_they_are_cut),
+        cmocka_unit_test(each_flipped_bit_is_found_but_those_of_the_leader_epoch),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
