@@ -120,10 +120,10 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
     if (change->kind == ESK_CATALOGUE_NODE_REMOVED) {
         return apply_removed(nodes, change->node_removed.node, error);
     }
-    if (change->level_raised.level > ESK_FEATURE_LEVEL) {
+    if (change->level_raised.level > esk_feature_level()) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "the cluster has feature level %u; this program knows level %u",
-                        change->level_raised.level, ESK_FEATURE_LEVEL);
+                        change->level_raised.level, esk_feature_level());
     }
     nodes->level = change->level_raised.level;
     return ESK_OK;

@@ -171,7 +171,7 @@ static enum esk_err adopt_verdict(struct esk_broker *broker, struct esk_slice by
 static enum esk_err apply_at(struct esk_broker *broker, const char *address,
                              struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
-    struct application application = {broker->start, ESK_FEATURE_LEVEL, options->cluster_address};
+    struct application application = {broker->start, esk_feature_level(), options->cluster_address};
     struct esk_buffer request, reply;
     esk_buffer_init(&request);
     esk_buffer_init(&reply);

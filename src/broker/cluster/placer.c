@@ -119,7 +119,7 @@ static void review_open_moves(struct placing *placing) {
 }
 
 static void decide_on_members(const struct esk_plan *plan, struct esk_catalogue_change *entry) {
-    uint32_t level = ESK_FEATURE_LEVEL;
+    uint32_t level = esk_feature_level();
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_node *member = plan->nodes[i].member;
         level = member->level < level ? member->level : level;

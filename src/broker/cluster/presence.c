@@ -59,7 +59,7 @@ static struct esk_node true_row(const struct eski_presence *presence) {
     return (struct esk_node){
         .id = broker->node,
         .state = old == NULL || old->state == ESK_NODE_JOINING ? ESK_NODE_ACTIVE : old->state,
-        .level = ESK_FEATURE_LEVEL,
+        .level = esk_feature_level(),
         .address = (char *)broker->options.cluster_address,
         .rack = (char *)(broker->options.rack != NULL ? broker->options.rack : ""),
         .http = presence->http,
