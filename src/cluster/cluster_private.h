@@ -71,6 +71,7 @@ struct esk_cluster {
     /* shard 0's */
     struct eski_watched watched[ESKI_PEERS_MAX];
     uint32_t next_node;
+    uint64_t stranger_ns; /* from when a call of another cluster is logged again */
     struct esk_timer beat;
     struct esk_courier couriers[];
 };

@@ -3,7 +3,10 @@
  * frame that cannot be read ends its channel. */
 #include "cluster/cluster_private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+
+#define STRANGER_NS (60000 * ESKI_MS)
 
 /* --- callers --- */
 
@@ -36,10 +39,28 @@ static void close_predecessor(struct esk_courier *courier, const struct eski_hel
     }
 }
 
+/* A first node that lost its folder has no --join: it founds a new cluster, and looks well. */
+static void log_stranger(struct esk_courier *courier, const struct eski_hello *hello) {
+    struct esk_cluster *cluster = courier->cluster;
+    uint64_t now_ns = esk_loop_now_ns(courier->loop);
+    char address[ESK_ADDRESS_BYTES_MAX + 1];
+    if (courier->port.index != 0 || now_ns < cluster->stranger_ns) {
+        return;
+    }
+    cluster->stranger_ns = now_ns + STRANGER_NS;
+    snprintf(address, sizeof(address), "%.*s", (int)hello->address.size,
+             (const char *)hello->address.data);
+    ESK_LOG(cluster->options.log, ESK_LOG_ERROR, "other-cluster",
+            "another cluster expects a member here; if this node lost its folder, stop it, and "
+            "start it with an empty one and --join",
+            esk_field_text("caller", address), esk_field_u64("expected_node", hello->receiver));
+}
+
 /* 0: it is let in. */
 static enum eski_refusal admit_node(struct esk_courier *courier, const struct eski_hello *hello) {
     const struct esk_cluster_options *options = &courier->cluster->options;
     if (memcmp(&hello->uuid, &options->uuid, sizeof(hello->uuid)) != 0) {
+        log_stranger(courier, hello);
         return ESKI_REFUSED_CLUSTER;
     }
     if (hello->receiver != options->node || hello->sender == options->node) {

@@ -61,6 +61,8 @@ def test_nodes_come_drain_and_go(make_cluster):
     assert cluster.add("--cluster-bind", cluster[3].cluster_address).node == 5
     refused = client.delete("/cluster/nodes/3")
     assert refused.status == 409 and "cheap" in refused.error
+    refused = client.delete("/cluster/nodes/4")
+    assert refused.status == 409 and "node 3 is dead" in refused.error
     assert client.delete("/topics/cheap").status == 200
     cluster[2].esk("cluster", "remove", "3", "--wait")
     assert members(cluster.settle(), "replicas") == {2: 23, 4: 23, 5: 23}
@@ -174,6 +176,7 @@ def test_a_survivor_becomes_a_new_cluster(cluster, make_cluster, make_broker):
     anew = make_cluster(0, "--cluster-key", str(cluster.key_file))
     assert anew.add("--cluster-bind", cluster[3].cluster_address, data_dir=folder).node == 1
     assert "another cluster" in cluster[1].start().wait_for_event("node-dead", node=3)["text"]
+    assert anew[1].wait_for_event("other-cluster")["expected_node"] == 3
     anew.add()
     client = anew.add().client()
     anew.settle()[1].stop()

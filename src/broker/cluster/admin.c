@@ -5,6 +5,8 @@
 #include "broker/cluster/presence_private.h"
 #include "broker/shards/leaders_private.h"
 
+#define SURVIVORS_MIN 3 /* for the replicas that a topic has by default */
+
 static bool is_dead(const struct esk_broker_shard *zero, uint32_t node) {
     return esk_broker_status(zero, node).liveness == ESK_NODE_DEAD;
 }
@@ -40,6 +42,30 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint3
     return ESK_OK;
 }
 
+/* A removal can't be taken back, and who removes a live node beside a dead one has most likely
+ * mistaken the two. */
+static enum esk_err check_survivors(const struct esk_broker_shard *zero, uint32_t leaving,
+                                    struct esk_error *error) {
+    const struct esk_nodes *nodes = &zero->catalogue.nodes;
+    uint32_t survivors = 0, dead_node = 0;
+    for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
+        if (node->id == leaving || !esk_node_counts(node)) {
+            continue;
+        }
+        if (is_dead(zero, node->id)) {
+            dead_node = node->id;
+        } else {
+            survivors++;
+        }
+    }
+    if (dead_node != 0 && survivors < SURVIVORS_MIN) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "node %u is alive and node %u is dead: start or remove node %u first",
+                        leaving, dead_node, dead_node);
+    }
+    return ESK_OK;
+}
+
 static enum esk_err decide_state(struct esk_change *change, const struct esk_catalogue *catalogue,
                                  struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct esk_node_change *asked = ESK_CONTAINER(change, struct esk_node_change, change);
@@ -61,9 +87,11 @@ static enum esk_err decide_state(struct esk_change *change, const struct esk_cat
     }
     *entry = esk_node_description(node);
     entry->node_described.state = (uint8_t)asked->state;
-    return asked->state == ESK_NODE_REMOVING && is_dead(zero, node->id)
-               ? check_dispensable(zero, node->id, error)
-               : ESK_OK;
+    if (asked->state != ESK_NODE_REMOVING) {
+        return ESK_OK;
+    }
+    return is_dead(zero, node->id) ? check_dispensable(zero, node->id, error)
+                                   : check_survivors(zero, node->id, error);
 }
 
 static void state_changed(struct esk_change *change, enum esk_err err) {
@@ -170,7 +198,9 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     if (err != ESK_OK || catalogue->nodes.count <= 1) {
         return err;
     }
-    if (old.is_founding && esk_broker_leader(zero, old.group_id) == 0) {
+    const struct eski_leadership *last = eski_leadership_of(zero, old.group_id);
+    bool is_handed_over = last != NULL && last->has_ended;
+    if (old.is_founding && esk_broker_leader(zero, old.group_id) == 0 && !is_handed_over) {
         return eski_no_leader(error); /* late founders would begin empty */
     }
     const struct esk_placement next = moved_placement(&old, move->nodes);
