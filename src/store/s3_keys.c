@@ -47,19 +47,45 @@ static char *without_wrapping(char *text) {
     return text;
 }
 
-static enum esk_err read_lines(char *text, struct eski_s3_keys *keys, struct esk_error *error) {
+/* What a line tells about a file in which no keys are found, or NULL. Nothing of it is quoted. */
+static const char *cause_in_line(const char *line) {
+    if (*line == '[' && strcmp(line, "[default]") != 0) {
+        return "only the profile [default] is read, and it has another";
+    }
+    if (strcasestr(line, "Access key ID") != NULL && strpbrk(line, ",;") != NULL) {
+        return "it is a CSV table; write the keys as lines NAME=VALUE";
+    }
+    return *line == '{' ? "it is JSON; write the keys as lines NAME=VALUE" : NULL;
+}
+
+static const char *missing_keys(const struct eski_s3_keys *keys) {
+    if (keys->id[0] != '\0') {
+        return keys->secret[0] != '\0' ? NULL : "AWS_SECRET_ACCESS_KEY is";
+    }
+    return keys->secret[0] != '\0' ? "AWS_ACCESS_KEY_ID is"
+                                   : "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are";
+}
+
+static enum esk_err read_lines(const char *path, char *text, struct eski_s3_keys *keys,
+                               struct esk_error *error) {
     enum esk_err err = ESK_OK;
     bool is_ours = true;
+    const char *cause = NULL;
     text += strncmp(text, BYTE_ORDER_MARK, 3) == 0 ? 3 : 0;
     for (char *value; err == ESK_OK && (value = strsep(&text, "\r\n")) != NULL;) {
         char *name = without_wrapping(strsep(&value, "="));
         name += strncmp(name, "export ", 7) == 0 ? 7 : 0;
+        cause = cause != NULL ? cause : cause_in_line(name);
         is_ours = *name == '[' ? strcmp(name, "[default]") == 0 : is_ours;
         for (const struct key_field *field = key_fields; field->name != NULL; field++) {
             if (is_ours && value != NULL && strcasecmp(name, field->name) == 0) {
                 err = set_key(keys, field, without_wrapping(value), error);
             }
         }
+    }
+    if (err == ESK_OK && missing_keys(keys) != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s needed in %s: %s", missing_keys(keys), path,
+                        cause != NULL ? cause : "it has no such line NAME=VALUE");
     }
     return err;
 }
@@ -80,7 +106,7 @@ static enum esk_err read_file(struct esk_platform *platform, const char *path,
     if (err == ESK_OK) {
         char *text = esk_realloc(bytes, size + 1);
         text[size] = '\0';
-        err = strlen(text) == size ? read_lines(text, keys, error)
+        err = strlen(text) == size ? read_lines(path, text, keys, error)
                                    : esk_fail(error, ESK_ERR_INVALID, "%s is not UTF-8 text", path);
         free(text);
     }
@@ -97,10 +123,10 @@ enum esk_err eski_s3_keys_load(struct esk_platform *platform, const char *path,
             err = set_key(keys, field, value, error);
         }
     }
-    if (err == ESK_OK && (keys->id[0] == '\0' || keys->secret[0] == '\0')) {
+    if (err == ESK_OK && missing_keys(keys) != NULL) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are needed in %s",
-                        path != NULL ? path : "the environment, or in the file of --tier-keys");
+                        "%s needed in the environment, or in the file of --tier-keys",
+                        missing_keys(keys));
     }
     return err;
 }

@@ -219,6 +219,20 @@ def test_nothing_expires_while_the_clocks_differ(bucket, broker, client):
     until(lambda: figures(client)["start_offset"] == 4)
 
 
+@pytest.mark.parametrize("text, cause", [
+    ("[prod]\naws_access_key_id=id\naws_secret_access_key=hush", "only the profile [default]"),
+    ("\ufeffAccess key ID,Secret access key\r\nid,hush\r\n", "CSV"),
+    ('{"SecretAccessKey": "hush"}', "JSON"),
+    ("AWS_SECRET_ACCESS_KEY=hush", "AWS_ACCESS_KEY_ID is needed")])
+def test_a_file_without_keys_is_refused_with_the_cause(start, data_root, text, cause):
+    keys = data_root / "keys"
+    keys.write_text(text, encoding="utf-8")
+    keys.chmod(0o600)
+    broker = start("--tier-keys", str(keys), start=False)
+    assert broker.start(ready=False).wait_exit() != 0
+    assert cause in broker.log_text() and "hush" not in broker.log_text()
+
+
 def test_keys_are_read_again_and_redirects_are_reported(start, bucket, data_root):
     keys = data_root / "keys"
     keys.write_text("export AWS_ACCESS_KEY_ID=id\nexport AWS_SECRET_ACCESS_KEY='old'\n")
