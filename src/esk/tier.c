@@ -247,11 +247,15 @@ int esk_tier_claim(struct esk_session *session) {
 }
 
 int esk_tier_adopt(struct esk_session *session) {
+    const char *path = esk_arguments_given(session->arguments, "force")
+                           ? "/admin/tier/adopt?force=true"
+                           : "/admin/tier/adopt";
+    be_patient(session);
     int code =
         esk_confirm(session, "Retention will delete the objects of the cluster that this one "
                              "was restored from. Is that one gone for good?");
     return code ? code
-                : esk_listing_do(session, "POST", "/admin/tier/adopt", esk_slice(NULL, 0),
+                : esk_listing_do(session, "POST", path, esk_slice(NULL, 0),
                                  "the restored objects are adopted");
 }
 
@@ -282,12 +286,20 @@ int esk_tier_restore(struct esk_session *session) {
     esk_buffer_format(
         &session->out,
         "restored    cluster %.*s, catalogue of %s\ntopics      %" PRIu64 "\nobjects     %" PRIu64
-        ", %s\nempty       %" PRIu64 " partitions had no records in the store\n\n"
+        ", %s\nempty       %" PRIu64 " partitions got no records\n\n"
         "Nothing restored expires or is deleted until: esk tier adopt\n",
         TEXT(esk_json_field_text(&root, "cluster")), moment_of(&root, "copied_ms", moment),
         esk_json_field_number(&root, "topics"), esk_json_field_number(&root, "objects"),
         esk_figure_size(esk_json_field_number(&root, "bytes")).text,
         esk_json_field_number(&root, "empty_partitions"));
+    uint64_t incomplete = esk_json_field_number(&root, "incomplete_partitions");
+    if (incomplete > 0) {
+        esk_buffer_format(
+            &session->out,
+            "\nWarning: partitions with objects that no list names: %" PRIu64 ".\n"
+            "Those records are not restored; the broker's log names them (tier-unlisted).\n",
+            incomplete);
+    }
     return esk_session_flush(session);
 }
 

@@ -21,7 +21,7 @@ enum esk_store_method {
     ESK_STORE_PUT,
     ESK_STORE_GET,
     ESK_STORE_DELETE,       /* of a missing object too */
-    ESK_STORE_LIST,         /* the objects whose names begin with `name`, which ends in a slash */
+    ESK_STORE_LIST,         /* the objects whose names begin with `name`, which has a slash */
     ESK_STORE_LIST_FOLDERS, /* the first parts of all names, each with its slash; `name` is empty */
 };
 

@@ -160,14 +160,25 @@ static enum esk_err list_entry(void *context, const char *name, bool is_folder) 
     struct visit *visit = context;
     enum esk_err err = ESK_OK;
     char *whole = esk_text_format("%s%s%s", visit->listed, name, is_folder ? "/" : "");
-    bool has_room = visit->name_count < ESK_STORE_LIST_MAX && strlen(whole) < ESK_STORE_NAME_BYTES;
-    if (has_room && is_folder == (visit->call->method == ESK_STORE_LIST_FOLDERS)) {
+    bool fits = visit->name_count < ESK_STORE_LIST_MAX && strlen(whole) < ESK_STORE_NAME_BYTES &&
+                strncmp(whole, visit->call->name, strlen(visit->call->name)) == 0;
+    if (fits && is_folder == (visit->call->method == ESK_STORE_LIST_FOLDERS)) {
         visit->name_count++;
         err = go_on_if(visit, visit->call->receive(visit->call, esk_slice_text(whole)));
-    } else if (has_room && is_folder) {
+    } else if (fits && is_folder) {
         err = list_folder(visit, whole);
     }
     free(whole);
+    return err;
+}
+
+static enum esk_err list_prefix(struct visit *visit) {
+    char *name = esk_text_copy(visit->call->name), *slash = strrchr(name, '/');
+    if (slash != NULL) {
+        slash[1] = '\0';
+    }
+    enum esk_err err = list_folder(visit, name);
+    free(name);
     return err;
 }
 
@@ -209,7 +220,7 @@ static enum esk_err run_visit(struct visit *visit) {
     case ESK_STORE_DELETE:
         return delete_file(visit);
     default:
-        return list_folder(visit, visit->call->name);
+        return list_prefix(visit);
     }
 }
 

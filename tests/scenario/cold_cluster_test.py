@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage with three nodes."""
-from harness.bucket import COLD, Bucket, figures, fill, freeze, objects, status, until, value
+from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, objects, status, until, value
 
 
 def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatch):
@@ -59,3 +59,16 @@ def test_nodes_that_begin_together_notice_that_their_stores_differ(make_cluster)
         one.thaw.set()
         until(lambda: all(status(node.client())["state"] != "unreached" for node in cluster))
         assert {status(node.client())["state"] for node in cluster} == {"claimed", "missing"}
+
+
+def test_a_node_without_a_store_is_named(make_cluster, data_root):
+    cluster = make_cluster(0)
+    first = cluster.add("--tier", f"file://{data_root}/store", *QUICK)
+    client = first.client()
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    cluster.add().wait_for_event("tier-off")
+    cluster.settle()
+    client.create_topic("wide", 4, **COLD)
+    until(lambda: "node 2 runs without --tier" in first.esk("tier", "status").stdout)
+    assert len(cluster[2].events("tier-off")) == 1

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage in a folder: reading, settings, retention, claims, restores, and esk tier."""
+import contextlib
 import json
+import os
 import random
 import shutil
 
@@ -188,7 +190,8 @@ def test_nothing_is_written_to_a_folder_that_is_not_mounted(broker, client, stor
     freeze(client, 0, 8)
     broker.stop()
     without = make_broker(data_dir=broker.data_dir)
-    assert "without --tier" in without.client().get("/topics/t/consume?partition=0&offset=0").error
+    answer = without.client().get("/topics/t/consume?partition=0&offset=0")
+    assert "node 1 runs without --tier" in answer.error
     without.stop()
     shutil.rmtree(store)
     store.mkdir()
@@ -268,6 +271,72 @@ def test_a_restore_brings_back_all_that_was_uploaded(start, broker, client, stor
     heir.esk("tier", "adopt")
     until(lambda: not list(store.glob("*/topics/*/0/*.records")))
     broker.start().wait_for_event("tier-contested")
+
+
+def test_a_refounded_cluster_without_lists_gets_its_forebears(start, make_cluster, store):
+    broker = make_cluster(1, "--tier", f"file://{store}", *QUICK)[1]
+    client = broker.client()
+    client.create_topic("t", 2, **COLD)
+    freeze(client, 0, 12)
+    first = lose(broker, store)
+    task = start("--new-cluster-from", str(broker.data_dir), start=False).start(ready=False)
+    assert task.wait_exit() == 0
+    second = lose(broker.start(), store)
+    assert second != first
+    shutil.rmtree(store / second / "topics")
+    heir = start()
+    assert heir.client().post("/admin/tier/restore", {"cluster": second}).status == 200
+    assert heir.client().values("t") == [value(n) for n in range(8)]
+    shutil.rmtree(store / first)
+    assert start().client().post("/admin/tier/restore", {"cluster": second}).status == 200
+
+
+@pytest.mark.parametrize("listed_objects", [0, 1])
+def test_a_restore_warns_of_objects_behind_the_list(start, broker, client, store, listed_objects):
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    lose(broker, store)
+    old = (path := next(store.rglob("list.a"))).read_bytes()
+    freeze(broker.start().client(), 8, 12)
+    names = [row["object"] for row in objects(broker.client())]
+    broker.kill9()
+    for twin in (path, path.with_suffix(".b")):
+        twin.unlink()
+    if listed_objects:
+        path.write_bytes(old)
+    heir = start()
+    assert "no list names: 1" in heir.esk("tier", "restore").stdout
+    assert heir.wait_for_event("tier-unlisted")["object"] in names[listed_objects:]
+
+
+@pytest.mark.parametrize("topic, offset", [("t", 4), ("new", 0)])
+def test_an_old_rehearsal_is_adopted_only_by_force(start, broker, client, store, topic, offset):
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    lost = lose(broker, store)
+    heir = start()
+    assert "Warning" not in heir.esk("tier", "restore").stdout
+    broker.start().client().create_topic("new", **COLD)
+    freeze(broker.client(), 8, 16, topic)
+    until(lambda: len(list((store / lost).glob("topics/*/0/list.b"))) == len({"t", topic}))
+    lose(broker, store)
+    assert f"{topic}/0 from offset {offset}" in heir.esk("tier", "adopt", check=False).stderr
+    assert heir.client().post("/admin/tier/adopt?force=perhaps").status == 400
+    assert (store / lost / "catalogue.a").exists()
+    heir.esk("tier", "adopt", "--force")
+
+
+@pytest.mark.skipif(os.nice(0) > 10, reason="the broker is nicer already")
+def test_a_large_upload_steps_back(broker, client):
+    client.create_topic("t", **COLD)
+    for _ in range(2):
+        client.produce("t", *["v" * 100000] * 11)
+    until(lambda: objects(client))
+    found = []
+    for thread in map(int, os.listdir(f"/proc/{broker.pid}/task")):
+        with contextlib.suppress(ProcessLookupError):
+            found.append((os.sched_getscheduler(thread), os.getpriority(os.PRIO_PROCESS, thread)))
+    assert (os.SCHED_BATCH, 10) in found
 
 
 def test_objects_have_one_owner(start, broker, client, store):

@@ -33,7 +33,7 @@ static struct esk_cold_figures look(struct story *story) {
 
 static struct esk_tier_operation insist_on(struct story *story, enum esk_tier_verb verb) {
     struct esk_tier_operation operation = {
-        .verb = verb, .objects_max = COLD_RECORDS_MAX, .reads_all = true};
+        .verb = verb, .objects_max = COLD_RECORDS_MAX, .reads_all = true, .is_forced = true};
     COLD_REQUIRE(story->run, !cold_operate(&story->client, &operation), "verb %d: %s", verb,
                  operation.error.text);
     return operation;

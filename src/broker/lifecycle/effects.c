@@ -7,6 +7,7 @@
 #include "broker/lifecycle/start_private.h"
 #include "broker/produce/producers_private.h"
 #include "broker/shards/leaders_private.h"
+#include "broker/tier/tier.h"
 #include "broker/topics/topics_private.h"
 
 static void begin_effect(struct eski_effect *effect) {
@@ -19,6 +20,7 @@ static void begin_effect(struct eski_effect *effect) {
     if (is_about_groups) {
         eski_housing_follow(effect);
     }
+    esk_broker_tier_warn_if_off(shard);
     if (shard->index != 0) {
         return;
     }

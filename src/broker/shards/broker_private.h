@@ -77,6 +77,7 @@ struct esk_broker {
     struct esk_storage storage;
     struct esk_executor *helpers;
     struct eski_archivist *archivist;  /* of cold storage, or NULL */
+    bool has_missed_tier;              /* and logged it; shard 0's */
     struct esk_usage_registry *usages; /* of keys */
     struct esk_broker_shard *shards;
     uint32_t shard_count;

@@ -124,5 +124,7 @@ enum esk_err eski_archivist_clear_deleted(struct eski_archivist *archivist,
 typedef enum esk_err eski_tier_work(struct eski_archivist *archivist,
                                     struct esk_tier_operation *operation);
 eski_tier_work eski_tier_status, eski_tier_list, eski_tier_restore;
+/* Of an unadopted restore. ESK_ERR_CONFLICT: its source has uploaded more since. */
+eski_tier_work eski_tier_check_restored;
 
 #endif

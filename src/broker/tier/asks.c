@@ -2,7 +2,10 @@
 /* What the leader of a group does for an archivist, which may be another node's. */
 #include "broker/tier/archivist_private.h"
 
+#include "broker/shards/place.h"
 #include "broker/shards/tenure.h"
+
+#include <inttypes.h>
 
 #define COMMITS_PER_ENTRY 1000 /* with all their metadata 4 MiB */
 
@@ -76,6 +79,11 @@ static void serve_question(struct esk_ask *ask, struct esk_partition *partition)
         (asked->question == ESKI_ASK_SUBMIT &&
          esk_ledger_entry_decode(asked->bytes, &entry, NULL))) {
         esk_ask_return(ask, ESK_ERR_INVALID);
+    } else if (asked->question == ESKI_ASK_FIGURES && ask->server->broker->archivist == NULL) {
+        esk_ask_return(ask, esk_fail(&ask->error, ESK_ERR_CONFLICT,
+                                     "node %" PRIu32 " runs without --tier: the partitions that it "
+                                     "leads have no uploads and no cold reads",
+                                     esk_broker_node(ask->server)));
     } else if (asked->question == ESKI_ASK_SUBMIT) {
         esk_partition_submit_cold(partition, &entry, &asked->submit);
     } else if (asked->question == ESKI_ASK_FORGET) {

@@ -51,6 +51,10 @@ enum esk_err eski_tier_status(struct eski_archivist *archivist,
         if (rows[i].has_figures && err != ESK_ERR_UNAVAILABLE) { /* which takes seconds each */
             err = eski_archivist_ask(archivist, &ask, &operation->error);
         }
+        if (err == ESK_ERR_CONFLICT) { /* its leader has no store */
+            status->trouble =
+                (struct esk_tier_trouble){esk_wall_ms(archivist->tier->platform), operation->error};
+        }
         rows[i].has_figures &= err == ESK_OK;
         rows[i].figures = ask.figures;
     }

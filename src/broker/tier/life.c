@@ -198,9 +198,18 @@ void esk_broker_tier_prepare(struct esk_broker_shard *shard) {
 void esk_broker_tier_start(struct esk_broker_shard *shard) {
     if (shard->broker->archivist != NULL) {
         begin_tick(&shard->broker->archivist->tendings[shard->index].timer);
-    } else if (shard->index == 0 && shard->catalogue.archive.topic_count > 0) {
+    }
+    esk_broker_tier_warn_if_off(shard);
+}
+
+void esk_broker_tier_warn_if_off(struct esk_broker_shard *shard) {
+    struct esk_broker *broker = shard->broker;
+    if (shard->index == 0 && broker->options.tier == NULL && !broker->has_missed_tier &&
+        shard->catalogue.archive.topic_count > 0) {
+        broker->has_missed_tier = true;
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, "tier-off",
-                "topics have records in cold storage, which cannot be read without --tier",
+                "topics use cold storage, and this node runs without --tier: the partitions that "
+                "it leads have no uploads and no cold reads",
                 esk_field_u64("topics", shard->catalogue.archive.topic_count));
     }
 }

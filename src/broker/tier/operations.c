@@ -85,6 +85,9 @@ static enum esk_err adopt_objects(struct eski_archivist *archivist,
                            ? eski_archivist_claim(archivist, ESKI_CLAIM_RENEW, error)
                            : esk_fail(error, ESK_ERR_CONFLICT,
                                       "this cluster was not restored: there is nothing to adopt");
+    if (err == ESK_OK && facts.archive.phase == ESK_ARCHIVE_BORROWED && !operation->is_forced) {
+        err = eski_tier_check_restored(archivist, operation);
+    }
     err = err == ESK_OK ? eski_archivist_copy(archivist, error) : err;
     err = err == ESK_OK ? become_heir(archivist->tier, &facts, error) : err;
     for (size_t i = 1; i < count && err == ESK_OK; i++) {

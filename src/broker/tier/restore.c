@@ -89,18 +89,17 @@ static enum esk_err restore_partition(struct eski_restore *restore, struct esk_c
     struct esk_tier *tier = restore->archivist->tier;
     struct esk_buffer old = {0}, inherited = {0};
     struct esk_ledger_copy copy = {0};
-    uint64_t serial, bytes, count;
-    enum esk_err err = ESK_ERR_NOT_FOUND;
-    if (may_have_list) {
-        err = esk_tier_get_copy(tier, esk_cold_list_path(restore->operation->cluster, &owner),
-                                &serial, &old, restore->error);
-    }
+    uint64_t bytes, count;
+    enum esk_err err =
+        may_have_list ? eski_restore_get_list(restore, &owner, &old, &copy) : ESK_ERR_NOT_FOUND;
     if (err == ESK_ERR_NOT_FOUND) {
         copy.ledger = esk_alloc_zeroed(1, sizeof(*copy.ledger));
-    } else if (err == ESK_OK) {
-        err = esk_ledger_copy_decode(esk_buffer_slice(&old), &copy, restore->error);
+        err = ESK_OK;
     }
-    if (copy.ledger != NULL && (err = esk_ledger_inherit(&copy, restore->error)) == ESK_OK) {
+    if (err == ESK_OK && may_have_list) {
+        err = eski_restore_note_unlisted(restore, &owner, copy.ledger->end_offset);
+    }
+    if (err == ESK_OK && (err = esk_ledger_inherit(&copy, restore->error)) == ESK_OK) {
         copy.ledger->owner = owner;
         esk_ledger_sum(copy.ledger, copy.start_offset, &bytes, &count);
         restore->operation->object_count += count;
@@ -109,7 +108,7 @@ static enum esk_err restore_partition(struct eski_restore *restore, struct esk_c
         esk_ledger_copy_encode(&copy, &inherited);
         err = submit_copy(restore, group_id, copy);
     }
-    if (err == ESK_OK && old.size > 0) {
+    if (err == ESK_OK && may_have_list) {
         err = esk_tier_put_copy(tier, esk_cold_list_path(restore->facts.cluster, &owner), 0,
                                 esk_buffer_slice(&inherited), restore->error);
     }
@@ -137,7 +136,7 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
         (!esk_cold_same_uuid(topic.uuid, old->uuid) || topic.groups.count != old->groups.count)) {
         err = esk_fail(restore->error, ESK_ERR_CONFLICT, "it changed since this restore began");
     }
-    bool has_lists = old->config.tiered || esk_archive_find(&restore->source.archive, old->uuid);
+    bool has_lists = eski_restore_has_lists(restore, old);
     if (err == ESK_OK && has_lists) {
         const struct esk_archived_topic row = {old->uuid, ESK_ARCHIVE_LISTED, 0};
         err = eski_archivist_set_row(restore->archivist, row, restore->error);
@@ -227,19 +226,44 @@ static enum esk_err take_steps(struct eski_restore *restore) {
                                           restore->error);
 }
 
-enum esk_err eski_tier_restore(struct eski_archivist *archivist,
-                               struct esk_tier_operation *operation) {
+/* A source without a catalogue was disowned already. */
+static enum esk_err compare_with_source(struct eski_restore *restore) {
+    enum esk_err err = eski_restore_read_source(restore);
+    if (err == ESK_ERR_NOT_FOUND) {
+        return ESK_OK;
+    }
+    size_t position = 0;
+    for (void *topic; !err && esk_map_next(&restore->source.by_name, &position, NULL, &topic);) {
+        err = eski_restore_check_topic(restore, topic);
+    }
+    return err;
+}
+
+static enum esk_err run_steps(struct eski_archivist *archivist,
+                              struct esk_tier_operation *operation,
+                              enum esk_err (*steps)(struct eski_restore *restore)) {
     struct eski_restore restore = {.archivist = archivist,
                                    .operation = operation,
                                    .error = &operation->error,
                                    .facts = eski_archivist_facts(archivist)};
     esk_catalogue_init(&restore.source, ESK_FIRST_OFFSET_GROUP);
     esk_u64_map_init(&restore.topic_ids);
-    enum esk_err err = take_steps(&restore);
+    enum esk_err err = steps(&restore);
     esk_u64_map_fini(&restore.topic_ids);
     esk_catalogue_fini(&restore.source);
+    esk_archive_fini(&restore.line);
     esk_buffer_fini(&restore.entries);
     esk_buffer_fini(&restore.clusters);
     eski_facts_fini(&restore.facts);
     return err;
+}
+
+enum esk_err eski_tier_restore(struct eski_archivist *archivist,
+                               struct esk_tier_operation *operation) {
+    return run_steps(archivist, operation, take_steps);
+}
+
+enum esk_err eski_tier_check_restored(struct eski_archivist *archivist,
+                                      struct esk_tier_operation *operation) {
+    return run_steps(archivist, operation, compare_with_source);
 }

@@ -13,6 +13,7 @@ struct eski_restore {
     struct eski_facts facts;
     struct esk_buffer entries;    /* the source's copy of its catalogue, */
     struct esk_catalogue source;  /* and what they make */
+    struct esk_archive line;      /* clusters only: it, and its forebears that are in the store */
     struct esk_u64_map topic_ids; /* the new ones by the old */
     struct esk_buffer clusters;   /* for the first entry */
 };
@@ -21,5 +22,21 @@ struct eski_restore {
 enum esk_err eski_restore_read_source(struct eski_restore *restore);
 /* Enters its schemas, id counters and settings of groups, as far as they are not there yet. */
 enum esk_err eski_restore_registry(struct eski_restore *restore);
+
+static inline bool eski_restore_has_lists(const struct eski_restore *restore,
+                                          const struct esk_topic *old) {
+    return old->config.tiered || esk_archive_find(&restore->source.archive, old->uuid) != NULL;
+}
+
+/* --- restore_lists.c --- */
+
+/* The copy borrows the bytes. ESK_ERR_NOT_FOUND: neither the source nor a forebear has one. */
+enum esk_err eski_restore_get_list(struct eski_restore *restore, const struct esk_cold_owner *owner,
+                                   struct esk_buffer *bytes, struct esk_ledger_copy *copy);
+/* Counts and logs the partition if an object begins at its list's end; for 0, anywhere. */
+enum esk_err eski_restore_note_unlisted(struct eski_restore *restore,
+                                        const struct esk_cold_owner *owner, uint64_t end_offset);
+/* ESK_ERR_CONFLICT: its lists name records that were not restored. */
+enum esk_err eski_restore_check_topic(struct eski_restore *restore, const struct esk_topic *old);
 
 #endif

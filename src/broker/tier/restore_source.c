@@ -54,9 +54,28 @@ static enum esk_err choose_catalogue(struct eski_restore *restore, struct esk_sl
     return err;
 }
 
+/* A forebear may have been cleared away by hand, or have had another store. */
+static enum esk_err find_line(struct eski_restore *restore) {
+    const struct esk_archive *archive = &restore->source.archive;
+    struct esk_buffer claims = {0};
+    enum esk_err err = ESK_OK;
+    esk_buffer_append(&restore->line.clusters, archive->clusters.data, ESK_UUID_BYTES);
+    for (size_t i = 1; i < eski_archive_cluster_count(archive) && err == ESK_OK; i++) {
+        const struct esk_uuid cluster = eski_archive_cluster(archive, i);
+        err = esk_tier_list(restore->archivist->tier,
+                            esk_cold_cluster_path(cluster, ESK_STORE_CLAIMS).text, &claims,
+                            restore->error);
+        if (claims.size > 0) {
+            esk_buffer_append(&restore->line.clusters, cluster.bytes, ESK_UUID_BYTES);
+        }
+    }
+    esk_buffer_fini(&claims);
+    return err;
+}
+
 enum esk_err eski_restore_read_source(struct eski_restore *restore) {
     const struct esk_archive *archive = &restore->facts.archive;
-    bool goes_on = archive->phase == ESK_ARCHIVE_RESTORING && restore->operation->name.size == 0;
+    bool goes_on = archive->phase != ESK_ARCHIVE_OWN && restore->operation->name.size == 0;
     enum esk_err err =
         goes_on ? get_catalogue(restore,
                                 esk_cold_cluster_path(eski_archive_cluster(archive, 1), "").text)
@@ -72,6 +91,7 @@ enum esk_err eski_restore_read_source(struct eski_restore *restore) {
     }
     if (err == ESK_OK) {
         restore->operation->cluster = eski_archive_cluster(&restore->source.archive, 0);
+        err = find_line(restore);
     }
     return err;
 }

@@ -54,6 +54,7 @@ struct esk_tier_operation {
     uint64_t offset; /* where a list or a verify begins; out: where it goes on, if it has more */
     uint64_t objects_max;
     bool reads_all; /* a verify: not only the indexes */
+    bool is_forced; /* an adoption: though the source has uploaded more */
     void (*done)(struct esk_tier_operation *operation, enum esk_err err);
     /* out */
     struct esk_error error;
@@ -64,7 +65,8 @@ struct esk_tier_operation {
     struct esk_uuid cluster; /* this one, or the one that was restored, */
     int64_t copied_ms;       /* and when its catalogue was copied; 0: not by this node and life */
     uint64_t topic_count, object_count, bytes;
-    uint64_t empty_count; /* of restored partitions without records */
+    uint64_t empty_count;      /* of restored partitions without records */
+    uint64_t incomplete_count; /* and of those with objects behind their list */
     /* internal */
     struct esk_broker_shard *home;
     struct esk_mail mail;
@@ -78,13 +80,15 @@ static inline void esk_tier_operation_fini(struct esk_tier_operation *operation)
     esk_arena_fini(&operation->arena);
 }
 
-/* --- for the broker's life; without a store they do nothing --- */
+/* --- for the broker's life, with or without a store --- */
 
 extern const struct esk_ask_kind esk_tier_ask;
 /* For each shard in order, with its metrics, before its loop has it. */
 void esk_broker_tier_prepare(struct esk_broker_shard *shard);
 void esk_broker_tier_start(struct esk_broker_shard *shard); /* in its loop, as the next */
 void esk_broker_tier_stop(struct esk_broker_shard *shard);
+/* In its loop, when the catalogue has changed: says once that the node needs a store. */
+void esk_broker_tier_warn_if_off(struct esk_broker_shard *shard);
 /* While a stop waits: an error once it is in vain, as the kernel holds a call to a folder. */
 enum esk_err esk_broker_tier_check_stop(struct esk_broker *broker, struct esk_error *error);
 void esk_broker_tier_destroy(struct esk_broker *broker);

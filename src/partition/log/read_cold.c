@@ -14,8 +14,8 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_cold_loo
     const struct esk_shard *shard = partition->shard;
     if (shard->reads.tier == NULL) {
         esk_fail(error, ESK_ERR_COLD_STORAGE,
-                 "offset %" PRIu64 " is in cold storage, and the broker runs without --tier",
-                 lookup->offset);
+                 "offset %" PRIu64 " is in cold storage, and node %" PRIu32 " runs without --tier",
+                 lookup->offset, shard->options.node);
         return ESK_ERR_COLD_STORAGE;
     }
     lookup->ledger = eski_ledger_of(partition);

@@ -134,6 +134,7 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
         write_cluster(&writer, operation);
         eski_write_number(&writer, "topics", operation->topic_count);
         eski_write_number(&writer, "empty_partitions", operation->empty_count);
+        eski_write_number(&writer, "incomplete_partitions", operation->incomplete_count);
     }
     if (verb == ESK_TIER_VERIFY || verb == ESK_TIER_RESTORE || verb == ESK_TIER_FORGET) {
         eski_write_number(&writer, "objects", operation->object_count);
@@ -145,6 +146,14 @@ static void answer_operation(struct esk_tier_operation *operation, enum esk_err 
 }
 
 /* --- requests --- */
+
+static enum esk_err read_flag(const struct esk_query_parameter *flag, bool *is_set,
+                              struct esk_error *error) {
+    *is_set = esk_slice_equal(flag->text, esk_slice_text("true"));
+    return *is_set || esk_slice_equal(flag->text, esk_slice_text("false"))
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", flag->name);
+}
 
 enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json_value *body,
                               struct esk_error *error) {
@@ -168,12 +177,19 @@ enum esk_err eski_tiered_read(struct esk_request *request, const struct esk_json
     operation->partition = (uint32_t)partition.number;
     operation->offset = (uint64_t)query[OFFSET].number;
     operation->objects_max = (uint64_t)query[LIMIT].number;
-    operation->reads_all = esk_slice_equal(query[QUICK].text, esk_slice_text("false"));
-    if (!err && !operation->reads_all &&
-        !esk_slice_equal(query[QUICK].text, esk_slice_text("true"))) {
-        return esk_fail(error, ESK_ERR_INVALID, "quick must be true or false");
-    }
+    bool is_quick = false;
+    err = err ? err : read_flag(&query[QUICK], &is_quick, error);
+    operation->reads_all = !is_quick;
     return err;
+}
+
+enum esk_err eski_tier_adopt_read(struct esk_request *request, const struct esk_json_value *body,
+                                  struct esk_error *error) {
+    struct esk_query_parameter force = {
+        .name = "force", .is_text = true, .text = esk_slice_text("false")};
+    enum esk_err err = esk_query_read(request, &force, 1, error);
+    (void)body;
+    return err ? err : read_flag(&force, &operation_of(request)->is_forced, error);
 }
 
 /* A body with this one field. */

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The lost cluster's lists, and whether the store has records beyond them or beyond a restore. */
+#include "broker/tier/restore_private.h"
+
+#include <inttypes.h>
+
+/* A cluster that was founded on another's disk may be lost before it has copied each list to its
+ * own names: then its forebear's still holds. */
+enum esk_err eski_restore_get_list(struct eski_restore *restore, const struct esk_cold_owner *owner,
+                                   struct esk_buffer *bytes, struct esk_ledger_copy *copy) {
+    const struct esk_archive *line = &restore->line;
+    enum esk_err err = ESK_ERR_NOT_FOUND;
+    uint64_t serial;
+    for (size_t i = 0; i < eski_archive_cluster_count(line) && err == ESK_ERR_NOT_FOUND; i++) {
+        err = esk_tier_get_copy(restore->archivist->tier,
+                                esk_cold_list_path(eski_archive_cluster(line, i), owner), &serial,
+                                bytes, restore->error);
+    }
+    return err ? err : esk_ledger_copy_decode(esk_buffer_slice(bytes), copy, restore->error);
+}
+
+static const char *first_object(const struct esk_buffer *names) {
+    for (size_t at = 0; at < names->size; at += sizeof(struct esk_cold_path)) {
+        const char *name = (const char *)names->data + at, *ending = strrchr(name, '.');
+        if (ending != NULL && strcmp(ending, ".records") == 0) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+enum esk_err eski_restore_note_unlisted(struct eski_restore *restore,
+                                        const struct esk_cold_owner *owner, uint64_t end_offset) {
+    const struct esk_archive *line = &restore->line;
+    struct esk_tier *tier = restore->archivist->tier;
+    struct esk_buffer names = {0};
+    const char *found = NULL;
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < eski_archive_cluster_count(line) && !err && found == NULL; i++) {
+        struct esk_cold_path prefix =
+            esk_cold_topic_path(eski_archive_cluster(line, i), owner->topic);
+        unsigned tries = 0;
+        esk_cold_path_append(&prefix, "%" PRIu32 "/", owner->partition);
+        if (end_offset > 0) {
+            esk_cold_path_append(&prefix, "%020" PRIu64, end_offset);
+        }
+        do {
+            err = esk_tier_list(tier, prefix.text, &names, restore->error);
+        } while (esk_tier_retries(err, &tries));
+        found = first_object(&names);
+    }
+    if (found != NULL) {
+        const struct esk_topic *topic =
+            esk_catalogue_find_uuid(&restore->source, owner->topic.bytes);
+        restore->operation->incomplete_count++;
+        ESK_LOG(tier->log, ESK_LOG_WARN, "tier-unlisted",
+                "the store has records that no list names: they are not restored",
+                esk_field_text("topic", topic->name), esk_field_u64("partition", owner->partition),
+                esk_field_text("object", found));
+    }
+    esk_buffer_fini(&names);
+    return err;
+}
+
+/* --- before an adoption --- */
+
+/* Where the list ended that the group was restored from; it stays if there was none. */
+static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t group_id,
+                                     uint64_t *end) {
+    struct esk_arena arena;
+    struct esk_ledger_copy copy = {0};
+    esk_arena_init(&arena, 0);
+    struct eski_tier_ask ask = {.ask = {.group_id = group_id, .arena = &arena},
+                                .question = ESKI_ASK_LIST};
+    enum esk_err err = eski_archivist_ask(restore->archivist, &ask, restore->error);
+    if (err == ESK_OK && ask.answer.size > 0) {
+        err = esk_ledger_copy_decode(ask.answer, &copy, restore->error);
+    }
+    if (copy.ledger != NULL && copy.ledger->restored_offset > ESK_RESTORE_GAP) {
+        *end = copy.ledger->restored_offset - ESK_RESTORE_GAP;
+    }
+    esk_ledger_destroy(copy.ledger);
+    esk_arena_fini(&arena);
+    return err;
+}
+
+static enum esk_err check_list_beyond(struct eski_restore *restore, const struct esk_topic *old,
+                                      uint32_t partition, uint64_t end) {
+    struct esk_buffer bytes = {0};
+    struct esk_ledger_copy copy = {0};
+    enum esk_err err = eski_restore_get_list(
+        restore, &(struct esk_cold_owner){old->uuid, partition}, &bytes, &copy);
+    end = end > copy.start_offset ? end : copy.start_offset;
+    if (err == ESK_OK && esk_ledger_item_at(copy.ledger, end) != NULL) {
+        err = esk_fail(
+            restore->error, ESK_ERR_CONFLICT,
+            "the old cluster has uploaded records that this one lacks, such as %s/%" PRIu32
+            " from offset %" PRIu64 ". Restore anew into an empty broker, or give them up: "
+            "esk tier adopt --force",
+            old->name, partition, end);
+    }
+    esk_ledger_destroy(copy.ledger);
+    esk_buffer_fini(&bytes);
+    return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
+}
+
+enum esk_err eski_restore_check_topic(struct eski_restore *restore, const struct esk_topic *old) {
+    struct esk_topic_view ours;
+    bool is_here = eski_archivist_find_topic(restore->archivist, esk_slice_text(old->name), &ours,
+                                             restore->error) == ESK_OK &&
+                   esk_cold_same_uuid(ours.uuid, old->uuid);
+    bool is_deleted = !is_here && esk_archive_find(&restore->facts.archive, old->uuid) != NULL;
+    if (is_deleted || !eski_restore_has_lists(restore, old)) {
+        return ESK_OK;
+    }
+    enum esk_err err = ESK_OK;
+    for (uint32_t i = 0; i < old->groups.count && err == ESK_OK; i++) {
+        uint64_t end = 0;
+        if (is_here && i < ours.partition_count) {
+            err = get_restored_end(restore, esk_partition_group(&ours.groups, i), &end);
+        }
+        err = err ? err : check_list_beyond(restore, old, i, end);
+    }
+    return err;
+}
