@@ -10,7 +10,7 @@
 
 #define ESKI_PEERS_MAX 32 /* the members of an old catalogue and of a new one */
 #define ESKI_MS UINT64_C(1000000)
-#define ESKI_DENIED_TEXT "that node has another --cluster-key"
+#define ESKI_DENIED_TEXT "that node has another --cluster-key, or this is not its --cluster-bind"
 
 /* The context of a channel, as the head of one of the next three. */
 struct eski_wire {

@@ -35,7 +35,8 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint3
             esk_broker_leader(zero, id) == 0 && !has_live_majority(zero, &placement)) {
             return esk_fail(error, ESK_ERR_CONFLICT,
                             "node %u is dead, and a partition of topic '%s' has no majority "
-                            "without it: start the node, or delete the topic",
+                            "without it: start the node, or delete the topic; if most nodes are "
+                            "gone for good, see --new-cluster-from",
                             node, topic->name);
         }
     }

@@ -251,7 +251,8 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
     }
     if (partition->machine != NULL) {
         ESK_REACHED(SNAPSHOT_USED);
-    } else {
+    }
+    if (partition->machine == NULL) {
         ESK_REACHED(PRODUCERS_SNAPSHOT_USED);
     }
     err = eski_applied_decode(partition, index, esk_slice(payload, size), error);
