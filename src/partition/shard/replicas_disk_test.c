@@ -75,6 +75,7 @@ static void change_layout(struct world *world) {
     assert_int_equal(esk_shard_settle(world->shard, &states, &count, &world->error), ESK_OK);
     esk_shard_pack_open_entries(world->shard, &entries);
     esk_shard_destroy(world->shard);
+    world->stopped = 0;
     world->options.journal.folder = JOURNAL "-2";
     assert_int_equal(esk_shard_recover(&world->options, &world->shard, &world->error), ESK_OK);
     for (size_t i = 0; i < count; i++) {
