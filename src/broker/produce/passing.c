@@ -196,6 +196,7 @@ void eski_produce_pass_on(struct eski_produce_job *job) {
         struct passed_batch *batch = esk_alloc_zeroed(1, sizeof(*batch));
         batch->ask.kind = &esk_produce_ask;
         batch->ask.group_id = esk_partition_group(&job->groups, part->partition);
+        batch->ask.stands_alone = job->produce->stands_alone;
         batch->ask.wait_ms = ESK_ASK_STORAGE_MS;
         batch->ask.done = batch_back;
         batch->part = part;

@@ -54,6 +54,7 @@ struct esk_produce {
     const struct esk_caller *caller;    /* whose quota it draws on; NULL: nobody's */
     struct esk_produce_record *records; /* or NULL: they were put */
     uint32_t record_count;              /* set by esk_produce_seal when they were put */
+    bool stands_alone;                  /* its client has no other on the way */
     void (*done)(struct esk_produce *produce, enum esk_err err);
     /* Or NULL. Runs where done does, before it, when a good part of the partitions' batches is back
      * and some are not: esk_produce_next_run tells where records went, from the first on each time.

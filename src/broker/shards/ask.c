@@ -348,7 +348,7 @@ void esk_broker_ask(struct esk_broker_shard *home, struct esk_ask *ask) {
     esk_list_init(&trip->watch.link);
     ask->trip = trip;
     eski_operation_begin(home);
-    if (ask->kind->is_ordered) {
+    if (ask->kind->is_ordered && !ask->stands_alone) {
         trip->lane = lane_of(home->asks, ask->group_id);
         line_up(trip);
     }

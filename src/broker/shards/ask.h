@@ -69,6 +69,7 @@ struct esk_ask {
     const struct esk_ask_kind *kind;
     uint64_t group_id;
     uint32_t node;        /* not 0: this node is asked, whatever it leads, unless it is dead */
+    bool stands_alone;    /* of an ordered kind, but needs no order with any other */
     uint32_t wait_ms;     /* that `serve` may take on purpose */
     uint64_t deadline_ns; /* behind it there is no second try; 0: ESK_ASK_PATIENCE_MS from now */
     /* For an answer's bytes, texts and arrays, also `serve`'s to use; NULL if it has none. */
