@@ -24,6 +24,12 @@ def esker_binary():
     return os.environ.get("ESKER_BINARY", str(ROOT / "build" / "release" / "esker"))
 
 
+def is_sanitized():
+    with open(esker_binary(), "rb") as program:
+        text = program.read()
+    return b"__asan_init" in text or b"__tsan_init" in text
+
+
 def esk_binary():
     return os.environ.get("ESK_BINARY", str(ROOT / "build" / "release" / "esk"))
 

@@ -12,13 +12,12 @@ import zlib
 
 import pytest
 
-from harness.broker import esker_binary
+from harness.broker import esker_binary, is_sanitized
 from harness.es01 import (CONSUME, ERROR, GZIP, PING, PONG, PRODUCE, PRODUCED, Closed, Es01Client,
                           consume_payload, frame, hello, produce_payload, record)
 
 MIB = 1024 * 1024
-with open(esker_binary(), "rb") as program:
-    SANITIZED = b"__asan_init" in program.read()
+SANITIZED = is_sanitized()
 BINARY = ("--bind-binary", "127.0.0.1:0")
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 with_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,

@@ -5,6 +5,8 @@ import re
 import time
 import tomllib
 
+from harness.broker import is_sanitized
+
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "definitions" / "metrics.toml"
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z_]+="(?:[^"\\]|\\.)*",?)*)\})? (\S+)')
 
@@ -98,4 +100,5 @@ def test_ten_thousand_partitions(client):
     assert time.monotonic() - begin < 5  # some 30 ms without sanitizers on an idle machine
     found = scrape(client)
     assert len(found["esker_partition_segments"]) == 10000
-    assert max(found["esker_loop_turn_recent_max_seconds"].values()) < 0.05
+    longest_s = max(found["esker_loop_turn_recent_max_seconds"].values())
+    assert longest_s < (0.5 if is_sanitized() else 0.05)

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from harness.broker import TIMEOUT_S, esker_binary
+from harness.broker import TIMEOUT_S, is_sanitized
 
 BODY_BYTES = 5 * 1024 * 1024
 
@@ -18,12 +18,6 @@ def high_water_bytes(pid):
             if line.startswith("VmHWM:"):
                 return int(line.split()[1]) * 1024
     raise AssertionError("no VmHWM")
-
-
-def is_sanitized():
-    with open(esker_binary(), "rb") as program:
-        text = program.read()
-    return b"__asan_init" in text or b"__tsan_init" in text
 
 
 def in_chunks(body):

@@ -15,7 +15,7 @@ import subprocess
 
 import pytest
 
-from harness.broker import TIMEOUT_S, esker_binary
+from harness.broker import TIMEOUT_S, esker_binary, is_sanitized
 from harness.certificates import Authority, Pair
 from harness.es01 import Closed, Es01Client
 from harness.raw import RawConnection
@@ -355,12 +355,6 @@ def test_options_go_together(options, data_root):
 def rss_bytes(pid):
     with open(f"/proc/{pid}/status", encoding="ascii") as status:
         return int(re.search(r"VmRSS:\s+(\d+) kB", status.read())[1]) * 1024
-
-
-def is_sanitized():
-    with open(esker_binary(), "rb") as program:
-        text = program.read()
-    return b"__asan_init" in text or b"__tsan_init" in text
 
 
 def test_idle_connections_cost_what_the_manual_says(start_tls, authority):

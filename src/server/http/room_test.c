@@ -79,7 +79,7 @@ static void a_body_and_its_parser_wait_for_room(void **state) {
 
 static void nobody_waits_for_ever(void **state) {
     (void)state;
-    start(300);
+    start(2000); /* the client has as long to make and send its body */
     for (int kind = 0; kind < ESK_MEMORY_KINDS; kind++) {
         hold_back(kind, true);
         int fd = dial();
