@@ -171,11 +171,11 @@ struct esk_client_written *eski_written_grow(struct esk_pipeline *pipeline, size
 
 /* pipeline_connect.c: the connection. */
 void eski_pipeline_start(struct esk_pipeline *pipeline);
-void eski_pipeline_connect(struct esk_pipeline *pipeline); /* goes on with an attempt */
-void eski_pipeline_greet(struct esk_pipeline *pipeline);   /* sends the hello, or its rest */
-void eski_pipeline_check_attempt(struct esk_pipeline *pipeline);
+void eski_pipeline_connect(struct esk_pipeline *pipeline);       /* goes on with an attempt */
+void eski_pipeline_greet(struct esk_pipeline *pipeline);         /* sends the hello, or its rest */
+void eski_pipeline_check_attempt(struct esk_pipeline *pipeline); /* ends one that takes too long */
 /* Once nothing is out: a broker that is cut off from its cluster still takes connections. */
-void eski_pipeline_leave_failing(struct esk_pipeline *pipeline); /* ends one that takes too long */
+void eski_pipeline_leave_failing(struct esk_pipeline *pipeline);
 /* Gives up the connection, or the attempt at one. `error` may be pipeline->error itself. */
 void eski_pipeline_lose(struct esk_pipeline *pipeline, const struct esk_client_error *error);
 /* How long to pause before the try of that number, from 0; with some chance in it. */

@@ -40,6 +40,8 @@ pub struct Dialer {
     pub due: Instant,
     /// Attempts and losses since the last good answer.
     pub failures: u32,
+    /// The server's last answer, or its silence, says that another of a cluster may do better.
+    pub is_server_failing: bool,
 }
 
 impl Dialer {
@@ -59,6 +61,7 @@ impl Dialer {
             pending: None,
             due: Instant::now(),
             failures: 0,
+            is_server_failing: false,
         })
     }
 
@@ -96,6 +99,17 @@ impl Dialer {
         let pause = self.failures.checked_sub(1).map(|number| options.pause(number));
         self.due = Instant::now() + pause.unwrap_or_default();
         self.failures = self.failures.saturating_add(1);
+    }
+
+    pub fn has_better_server(&self) -> bool {
+        self.is_server_failing && self.servers.len() > 1
+    }
+
+    /// When its connection has ended: the next attempt begins behind a failing server.
+    pub fn leave_server(&mut self) {
+        if std::mem::take(&mut self.is_server_failing) {
+            self.server = (self.server + 1) % self.servers.len();
+        }
     }
 
     fn pass_server(&mut self, error: &Error) {

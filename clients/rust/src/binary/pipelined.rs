@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The pipelined client: requests are encoded here, and the connection is driven.
-use super::ErrorKind::{Connect, Full, Invalid, Lost, Protocol, Tls, TooLarge, Unauthenticated};
+use super::ErrorKind::{
+    Connect, Full, Invalid, Lost, Protocol, Timeout, Tls, TooLarge, Unauthenticated, Unavailable,
+};
 use super::numbering::{Blanks, PARTITIONS_MAX};
 use super::requests::{Draft, Requests};
 use super::wire::{self, Put};
@@ -277,6 +279,10 @@ impl PipelinedClient {
         // Reading comes first: a connection that ended while it was idle is to take no produce.
         self.receive()?;
         self.requests.expire(&self.options, self.connection.as_ref().err())?;
+        // A broker that is cut off from its cluster still takes connections.
+        if self.dialer.has_better_server() && self.options.reconnects && !self.requests.has_sent() {
+            return Err(Unavailable.with("the broker was unavailable"));
+        }
         self.connection.as_mut().map_or(Ok(()), |connection| self.requests.transmit(connection))
     }
 
@@ -290,8 +296,10 @@ impl PipelinedClient {
                     (Some(place), None) => {
                         self.requests.take_answer(place, &frame)?;
                         self.dialer.failures = 0;
+                        self.dialer.is_server_failing = false;
                     }
                     (Some(place), Some(error)) => {
+                        self.dialer.is_server_failing |= error.kind() == Unavailable;
                         self.requests.take_refusal(place, error, &self.options)
                     }
                     (None, Some(error)) => connection.last_words = Some(error),
@@ -305,6 +313,8 @@ impl PipelinedClient {
     /// Of the connection, or of an attempt at one.
     fn lose_connection(&mut self, error: Error) {
         if self.connection.is_ok() {
+            self.dialer.is_server_failing |= error.kind() == Timeout;
+            self.dialer.leave_server();
             self.dialer.back_off(&self.options);
             self.requests.lose(&error);
         }

@@ -124,6 +124,11 @@ impl Requests {
         self.queue.len()
     }
 
+    /// Whether the connection has one of them, or a part of one.
+    pub fn has_sent(&self) -> bool {
+        self.unsent_position > 0 || self.queue.iter().any(|request| request.is_sent)
+    }
+
     /// When time alone brings something to do.
     pub fn due(&self) -> Option<Instant> {
         self.expiry.into_iter().chain(self.hold).min()

@@ -116,3 +116,11 @@ fn run(seed: u64) {
 fn records_are_written_once_and_in_order_whatever_happens() {
     (1..=40).for_each(run);
 }
+
+#[test]
+fn a_broker_that_is_cut_off_is_left_for_the_next() {
+    let cut_off = answering(|frame| frame.error("unavailable: no leader took the request"));
+    let addresses = format!("{cut_off},{}", answering(Frame::good_answer));
+    let mut client = blocking(&addresses, ClientOptions { idempotent: true, ..quick() });
+    assert_eq!(client.produce("t", &[Record::new(b"v").partition(0)]).unwrap()[0].offset, 0);
+}
