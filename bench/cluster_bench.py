@@ -64,7 +64,7 @@ def rates(run: Any, title: str, **shape: int) -> dict[str, Report]:
             if isinstance(trio, EskerTrio):
                 loads["Esker, ES01 through one node"] = trio, trio.produce_by_es01
             is_slow_to_warm = kind is KafkaTrio and not run.quick
-            trio.produce(topic="load", secs=20 if is_slow_to_warm else 1, **shape)
+            trio.produce(topic="load", secs=60 if is_slow_to_warm else 1, **shape)
         rounds = [{name: checked(run, name,
                                  trio.with_cpu(load, topic="load", secs=run.seconds, **shape))
                    for name, (trio, load) in loads.items()} for _ in range(run.rounds)]

@@ -218,6 +218,9 @@ void esk_shard_note_node(struct esk_shard *shard, uint32_t node, struct esk_node
     while (has_changed && shard->started && !shard->stopping &&
            (partition = next_replicated(shard, &position)) != NULL) {
         uint32_t leader = esk_group_leader(partition->group);
+        if (health.is_alive && eski_is_elected(partition)) {
+            eski_leader_welcome(partition, node);
+        }
         if (leader == node && is_gone && !ESK_MUTATED(DEAD_LEADER_TRUSTED)) {
             eski_election_drop_leader(partition);
         } else if (leader == 0 || eski_is_elected(partition)) {

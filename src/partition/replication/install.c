@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #define INSTALLS_MAX 4 /* of a shard; machines go beside them */
-#define PIECE_BYTES (1u << 20)
+#define PIECE_BYTES (512u << 10)
 #define HURRIED_PIECE_BYTES (4u << 20)
 #define DESCRIPTION_BYTES_MAX (UINT64_C(1) << 32)
 #define SETTLE_NS (30000 * ESKI_MS) /* on a full disk it never would, nor drop old segments */
@@ -37,7 +37,6 @@ struct eski_install {
     uint64_t position;
     uint64_t begun_ns, pulled_ns;
     unsigned pulls; /* of this piece */
-    size_t piece_bytes;
     struct esk_timer timer;
     struct esk_buffer description;
     struct eski_log_copy copy;
@@ -239,17 +238,17 @@ static void pull_piece(struct eski_install *install) {
     eski_letter_send(partition, install->leader, &pull, NULL);
 }
 
-/* While clients write on either side, a shard's installs together pause twice as long as their
+/* While clients write on either side, a shard's installs together pause four times as long as their
  * pieces took: the slower disks and network answer, the more they are left to the clients. */
 static void pull_in_time(struct eski_install *install) {
     struct esk_shard *shard = install->partition->shard;
-    if (install->is_hurried || install->piece_bytes < PIECE_BYTES / 2 ||
+    if (install->is_hurried || install->partition->machine != NULL ||
         !(install->is_leader_busy || eski_node_is_busy(shard))) {
         pull_piece(install);
         return;
     }
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    uint64_t pause_ns = 2 * (now_ns - install->pulled_ns);
+    uint64_t pause_ns = 4 * (now_ns - install->pulled_ns);
     uint64_t *next_ns = &shard->replicas.next_pull_ns;
     *next_ns = (*next_ns > now_ns ? *next_ns : now_ns) +
                (pause_ns < PAUSE_NS_MAX ? pause_ns : PAUSE_NS_MAX);
@@ -318,7 +317,6 @@ static void take_piece(struct eski_install *install, const struct eski_letter *p
     esk_timer_stop(install->partition->shard->loop, &install->timer);
     install->image = piece->image;
     install->is_leader_busy = piece->is_busy != 0;
-    install->piece_bytes = piece->bytes.size;
     install->position += piece->bytes.size;
     install->pulls = 0;
     if (install->copy.has_begun) {

@@ -39,6 +39,16 @@ void eski_leader_hear(struct esk_partition *partition, const struct eski_letter 
     }
 }
 
+void eski_leader_welcome(struct esk_partition *partition, uint32_t node) {
+    struct eski_members members;
+    eski_members_get(partition, &members);
+    for (size_t i = 0; i < members.count; i++) {
+        if (members.all[i].node == node && !members.all[i].is_current) {
+            eski_partner_find(partition->replica, members.all[i].id)->wants_heartbeat = true;
+        }
+    }
+}
+
 /* --- confirmed reads --- */
 
 static struct esk_confirmation *confirmation_at(struct eski_replica *replica,

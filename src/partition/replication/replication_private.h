@@ -54,6 +54,8 @@ void eski_messages_send(struct esk_partition *partition);
 
 void eski_leader_hear(struct esk_partition *partition, const struct eski_letter *letter);
 void eski_leader_attend(struct esk_partition *partition);
+/* What was sent while that node was away is lost: a replica that lags there is reminded at once. */
+void eski_leader_welcome(struct esk_partition *partition, uint32_t node);
 bool eski_leader_look(struct esk_partition *partition); /* false: it may rest */
 
 /* --- members.c --- */
