@@ -30,6 +30,16 @@ static void a_dead_leader_is_replaced_without_a_wait(void **state) {
     assert_int_equal(net.pieces, 0);
 }
 
+static void a_follower_that_returns_counts_without_a_wait(void **state) {
+    (void)state;
+    set_dead(3, true);
+    write_numbers(0, 5);
+    pass_ms(3000);
+    set_dead(3, false);
+    pass_ms(0);
+    assert_int_equal(records_at(3)->durable_index, records_at(1)->durable_index);
+}
+
 static void a_start_applies_nothing_that_is_not_committed(void **state) {
     (void)state;
     struct write write;
@@ -409,6 +419,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         ON_THREE(all_replicas_get_a_record_and_then_rest),
         ON_THREE(a_dead_leader_is_replaced_without_a_wait),
+        ON_THREE(a_follower_that_returns_counts_without_a_wait),
         ON_THREE(a_start_applies_nothing_that_is_not_committed),
         ON_THREE(without_a_majority_writes_end_and_reads_go_on),
         ON_THREE(a_hand_over_leaves_no_outcome_unknown),
