@@ -59,8 +59,9 @@ def sink() -> Iterator[str]:
             self.send_response_only(status)
             for name, text in {**headers, "Content-Length": str(len(body))}.items():
                 self.send_header(name, text)
-            self.end_headers()
-            self.wfile.write(body)
+            with contextlib.suppress(ConnectionError):  # a broker that stops breaks off its uploads
+                self.end_headers()
+                self.wfile.write(body)
 
         def do_PUT(self) -> None:
             os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
