@@ -35,7 +35,10 @@ static void a_follower_that_returns_counts_without_a_wait(void **state) {
     set_dead(3, true);
     write_numbers(0, 5);
     pass_ms(3000);
-    set_dead(3, false);
+    net.is_dead[3] = false; /* it asks who leads before the leader has heard of its return */
+    esk_shard_note_node(on_node(3)->shard, 1, (struct esk_node_health){true, true, 1});
+    pass_ms(0);
+    tell_health();
     pass_ms(0);
     assert_int_equal(records_at(3)->durable_index, records_at(1)->durable_index);
 }
