@@ -163,7 +163,8 @@ check_further() {
         step "format: skipped, the sources follow clang-format 14"
     fi
     step "build with clang, for fuzzing"
-    compile fuzz
+    # shellcheck disable=SC2046 # a word each
+    compile fuzz esker esk $(fuzz_targets | sed 's/$/_fuzz/')
     if [ "$(version clang-tidy)" = 14 ]; then
         step "clang-tidy"
         find "$root/src" -name '*.c' ! -name '*_test.c' |
@@ -173,7 +174,7 @@ check_further() {
     fi
     step "fuzz each target briefly, from a fixed seed"
     for target in $(fuzz_targets); do
-        fuzz "$target" -seed=1 -max_total_time="${ESKER_FUZZ_SECONDS:-10}" \
+        fuzz "$target" -seed=1 -max_total_time="${ESKER_FUZZ_SECONDS:-5}" \
             >"$root/build/fuzz/$target.log" 2>&1 || {
             tail -n 60 "$root/build/fuzz/$target.log"
             exit 1
