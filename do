@@ -49,7 +49,7 @@ compile() {
     if [ -t 1 ]; then
         ninja -C "$directory" "$@"
     else
-        [ -d "$directory/CMakeFiles/esk_base.dir/src" ] ||
+        [ -f "$directory/build.log" ] ||
             echo "building $preset; this takes some minutes, and seconds the next time" >&2
         ninja -C "$directory" "$@" >"$directory/build.log" 2>&1 || {
             grep -v '^\[' "$directory/build.log" >&2
