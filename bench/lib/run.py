@@ -139,8 +139,9 @@ class Run:
                                           for name, other in (beside or {}).items()}})
 
     def as_recorded(self) -> dict:
-        commit = subprocess.run(["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"],
-                                capture_output=True, text=True, check=False).stdout.strip()
+        commit = shutil.which("git") and subprocess.run(
+            ["git", "-C", str(ROOT), "rev-parse", "--short", "HEAD"],
+            capture_output=True, text=True, check=False).stdout.strip()
         date = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M")
         return {"date": date, "commit": commit or "?", "machine": self.found,
                 "headlines": self.headlines, "results": self.results}
