@@ -257,8 +257,8 @@ def test_clients_go_on_through_a_kill(cluster):
                               stdin=subprocess.PIPE) for door in ([], ["--binary"])]
 
     def write_lines(first):
-        for tool in tools:
-            tool.stdin.write(b"".join(b"%d\n" % n for n in range(first, first + 10)))
+        for tool, start in zip(tools, (first, 100 + first), strict=True):
+            tool.stdin.write(b"".join(b"%d\n" % n for n in range(start, start + 10)))
 
     def lines():
         return sorted(int(value) for p in range(3) for value in client.values("lines", p))
@@ -272,4 +272,6 @@ def test_clients_go_on_through_a_kill(cluster):
     for tool in tools:
         tool.stdin.close()
         assert tool.wait(TIMEOUT_S) == 0
-    assert lines() == sorted(2 * list(range(30)))
+    written = lines()
+    assert written[:30] == list(range(30))
+    assert set(written[30:]) == set(range(100, 130))  # --binary has no producer id, and may repeat
