@@ -152,7 +152,7 @@ static void add_segment(struct log *log) {
     assert_int_equal(esk_segment_create(storage, GROUP, base, &segment, NULL), ESK_OK);
     assert_int_equal(esk_segment_append(segment, 0, &slice, 1, 0, NULL), ESK_OK);
     assert_int_equal(esk_segment_sync(segment, NULL), ESK_OK);
-    assert_int_equal(esk_index_build(segment, base, bytes.size, &index, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(segment, log->end, bytes.size, &index, NULL), ESK_OK);
     const struct esk_segment_summary summary = {
         base, log->end, bytes.size, log->now_ms + 50, ESK_HORIZON_NONE, 0, 0};
     assert_int_equal(esk_segment_seal(storage, GROUP, segment, &summary, &index, NULL), ESK_OK);
@@ -243,8 +243,9 @@ static void expect_segment(const struct log *log, const struct esk_compaction_in
             break;
         }
         assert_int_equal(header.producer_id, 77);
-        assert_true(esk_index_find(&index, (uint64_t)header.base_offset - input->base_offset) <=
-                    position);
+        assert_true(
+            esk_index_find(&index, (uint64_t)header.base_offset - input->base_offset).position <=
+            position);
         position += batch.size;
         assert_int_equal(esk_batch_records(batch, &header, 1u << 20, &scratch, &records, NULL),
                          ESK_OK);

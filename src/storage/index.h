@@ -26,19 +26,20 @@ struct esk_index {
     size_t capacity;
     int64_t timestamp_ms; /* newest record it was told of; -1: none */
     bool has_clock_times; /* of a file before version 3: its times are not the records' own */
+    bool ends_in_damage;  /* no entry leads to the next batch, so that gets one */
 };
 void esk_index_init(struct esk_index *index);
 void esk_index_fini(struct esk_index *index);
 /* Tells it of a batch and its largest timestamp; keeps an entry per ESK_INDEX_INTERVAL_BYTES. */
 void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t position,
                    int64_t timestamp_ms);
-/* Position at or before the batch that holds base + offset_delta. */
-uint64_t esk_index_find(const struct esk_index *index, uint64_t offset_delta);
+/* A batch at or before the one that holds base + offset_delta; without an entry, the start. */
+struct esk_index_entry esk_index_find(const struct esk_index *index, uint64_t offset_delta);
 /* An offset delta before which no record has this timestamp or a later one. */
 uint64_t esk_index_find_time(const struct esk_index *index, int64_t timestamp_ms);
-/* The index of batch bytes 0 .. bytes_end, by reading batch headers (first read after a restart).
- */
-enum esk_err esk_index_build(struct esk_segment *segment, uint64_t base_offset, uint64_t bytes_end,
+/* The index of batch bytes 0 .. bytes_end, whose records lie below end_offset, by reading their
+ * heads; blocks. Damaged heads are logged and left out. Fails only when the file can't be read. */
+enum esk_err esk_index_build(struct esk_segment *segment, uint64_t end_offset, uint64_t bytes_end,
                              struct esk_index *index, struct esk_error *error);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The index in memory: how sparse it is, what it finds, and that building it from a segment gives
- * the same one, stops at the end it is told, and refuses bytes that are no batches. */
+ * the same one, stops at the end it is told, and finds the batches behind damage. */
 #include "storage/fake_disk.inc"
 
 #include <setjmp.h>
@@ -10,6 +10,7 @@
 
 #define GROUP 7
 #define BASE 1000
+#define END 100000 /* no offset is as large */
 #define DATA_BYTES (400 * 1024)
 
 /* Batches of many sizes from offset BASE on; what an index must say of them. */
@@ -23,7 +24,6 @@ static size_t make_batches(uint8_t *data, uint64_t offsets[], uint64_t positions
         random = random * 1664525 + 1013904223;
         size_t fill = (random >> 28) == 0 ? 70 * 1024 : (random >> 20) & 1023;
         uint32_t records = 1 + ((random >> 12) & 15);
-        offset += (random >> 8) % 5 == 0 ? 3 : 0;
         int64_t timestamp = 5000 + (int64_t)((random >> 4) & 1023);
         offsets[*count] = offset;
         positions[(*count)++] = size;
@@ -84,16 +84,16 @@ static void an_index_has_an_entry_per_interval(void **state) {
 static void every_offset_is_found_at_or_before_its_batch(void **state) {
     struct world *world = *state;
     for (size_t i = 0; i < world->count; i++) {
-        uint64_t found = esk_index_find(&world->index, world->offsets[i] - BASE);
+        uint64_t found = esk_index_find(&world->index, world->offsets[i] - BASE).position;
         assert_true(found <= world->positions[i]);
         assert_true(world->positions[i] - found < ESK_INDEX_INTERVAL_BYTES + 1024 + 61 ||
                     i + 1 == world->count);
     }
-    assert_int_equal(esk_index_find(&world->index, UINT64_MAX),
+    assert_int_equal(esk_index_find(&world->index, UINT64_MAX).position,
                      world->index.entries[world->index.count - 1].position);
     struct esk_index empty;
     esk_index_init(&empty);
-    assert_int_equal(esk_index_find(&empty, 5), 0);
+    assert_int_equal(esk_index_find(&empty, 5).position, 0);
 }
 
 static void an_entry_has_the_newest_timestamp_so_far(void **state) {
@@ -119,7 +119,7 @@ static void what_an_entry_cannot_hold_is_found_from_the_last_one(void **state) {
     esk_index_add(&index, (uint64_t)UINT32_MAX + 1, 90000, 1);
     esk_index_add(&index, (uint64_t)UINT32_MAX + 9, (uint64_t)UINT32_MAX + 1, 7);
     assert_int_equal(index.count, 2);
-    assert_int_equal(esk_index_find(&index, UINT64_MAX), 8192);
+    assert_int_equal(esk_index_find(&index, UINT64_MAX).position, 8192);
     assert_int_equal(index.timestamp_ms, 7);
     esk_index_fini(&index);
 }
@@ -138,9 +138,9 @@ static void building_gives_the_index_that_appending_gave(void **state) {
     struct world *world = *state;
     struct esk_index built;
     esk_index_init(&built);
-    assert_int_equal(esk_index_build(world->segment, BASE, world->size, &built, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, NULL), ESK_OK);
     assert_same(&built, &world->index);
-    assert_int_equal(esk_index_build(world->segment, BASE, 0, &built, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(world->segment, END, 0, &built, NULL), ESK_OK);
     assert_int_equal(built.count, 0);
     esk_index_fini(&built);
 }
@@ -158,61 +158,76 @@ static void building_stops_at_the_end_it_is_told(void **state) {
             (int64_t)esk_load_u64(world->data + world->positions[i] + ESK_BATCH_AT_MAX_TIMESTAMP));
     }
     /* Behind the end lies what looks like a batch: it is nobody's. */
-    assert_int_equal(esk_index_build(world->segment, BASE, world->positions[half], &built, NULL),
+    assert_int_equal(esk_index_build(world->segment, END, world->positions[half], &built, NULL),
                      ESK_OK);
     assert_same(&built, &expected);
     esk_index_fini(&built);
     esk_index_fini(&expected);
 }
 
-static enum esk_err build_changed(struct world *world, uint64_t position, const void *bytes,
-                                  size_t size, uint64_t bytes_end) {
-    struct esk_index built;
-    esk_index_init(&built);
-    struct esk_slice changed = esk_slice(bytes, size);
-    uint64_t at = ESK_SEGMENT_HEADER_BYTES + position;
-    uint8_t old[16];
-    assert_int_equal(esk_file_read_exactly(world->segment->file, old, size, at, NULL), ESK_OK);
-    assert_int_equal(esk_file_write(world->segment->file, &changed, 1, at, NULL), ESK_OK);
-    struct esk_error error = {0};
-    enum esk_err err = esk_index_build(world->segment, BASE, bytes_end, &built, &error);
-    if (err != ESK_OK) {
-        assert_non_null(strstr(error.text, "/00000000000000001000.segment"));
-        assert_int_equal(built.count, 0);
-    }
-    struct esk_slice restored = esk_slice(old, size);
-    assert_int_equal(esk_file_write(world->segment->file, &restored, 1, at, NULL), ESK_OK);
-    esk_index_fini(&built);
-    return err;
+static void overwrite(struct world *world, uint64_t position, const void *bytes, size_t size) {
+    struct esk_slice slice = esk_slice(bytes, size);
+    assert_int_equal(
+        esk_file_write(world->segment->file, &slice, 1, ESK_SEGMENT_HEADER_BYTES + position, NULL),
+        ESK_OK);
 }
 
-static void building_refuses_what_is_no_batch(void **state) {
-    struct world *world = *state;
-    uint64_t at = world->positions[3];
-    const uint8_t zeros[8] = {0};
-    const uint8_t ones[8] = {255, 255, 255, 255, 255, 255, 255, 255};
-    const uint8_t short_length[4] = {0, 0, 0, 48};
-    const uint8_t magic[1] = {1};
-    const struct {
-        uint64_t position;
-        const uint8_t *bytes;
-        size_t size;
-    } changes[] = {
-        {at + ESK_BATCH_AT_LENGTH, zeros, 4},      {at + ESK_BATCH_AT_LENGTH, short_length, 4},
-        {at + ESK_BATCH_AT_LENGTH, ones, 4},       {at + ESK_BATCH_AT_MAGIC, magic, 1},
-        {at + ESK_BATCH_AT_BASE_OFFSET, zeros, 8}, {at + ESK_BATCH_AT_BASE_OFFSET, ones, 8},
-        {at + ESK_BATCH_AT_LAST_DELTA, ones, 4},
-    };
-    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
-        assert_int_equal(build_changed(world, changes[i].position, changes[i].bytes,
-                                       changes[i].size, world->size),
-                         ESK_ERR_CORRUPT);
+/* Every entry is a true one, and one lies behind the damaged batch, at most two further on. */
+static void assert_passes(struct world *world, size_t damaged) {
+    struct esk_index built;
+    esk_index_init(&built);
+    assert_int_equal(esk_index_build(world->segment, END, world->size, &built, NULL), ESK_OK);
+    for (size_t i = 0, batch = 0; i < built.count; i++) {
+        while (batch < world->count && world->positions[batch] != built.entries[i].position) {
+            batch++;
+        }
+        assert_true(batch < world->count);
+        assert_int_equal(built.entries[i].offset_delta, world->offsets[batch] - BASE);
     }
-    /* An end within a header or a batch, and one behind the file. */
-    assert_int_equal(build_changed(world, 0, "", 0, at + 20), ESK_ERR_CORRUPT);
-    assert_int_equal(build_changed(world, 0, "", 0, world->positions[4] - 1), ESK_ERR_CORRUPT);
-    assert_int_equal(build_changed(world, 0, "", 0, world->size + 100), ESK_ERR_CORRUPT);
-    assert_int_equal(build_changed(world, 0, "", 0, world->size), ESK_OK);
+    esk_index_add(&built, END - BASE, world->size, 0);
+    size_t behind = damaged + 2;
+    uint64_t offset = behind < world->count ? world->offsets[behind] : END;
+    assert_true(esk_index_find(&built, offset - BASE).position > world->positions[damaged]);
+    esk_index_fini(&built);
+}
+
+static void building_passes_any_flipped_bit_of_offset_length_and_magic(void **state) {
+    struct world *world = *state;
+    const size_t batches[] = {0, 3, world->count / 2, world->count - 1};
+    for (size_t i = 0; i < sizeof(batches) / sizeof(*batches); i++) {
+        for (unsigned bit = 0; bit < 8 * (ESK_BATCH_LENGTH_BYTES + 1); bit++) {
+            uint64_t at = world->positions[batches[i]] +
+                          (bit / 8 < ESK_BATCH_LENGTH_BYTES ? bit / 8 : ESK_BATCH_AT_MAGIC);
+            uint8_t flipped = world->data[at] ^ (uint8_t)(1 << bit % 8);
+            overwrite(world, at, &flipped, 1);
+            assert_passes(world, batches[i]);
+            overwrite(world, at, world->data + at, 1);
+        }
+    }
+}
+
+static void batches_in_a_value_are_not_taken_for_the_log(void **state) {
+    struct world *world = *state;
+    size_t large = 0;
+    while (world->positions[large + 1] - world->positions[large] < 1000) {
+        large++;
+    }
+    uint8_t bytes[500] = {0};
+    size_t size = 100 + fake_batch(bytes + 100, world->offsets[large] + 1, 1, 20, 1);
+    size += fake_batch(bytes + size, world->offsets[large] + 2, 1, 20, 1);
+    overwrite(world, world->positions[large], bytes, size);
+    assert_passes(world, large);
+}
+
+static void building_fails_on_a_file_that_is_too_short(void **state) {
+    struct world *world = *state;
+    struct esk_index built;
+    struct esk_error error = {0};
+    esk_index_init(&built);
+    assert_int_equal(esk_index_build(world->segment, END, world->size + 100, &built, &error),
+                     ESK_ERR_CORRUPT);
+    assert_non_null(strstr(error.text, "/00000000000000001000.segment"));
+    assert_int_equal(built.count, 0);
 }
 
 int main(void) {
@@ -223,7 +238,10 @@ int main(void) {
         cmocka_unit_test(what_an_entry_cannot_hold_is_found_from_the_last_one),
         cmocka_unit_test_setup_teardown(building_gives_the_index_that_appending_gave, start, stop),
         cmocka_unit_test_setup_teardown(building_stops_at_the_end_it_is_told, start, stop),
-        cmocka_unit_test_setup_teardown(building_refuses_what_is_no_batch, start, stop),
+        cmocka_unit_test_setup_teardown(building_passes_any_flipped_bit_of_offset_length_and_magic,
+                                        start, stop),
+        cmocka_unit_test_setup_teardown(batches_in_a_value_are_not_taken_for_the_log, start, stop),
+        cmocka_unit_test_setup_teardown(building_fails_on_a_file_that_is_too_short, start, stop),
     };
     return cmocka_run_group_tests_name("storage.index", tests, NULL, NULL);
 }

@@ -293,9 +293,10 @@ static void a_recycled_file_shows_nothing_of_its_old_use(void **state) {
     append(segment, 0, batch, size);
     struct esk_index index;
     esk_index_init(&index);
-    assert_int_equal(esk_index_build(segment, 70, size, &index, NULL), ESK_OK);
+    assert_int_equal(esk_index_build(segment, 73, size, &index, NULL), ESK_OK);
     assert_int_equal(index.count, 1);
-    assert_int_equal(esk_index_build(segment, 70, size + 61, &index, NULL), ESK_ERR_CORRUPT);
+    assert_int_equal(esk_index_build(segment, 73, size + 61, &index, NULL), ESK_OK);
+    assert_true(index.ends_in_damage);
     esk_index_fini(&index);
     esk_segment_release(segment);
 }

@@ -180,6 +180,31 @@ def test_a_truncated_file_is_noticed_and_undone_it_is_all_there(make_broker, fol
     expect_all(broker)
 
 
+@pytest.mark.parametrize("kind", ["inner segment", "open segment"])
+@pytest.mark.parametrize("at, mask", [(7, 1), (7, 2), (4, 1), (11, 16), (16, 1), (26, 1)])
+def test_a_damaged_batch_head_costs_only_its_neighbours(make_broker, folder, kind, at, mask):
+    """Offset, length, magic and last delta; only the last is covered by the checksum."""
+    path = files(folder)[kind]
+    data = bytearray(path.read_bytes())
+    second = 4096 + 12 + int.from_bytes(data[4096 + 8:4096 + 12], "big")
+    damaged = int(path.stem) + 1
+    data[second + at] ^= mask
+    path.write_bytes(data)
+    broker = make_broker("--shards", "1", data_dir=folder)
+    for number in range(RECORDS, RECORDS + 40):  # the open segment is sealed
+        broker.client().produce("log", {"value": value(0, number), "partition": 0})
+    client = broker.restart().client()
+    lost = []
+    for offset in range(RECORDS + 40):
+        answer = client.get(f"/topics/log/consume?partition=0&offset={offset}&max_records=1")
+        if answer.status == 500:
+            lost.append(offset)
+        else:
+            assert [record["value"] for record in answer.json["records"]] == [value(0, offset)]
+    assert lost[0] == damaged
+    assert lost[-1] <= damaged + (1 if kind == "open segment" else 4096 // 200)
+
+
 def index_without_age(path):
     """All but the segment's age, which its records cannot tell."""
     index = path.read_bytes()

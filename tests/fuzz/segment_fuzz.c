@@ -38,7 +38,7 @@ static void fuzz_index(const uint8_t *bytes, size_t size) {
             ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&again), esk_slice(bytes, size)));
         }
         esk_buffer_fini(&again);
-        ESK_ASSERT(index.count == 0 || esk_index_find(&index, UINT64_MAX) < summary.bytes);
+        ESK_ASSERT(index.count == 0 || esk_index_find(&index, UINT64_MAX).position < summary.bytes);
     } else {
         ESK_ASSERT(index.entries == NULL);
     }

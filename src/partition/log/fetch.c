@@ -50,23 +50,20 @@ static enum esk_err take_batch(struct eski_fetch *fetch, uint64_t at, uint64_t g
         fetch->size = whole;
         return ESK_OK;
     }
-    /* The checksum does not cover the base offset: the first batch holds the offset asked for, the
-     * others follow without a gap, or behind one where compaction was. */
-    uint64_t base = (uint64_t)header.base_offset;
+    /* The checksum does not cover the base offset. It is counted from the index's entry on; where
+     * compaction left gaps, it can only be bounded. */
+    uint64_t base = fetch->revision == 0 ? fetch->due_offset : (uint64_t)header.base_offset;
     uint64_t end = base + (uint64_t)header.last_offset_delta + 1;
-    bool wanted = end > fetch->offset;
-    bool first = fetch->to == fetch->from;
-    bool gap = first ? base > fetch->offset : base != fetch->next_offset;
-    bool back = !first && base < fetch->next_offset;
-    if (base < fetch->base_offset ||
-        (wanted && gap && (fetch->revision == 0 || back || end > fetch->end_offset))) {
+    bool wanted = end > fetch->offset || fetch->to > fetch->from;
+    if (base < fetch->due_offset ||
+        (wanted && (base != (uint64_t)header.base_offset || end > fetch->end_offset))) {
         return damaged(fetch, fetch->position + at, "a batch out of place");
     }
     if (wanted) {
         if (!ESK_MUTATED(NO_CRC_CHECK) && !esk_batch_crc_valid(data, &header)) {
             return damaged(fetch, fetch->position + at, "a batch whose checksum is wrong");
         }
-        if (first) {
+        if (fetch->to == fetch->from) {
             fetch->from = fetch->to = at;
         }
         fetch->to = at + whole;
@@ -75,6 +72,7 @@ static enum esk_err take_batch(struct eski_fetch *fetch, uint64_t at, uint64_t g
         fetch->records += records;
         fetch->content += eski_read_content(whole, (uint64_t)header.record_count, records);
     }
+    fetch->due_offset = end;
     *size = whole;
     return ESK_OK;
 }
@@ -98,6 +96,12 @@ static enum esk_err take_batches(struct eski_fetch *fetch, uint64_t got) {
     }
     fetch->position += at;
     return ESK_ERR_AGAIN;
+}
+
+void eski_fetch_seek(struct eski_fetch *fetch, const struct esk_index *index) {
+    struct esk_index_entry entry = esk_index_find(index, fetch->offset - fetch->base_offset);
+    fetch->position = entry.position;
+    fetch->due_offset = fetch->base_offset + entry.offset_delta;
 }
 
 enum esk_err eski_fetch_bytes(struct eski_fetch *fetch, unsigned flags) {
@@ -160,7 +164,7 @@ static enum esk_err load_index(struct eski_fetch *fetch) {
             return err;
         }
     }
-    return esk_index_build(fetch->file, fetch->base_offset, fetch->bytes_end, &fetch->index,
+    return esk_index_build(fetch->file, fetch->end_offset, fetch->bytes_end, &fetch->index,
                            &fetch->error);
 }
 
@@ -174,8 +178,7 @@ enum esk_err eski_fetch_cold(struct eski_fetch *fetch) {
     if (err == ESK_OK && fetch->load_index) {
         err = load_index(fetch);
         fetch->indexed = err == ESK_OK;
-        fetch->position =
-            err == ESK_OK ? esk_index_find(&fetch->index, fetch->offset - fetch->base_offset) : 0;
+        eski_fetch_seek(fetch, &fetch->index);
     }
     return err == ESK_OK ? eski_fetch_bytes(fetch, 0) : err;
 }

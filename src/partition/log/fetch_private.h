@@ -29,6 +29,7 @@ struct eski_fetch {
     struct esk_index index;
     uint64_t offset;
     uint64_t position;     /* where to begin to look */
+    uint64_t due_offset;   /* of the next batch that is looked at; with gaps, its least */
     uint64_t bytes_end;    /* of what is written */
     uint64_t size;         /* asked */
     uint64_t record_bytes; /* an average record's in the segment */
@@ -42,6 +43,8 @@ struct eski_fetch {
     struct esk_error error;
 };
 
+/* Sets where to begin to look. */
+void eski_fetch_seek(struct eski_fetch *fetch, const struct esk_index *index);
 /* Reads until at least one batch is found, or the end of a segment with gaps (to = from, and
  * next_offset is the next segment's). flags: ESK_READ_NOWAIT in the loop, then ESK_ERR_AGAIN:
  * a helper has to do it. ESK_ERR_CORRUPT: a batch is not what belongs there. */

@@ -94,7 +94,7 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
         bytes_max < SPAN_BYTES_MIN) {
         return false;
     }
-    uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset);
+    uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
     if (start + SPAN_BYTES_MIN > segment->written || !find_start(segment, offset, &start)) {
         return false;
     }

@@ -42,6 +42,7 @@ static struct eski_run *add_run(struct eski_move *move, struct eski_segment *seg
     *run = (struct eski_run){
         .segment = segment,
         .base_offset = segment->base_offset,
+        .end_offset = segment->end_offset,
         .file = segment->file == NULL ? NULL : esk_segment_retain(segment->file),
         .create = !segment->on_disk,
         .position = segment->written,

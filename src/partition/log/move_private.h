@@ -16,7 +16,7 @@
 /* What happens to one segment. */
 struct eski_run {
     struct eski_segment *segment; /* not touched by the worker but for sealing, see below */
-    uint64_t base_offset;
+    uint64_t base_offset, end_offset;
     struct esk_segment *file; /* a reference; NULL: to be opened or made */
     bool create;
     bool opened; /* here: to be kept by finish */

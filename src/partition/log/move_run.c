@@ -37,7 +37,7 @@ static enum esk_err execute_run(struct eski_move *move, struct eski_run *run) {
         err = esk_segment_sync(run->file, &move->error);
     }
     if (err == ESK_OK && run->build_index) {
-        err = esk_index_build(run->file, run->base_offset, run->position + run->bytes, &run->index,
+        err = esk_index_build(run->file, run->end_offset, run->position + run->bytes, &run->index,
                               &move->error);
     }
     if (err == ESK_OK && run->seal) {

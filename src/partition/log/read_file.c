@@ -126,7 +126,7 @@ static struct eski_fetch *fetch_create(struct esk_read *read, struct eski_segmen
     fetch->record_bytes = segment->bytes / (segment->end_offset - segment->base_offset + 1) + 1;
     set_size(fetch, ESKI_FETCH_BYTES_MIN);
     if (segment->index_ready) {
-        fetch->position = esk_index_find(&segment->index, read->next_offset - segment->base_offset);
+        eski_fetch_seek(fetch, &segment->index);
     }
     return fetch;
 }

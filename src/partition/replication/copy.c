@@ -77,7 +77,7 @@ static enum esk_err seal_file(struct eski_log_copy *copy, struct esk_error *erro
     esk_index_init(&index);
     copy->has_new_names = true;
     enum esk_err err =
-        esk_index_build(copy->file, segment->base_offset, segment->bytes, &index, error);
+        esk_index_build(copy->file, segment->end_offset, segment->bytes, &index, error);
     if (err == ESK_OK) {
         err = esk_segment_seal(&copy->target, copy->group_id, copy->file, segment, &index, error);
     }

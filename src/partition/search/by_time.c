@@ -16,7 +16,7 @@
 
 /* A segment whose index is not in memory, for a helper. */
 struct cold_segment {
-    uint64_t base_offset, written;
+    uint64_t base_offset, end_offset, written;
     uint32_t revision;
     bool stored;
     /* out */
@@ -54,7 +54,7 @@ static void load_index(struct eski_search_job *job) {
         cold->err = esk_segment_open_revision(storage, group_id, cold->base_offset, cold->revision,
                                               &file, error);
         if (cold->err == ESK_OK) {
-            cold->err = esk_index_build(file, cold->base_offset, cold->written, &index, error);
+            cold->err = esk_index_build(file, cold->end_offset, cold->written, &index, error);
             esk_segment_release(file);
         }
     }
@@ -95,6 +95,7 @@ static void ask_cold_index(struct time_job *timed, const struct eski_segment *se
                            eski_search_step *next) {
     timed->cold = (struct cold_segment){
         .base_offset = segment->base_offset,
+        .end_offset = segment->end_offset,
         .written = segment->written,
         .revision = segment->revision,
         .stored = segment->stored,

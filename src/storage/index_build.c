@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An index from the heads of a segment's batches. Nothing is trusted but the ends that are given:
+ * what lies behind may be of an older use.
+ *
+ * A damaged head is no failure: the segment still has to be sealed, and its other records read.
+ * The index then has the batches before the damage, and those from which heads lead, one to the
+ * next, to exactly the end. Less would not do as proof, since a record's value may hold batches. A
+ * read of what lies between meets the damage and fails. */
+#include "model/record_batch.h"
+#include "storage/segment_private.h"
+
+#include <stdlib.h>
+
+#define READ_BYTES (64 * 1024) /* at once; small batches are many in one read */
+
+struct walk {
+    struct esk_segment *segment;
+    uint64_t bytes_end, end_offset;
+    struct esk_index *index;
+    uint8_t *buffer;
+    uint64_t start; /* position of the buffer's first byte */
+    size_t held;
+    enum esk_err err; /* of reading */
+    struct esk_error *error;
+    uint64_t last, stop; /* of the last head that fitted, or the first; and of the one behind */
+};
+
+/* Whether a batch of this segment may begin at the position. */
+static bool read_head(struct walk *walk, uint64_t position, struct esk_batch_header *header) {
+    if (walk->bytes_end - position < ESK_BATCH_HEADER_BYTES) {
+        return false;
+    }
+    if (position < walk->start || position + ESK_BATCH_HEADER_BYTES > walk->start + walk->held) {
+        walk->start = position;
+        walk->err = esk_segment_read(walk->segment, walk->buffer, READ_BYTES, position,
+                                     walk->bytes_end, 0, &walk->held, walk->error);
+        if (walk->err == ESK_OK && walk->held < ESK_BATCH_HEADER_BYTES) {
+            walk->err = esk_fail(walk->error, ESK_ERR_CORRUPT, "%s: ends at position %" PRIu64,
+                                 walk->segment->path, position + walk->held);
+        }
+    }
+    return walk->err == ESK_OK &&
+           esk_batch_frame(walk->buffer + (position - walk->start), walk->bytes_end - position,
+                           header) == NULL &&
+           (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta < walk->end_offset;
+}
+
+/* Adds batches while each continues the one before; true: up to the end. The first has at least
+ * the offset. Gaps are only where compaction was, and behind damage. */
+static bool add_run(struct walk *walk, uint64_t position, uint64_t offset) {
+    bool has_gaps = walk->segment->revision > 0;
+    bool may_skip = has_gaps || position > 0;
+    struct esk_batch_header header;
+    walk->last = position;
+    while (read_head(walk, position, &header) &&
+           (may_skip ? (uint64_t)header.base_offset >= offset
+                     : (uint64_t)header.base_offset == offset)) {
+        offset = (uint64_t)header.base_offset;
+        esk_index_add(walk->index, offset - walk->segment->base_offset, position,
+                      header.max_timestamp_ms);
+        walk->last = position;
+        offset += (uint64_t)header.last_offset_delta + 1;
+        position += header.size_bytes;
+        may_skip = has_gaps;
+    }
+    walk->stop = position;
+    return position == walk->bytes_end;
+}
+
+/* Either of the two heads at which the first run ended may be the damaged one. */
+static void add_behind_damage(struct walk *walk) {
+    struct esk_index *index = walk->index;
+    index->count -= index->count > 0 && index->entries[index->count - 1].position == walk->last;
+    const size_t sound_count = index->count;
+    const int64_t sound_ms = index->timestamp_ms;
+    const uint64_t refused = walk->stop;
+    uint64_t least_offset = walk->segment->base_offset + 1;
+    least_offset += sound_count > 0 ? index->entries[sound_count - 1].offset_delta : 0;
+    index->ends_in_damage = true;
+    while (walk->err == ESK_OK && walk->last + 1 < walk->bytes_end) {
+        if (++walk->last != refused && add_run(walk, walk->last, least_offset)) {
+            return;
+        }
+        index->count = sound_count;
+        index->timestamp_ms = sound_ms;
+        index->ends_in_damage = true;
+    }
+}
+
+enum esk_err esk_index_build(struct esk_segment *segment, uint64_t end_offset, uint64_t bytes_end,
+                             struct esk_index *index, struct esk_error *error) {
+    struct walk walk = {.segment = segment,
+                        .bytes_end = bytes_end,
+                        .end_offset = end_offset,
+                        .index = index,
+                        .buffer = esk_alloc(READ_BYTES),
+                        .error = error};
+    esk_index_fini(index);
+    if (!add_run(&walk, 0, segment->base_offset) && walk.err == ESK_OK) {
+        ESK_LOG(segment->storage->log, ESK_LOG_ERROR, "segment-damaged",
+                "the head of a batch is damaged; reads that meet it fail",
+                esk_field_text("file", segment->path), esk_field_u64("position", walk.stop));
+        add_behind_damage(&walk);
+    }
+    free(walk.buffer);
+    if (walk.err != ESK_OK) {
+        esk_index_fini(index);
+    }
+    return walk.err;
+}
