@@ -42,6 +42,7 @@
     X(REFUSES_UNCONFIRMED, "a deposed leader refuses a submit by its old state")                   \
     X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
+    X(WEDGED_LEADER_STAYS, "a leader waits for an entry that its journal has no room for")         \
     X(FULL_LEADER_STAYS, "a leader whose disk is full does not hand over")
 
 /* By the scenario of several brokers, as the states behind them. */

@@ -39,7 +39,8 @@ struct fake_disk {
     pthread_mutex_t lock;
     struct fake_node *nodes[FAKE_NODES_MAX];
     size_t count;
-    uint64_t capacity; /* bytes of all files */
+    uint64_t capacity;   /* bytes of all files */
+    bool refuses_writes; /* also over old bytes, as a full file system that copies on write */
     uint64_t used;
     uint64_t write_max;    /* bytes of one write call */
     uint64_t fail_in;      /* calls until one fails, 0: none does */
@@ -163,7 +164,7 @@ static inline enum esk_err fake_write(struct esk_file *file, const struct esk_sl
     }
     uint64_t room = f->node->size - (position < f->node->size ? position : f->node->size) +
                     disk->capacity - disk->used;
-    room = room < disk->write_max ? room : disk->write_max;
+    room = disk->refuses_writes ? 0 : room < disk->write_max ? room : disk->write_max;
     *written = 0;
     for (size_t i = 0; i < count && *written < room; i++) {
         uint64_t size = slices[i].size < room - *written ? slices[i].size : room - *written;

@@ -17,6 +17,7 @@ struct eski_admission {
     uint64_t persisted, persisted_before; /* entries; as of the last look */
     struct esk_timer stall_timer;
     bool stall_armed;
+    bool was_stalled; /* at the last look */
 
     bool growing;                       /* the ballast is being changed */
     bool shrinking;                     /* and this is how */

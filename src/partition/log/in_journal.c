@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is on its way into the journal, and the watch over it for a disk that became full within a
  * write. */
-#include "partition/log/log.h"
+#include "partition/log/agreement.h"
 
 #define STALL_NS UINT64_C(2000000000) /* 2 s without room or progress: then nobody waits longer */
 
@@ -46,6 +46,11 @@ static void tell_late(struct esk_partition *partition) {
     eski_awaits_end(partition, ESK_ERR_AGAIN);
 }
 
+bool eski_journal_is_stalled(const struct esk_shard *shard) {
+    return shard->admission.was_stalled &&
+           shard->admission.persisted == shard->admission.persisted_before;
+}
+
 void eski_stall_check(struct esk_timer *timer) {
     struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, admission.stall_timer);
     enum esk_err err;
@@ -57,7 +62,9 @@ void eski_stall_check(struct esk_timer *timer) {
     void *partition;
     while (stalled && esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
         tell_late(partition);
+        eski_partition_touch(partition); /* a leader hands over */
     }
+    shard->admission.was_stalled = stalled;
     shard->admission.persisted_before = shard->admission.persisted;
     shard->admission.stall_armed = false;
     if (shard->admission.in_journal > 0) {

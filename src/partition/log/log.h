@@ -102,6 +102,8 @@ void eski_clock_bound_segments(struct esk_partition *partition);
 void eski_partition_append(struct esk_partition *partition, struct esk_journal_append *append);
 void eski_pending_answer(struct eski_pending *pending, enum esk_err err); /* once at most */
 void eski_stall_check(struct esk_timer *timer);
+/* Whether entries that the journal has taken have long been waiting for room. */
+bool eski_journal_is_stalled(const struct esk_shard *shard);
 
 /* --- submit.c --- */
 

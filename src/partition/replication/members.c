@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes of a group's members and of its leader. A leader that hands over first lets no more
- * submits in and applies what is in flight, so that every outcome is known. */
+ * submits in and applies what is in flight, so that every outcome is known. Only one whose
+ * own journal finds no room for that goes without. */
 #include "partition/replication/replication_private.h"
 
 #include "base/mutation.h"
@@ -78,10 +79,16 @@ static uint64_t choose_heir(const struct esk_partition *partition, uint32_t node
     return best == NULL ? 0 : best->id;
 }
 
+/* It can apply nothing more, perhaps not even the entry that begins its term. */
+static bool is_wedged(const struct esk_partition *partition) {
+    return eski_is_elected(partition) && partition->unapplied != NULL &&
+           eski_journal_is_stalled(partition->shard) && !ESK_MUTATED(WEDGED_LEADER_STAYS);
+}
+
 bool esk_partition_transfer(struct esk_partition *partition, uint32_t node) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !partition->leadership.leads) {
+    if (replica == NULL || !(partition->leadership.leads || is_wedged(partition))) {
         return false;
     }
     if (replica->heir == 0 && (replica->heir = choose_heir(partition, node)) != 0) {
@@ -110,6 +117,8 @@ static void pursue_hand_over(struct esk_partition *partition) {
         replica->heir = 0;
         esk_group_transfer(partition->group, replica->id);
         eski_partition_touch(partition);
+    } else if (is_wedged(partition)) {
+        esk_group_transfer(partition->group, replica->heir);
     } else if (partition->unapplied == NULL && partition->leadership.waiting_bytes == 0 &&
                esk_group_can_submit(partition->group)) {
         ESK_REACHED(HAND_OVER);
@@ -189,9 +198,11 @@ static bool is_replaced(const struct esk_partition *partition) {
 
 static bool should_hand_over(const struct esk_partition *partition) {
     const struct esk_shard *shard = partition->shard;
-    return partition->leadership.leads &&
-           (shard->replicas.is_leaving || is_replaced(partition) ||
-            (esk_counter_get(&shard->metrics.is_full) != 0 && !ESK_MUTATED(FULL_LEADER_STAYS)));
+    if (!partition->leadership.leads) {
+        return is_wedged(partition);
+    }
+    return shard->replicas.is_leaving || is_replaced(partition) || is_wedged(partition) ||
+           (esk_counter_get(&shard->metrics.is_full) != 0 && !ESK_MUTATED(FULL_LEADER_STAYS));
 }
 
 void eski_members_attend(struct esk_partition *partition) {

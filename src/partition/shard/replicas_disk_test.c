@@ -42,6 +42,22 @@ static void a_full_leader_hands_over(void **state) {
     expect_everywhere(0, count + 5);
 }
 
+static void a_leader_whose_journal_can_not_write_an_entry_hands_over(void **state) {
+    (void)state;
+    struct write write;
+    write_numbers(0, 3);
+    pass_ms(3000);
+    on_node(1)->storage.disk.refuses_writes = true;
+    write_begin(on_node(1), RECORDS, &write, 3, 400);
+    assert_int_not_equal(outcome_of(&write), ESK_OK);
+    pass_ms(500);
+    assert_in_range(leader_of(RECORDS), 2, 3);
+    write_numbers(4, 8);
+    on_node(1)->storage.disk.refuses_writes = false;
+    pass_ms(3000);
+    expect_everywhere(0, 8);
+}
+
 static void no_group_waits_behind_the_missing_majority_of_another(void **state) {
     (void)state;
     static struct write stuck[300];
@@ -166,6 +182,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         ON_THREE(a_full_follower_makes_room_by_the_leaders_log_start),
         ON_THREE(a_full_leader_hands_over),
+        ON_THREE(a_leader_whose_journal_can_not_write_an_entry_hands_over),
         ON_THREE(no_group_waits_behind_the_missing_majority_of_another),
         ON_THREE(a_change_of_layout_keeps_what_a_follower_confirmed),
         ON_THREE(a_follower_that_missed_a_tombstone_loses_the_record_too),
