@@ -75,8 +75,8 @@ static void take_read(struct esk_read *read, enum esk_err err) {
     }
     esk_read_release(read);
     reader->actor.node->peeks--;
-    bool installs = err == ESK_ERR_UNAVAILABLE && reader->actor.is_client;
-    cs_actor_done(&reader->actor, installs ? ESK_OK : err);
+    bool installs_or_left = err == ESK_ERR_UNAVAILABLE || err == ESK_ERR_NOT_FOUND;
+    cs_actor_done(&reader->actor, installs_or_left && reader->actor.is_client ? ESK_OK : err);
 }
 
 static void read_replica(struct cs_actor *actor) {
