@@ -89,6 +89,37 @@ def test_what_does_not_fit_is_neither_counted_nor_accepted(broker, jobs):
     assert [record["value_encoding"] for record in taken["records"]] == ["utf8", "base64"]
 
 
+def test_only_the_first_batch_of_a_fetch_goes_beyond_its_bytes(broker, client):
+    client.create_topic("jobs")
+    configure(broker, auto_offset_reset="earliest", record_lock_duration_ms=LONG)
+    one, kafka = batch("x" * 1000), broker.kafka()
+    for _ in range(7):
+        kafka.produce("jobs", one)
+    member = Sharer(broker, "m")
+    assert member.fetch(MaxBytes=0) == []
+    assert member.fetch(MaxBytes=1) == [(0, 0, 1)]
+    assert member.fetch(MaxBytes=2 * len(one) - 1) == [(1, 1, 1)]
+    assert member.fetch(MaxBytes=2 * len(one)) == [(2, 3, 1)]
+    assert member.fetch() == [(4, 6, 1)]
+
+
+def test_a_partition_whose_batch_has_no_room_comes_with_the_next_fetch(broker, client):
+    client.create_topic("jobs", 2)
+    configure(broker, auto_offset_reset="earliest", record_lock_duration_ms=LONG)
+    for partition in (0, 1):
+        client.produce("jobs", {"value": "x" * 1000, "partition": partition})
+    member, got = Sharer(broker, "m"), []
+    both = [{"TopicId": member.uuid, "Partitions": [{"PartitionIndex": p} for p in (0, 1)]}]
+    for epoch in (0, 1):
+        answer = member.kafka.call("ShareFetch", 2, **member.names, ShareSessionEpoch=epoch,
+                                   Topics=both, MaxRecords=100, MaxBytes=1500)
+        told = answer["Responses"][0]["Partitions"]
+        assert not any(data["ErrorCode"] for data in told)
+        got.append([(data["PartitionIndex"], run["DeliveryCount"])
+                    for data in told for run in data["AcquiredRecords"]])
+    assert sorted(got) == [[(0, 1)], [(1, 1)]]
+
+
 def test_trimmed_and_compacted_records_are_passed(client):
     client.create_topic("jobs", cleanup_policy="compact,delete", segment_bytes=4096)
     client.produce("jobs", *({"key": key, "value": key} for key in "abc"))

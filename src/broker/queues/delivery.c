@@ -62,8 +62,8 @@ static uint8_t pass_records(struct eski_delivery *delivery, uint64_t first, uint
                           &delivery->take->items[delivery->item].ranges);
 }
 
-static bool is_full(const struct esk_take *take) {
-    return take->records.size >= take->bytes_max;
+static bool is_full(const struct eski_delivery *delivery) {
+    return delivery->lacks_room || delivery->take->records.size >= delivery->take->bytes_max;
 }
 
 static enum esk_err deliver_records(struct eski_delivery *delivery) {
@@ -72,7 +72,7 @@ static enum esk_err deliver_records(struct eski_delivery *delivery) {
     enum esk_err err = ESK_OK;
     bool found;
     esk_consume_walk_begin(&walk, &delivery->consume);
-    while (!is_full(take) &&
+    while (!is_full(delivery) &&
            (err = esk_consume_walk_next(&walk, &found, &delivery->consume.error)) == ESK_OK &&
            found) {
         uint8_t deliveries = pass_records(delivery, walk.record_offset, walk.record_offset + 1);
@@ -87,23 +87,28 @@ static enum esk_err deliver_records(struct eski_delivery *delivery) {
 
 /* Offsets that compaction took out of a batch are the client's to find. */
 static enum esk_err deliver_batches(struct eski_delivery *delivery) {
+    struct esk_take *take = delivery->take;
     struct esk_consume *consume = &delivery->consume;
     uint64_t end = larger(consume->offset, consume->start_offset);
     pass_gap(delivery, consume->start_offset);
     for (uint32_t p = 0; p < consume->part_count; p++) {
         const struct esk_consume_part *part = &consume->parts[p];
         struct esk_batch_header head;
-        for (uint32_t at = 0; at < part->size && !is_full(delivery->take); at += head.size_bytes) {
+        for (uint32_t at = 0; at < part->size && !is_full(delivery); at += head.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;
             enum esk_err err =
                 esk_batch_parse(esk_slice(batch, part->size - at), &head, &consume->error);
             if (err != ESK_OK) {
                 return err;
             }
+            if (take->records.size > 0 && take->records.size + head.size_bytes > take->bytes_max) {
+                delivery->lacks_room = true;
+                break;
+            }
             end = (uint64_t)head.base_offset + (uint32_t)head.last_offset_delta + 1;
             if (!(head.attributes & ESK_BATCH_CONTROL) && head.record_count > 0 &&
                 pass_records(delivery, (uint64_t)head.base_offset, end) > 0) {
-                esk_buffer_append(&delivery->take->records, batch, head.size_bytes);
+                esk_buffer_append(&take->records, batch, head.size_bytes);
             }
         }
     }
@@ -127,8 +132,8 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     } else if (err == ESK_OK) {
         err = take->render != NULL ? deliver_records(delivery) : deliver_batches(delivery);
     }
-    if (err == ESK_OK && delivery->cursor == cursor) { /* a replica that is behind */
-        err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error);
+    if (err == ESK_OK && delivery->cursor == cursor && !delivery->lacks_room) {
+        err = eski_explain(ESK_ERR_UNAVAILABLE, &consume->error); /* a replica that is behind */
     }
     if (err != ESK_OK) {
         take->request.error = consume->error;
@@ -181,7 +186,7 @@ void eski_delivery_run(struct eski_delivery *delivery) {
     const struct esk_take *take = delivery->take;
     for (; delivery->closed_count < take->count; delivery->closed_count++) {
         if (delivery->range < delivery->items[delivery->item].range_count &&
-            take->items[delivery->item].err == ESK_OK && !is_full(take) &&
+            take->items[delivery->item].err == ESK_OK && !is_full(delivery) &&
             delivery->reads < READS_MAX) {
             read_on(delivery);
             return;

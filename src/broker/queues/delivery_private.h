@@ -21,6 +21,7 @@ struct eski_delivery {
     uint32_t range;  /* of that item, the first that ends behind the cursor */
     uint64_t cursor; /* offsets below it are dealt with */
     unsigned reads;
+    bool lacks_room; /* for the next batch */
     struct esk_buffer corrections;
     struct esk_consume consume;
 };

@@ -21,7 +21,7 @@ struct esk_take {
     uint64_t holder;
     uint32_t lock_ms;
     uint32_t records_max;
-    uint64_t bytes_max; /* of `records`; the last record or batch may go beyond it */
+    uint64_t bytes_max; /* of `records`; its last record, or its only batch, may go beyond it */
     uint32_t wait_ms;
     int64_t start; /* in a partition that is new to the group: as share.auto.offset.reset */
     bool shows_uncommitted;

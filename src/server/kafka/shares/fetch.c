@@ -111,8 +111,8 @@ static void on_acknowledged(struct eski_share_exchange *exchange) {
     const struct esk_kafka_share_fetch_request *request = call->request;
     struct esk_take *take = &fetch->take;
     if (exchange->code != ESK_KAFKA_ERR_NONE || exchange->step.epoch == ESK_SHARE_CLOSES ||
-        exchange->step.places.count == 0 || request->max_records <= 0 || fetch->is_hurried ||
-        esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0) > 0) {
+        exchange->step.places.count == 0 || request->max_records <= 0 || request->max_bytes <= 0 ||
+        fetch->is_hurried || esk_kafka_throttle(call, ESK_QUOTA_CONSUME, 0) > 0) {
         answer_share_fetch(fetch);
         return;
     }
@@ -120,9 +120,7 @@ static void on_acknowledged(struct eski_share_exchange *exchange) {
         .request = eski_kafka_group_request(call, request->group_id, on_taken),
         .holder = exchange->step.holder,
         .records_max = (uint32_t)request->max_records,
-        .bytes_max = request->max_bytes > 0
-                         ? esk_quota_bound_consume(call->caller, (uint32_t)request->max_bytes)
-                         : 1,
+        .bytes_max = esk_quota_bound_consume(call->caller, (uint32_t)request->max_bytes),
         .wait_ms = request->max_wait_ms > 0 ? (uint32_t)request->max_wait_ms : 0,
         .start = eski_share_setting(exchange, ESK_GROUP_SHARE_AUTO_OFFSET_RESET),
         .shows_uncommitted = eski_share_setting(exchange, ESK_GROUP_SHARE_ISOLATION_LEVEL) == 0,
