@@ -83,6 +83,8 @@ static void add_door(struct config_list *list) {
                "--auto-create-topics, or 1");
     add_number(list, "connections.max.idle.ms", ESKI_CONFIG_LONG, door->idle_ms,
                "--kafka-idle-timeout");
+    add_number(list, "connections.max.reauth.ms", ESKI_CONFIG_LONG, door->session_ms,
+               "--kafka-session-lifetime");
     add_number(list, "max.connections.per.ip", ESKI_CONFIG_INT, door->connections_per_address_max,
                "--kafka-max-connections-per-ip");
     add_number(list, "socket.request.max.bytes", ESKI_CONFIG_INT, ESK_KAFKA_REQUEST_BYTES_MAX,
