@@ -147,6 +147,16 @@ def test_subscriptions_follow_the_topics(kafka, client):
     comes_to(0, 1, 2)
 
 
+def test_a_member_that_does_not_repeat_what_it_owns_hears_of_a_deleted_topic(kafka, client):
+    client.create_topic("bills", 2)
+    [member] = settle(Consumer(kafka, SubscribedTopicNames=["orders", "bills"]))
+    client.delete("/topics/orders")
+    until(lambda: describe(kafka)["GroupEpoch"] > member.epoch)
+    assert Consumer(kafka).beat(MemberEpoch=1) == 25  # it stood in line behind the deletion
+    assert [member.beat(TopicPartitions=None), member.partitions] == [0, [0, 1]]
+    settle(member)
+
+
 def test_ranges_keep_topics_together(kafka, client):
     client.create_topic("bills", 4)
     members = settle(*(Consumer(kafka, SubscribedTopicNames=["orders", "bills"], InstanceId=name,

@@ -219,6 +219,7 @@ void eski_membership_topic_dropped(struct esk_broker_shard *shard, uint32_t part
         if (group->partition == partition && state != NULL && !group->deleting &&
             state->membership.member_count > 0 && state->generation != group->generation) {
             group->generation = state->generation;
+            group->revision++; /* the round may write nothing, and members must still be told */
             group->rebalances++;
             eski_group_queue_own(group, ESKI_TIDY, 0);
         }
