@@ -155,10 +155,14 @@ static void choose_all_others(struct choice *choice) {
     }
 }
 
-/* Whether one less at `from` and one more at `to` is more even. */
-static bool evens_out(struct esk_plan_load from, struct esk_plan_load to) {
+/* Whether one less at `from` and one more at `to` is more even. Offset partitions are only evened
+ * out among themselves: else they would move whenever topics come and go, and each move interrupts
+ * all their groups and transactions. */
+static bool evens_out(const struct choice *choice, struct esk_plan_load from,
+                      struct esk_plan_load to) {
+    bool is_of_topic = choice->old->group_id >= choice->plan->catalogue->first_topic_group;
     return from.of_topic > to.of_topic + 1 ||
-           (from.of_topic > to.of_topic && from.of_all > to.of_all + 1);
+           (is_of_topic && from.of_topic > to.of_topic && from.of_all > to.of_all + 1);
 }
 
 static bool is_lighter(struct esk_plan_load a, struct esk_plan_load b) {
@@ -175,7 +179,7 @@ static void even_replicas(struct choice *choice) {
     for (uint32_t i = 0; i < choice->count; i++) {
         for (uint32_t n = 0; n < choice->plan->count; n++) {
             struct esk_plan_node *a = choice->nodes[i], *b = &choice->plan->nodes[n];
-            if (evens_out(a->replicas, b->replicas) && a->is_available && is_open(b) &&
+            if (evens_out(choice, a->replicas, b->replicas) && a->is_available && is_open(b) &&
                 can_take(choice, b) && !is_chosen(choice, b) &&
                 (strcmp(a->member->rack, b->member->rack) == 0 ||
                  chosen_in_rack(choice, b) < chosen_in_rack(choice, a)) &&
@@ -207,7 +211,7 @@ static void choose_leader(struct choice *choice) {
     if (current != NULL) {
         bool is_fixed = old->is_pinned || old->group_id == ESK_CATALOGUE_GROUP;
         bool gives_way = (*current)->member->state != ESK_NODE_ACTIVE ||
-                         (!is_fixed && evens_out((*current)->leaders, (*best)->leaders));
+                         (!is_fixed && evens_out(choice, (*current)->leaders, (*best)->leaders));
         best = gives_way && is_open(*best) ? best : current;
     }
     struct esk_plan_node *leader = *best;

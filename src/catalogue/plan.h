@@ -3,8 +3,9 @@
  *
  * A group gets its number of replicas first, off nodes that drain and in as many racks as there
  * are; within that, replicas stay where they are. Then replicas and leaders are evened out over the
- * nodes: within each topic, and where that leaves a choice, over all. Every such step lowers a sum
- * of squares, so they come to an end. A dead node keeps what it has. */
+ * nodes: within each topic, and where that leaves a choice, over all; offset partitions only among
+ * themselves. Every such step lowers a sum of squares, so they come to an end. A dead node keeps
+ * what it has. */
 #ifndef ESK_CATALOGUE_PLAN_H
 #define ESK_CATALOGUE_PLAN_H
 

@@ -211,6 +211,26 @@ static void new_topics_are_born_where_they_stay(void **state) {
     }
 }
 
+static void coordinators_stay_while_topics_come(void **state) {
+    uint32_t serials[FIRST];
+    add_nodes("aaaaaaa");
+    follow_plans();
+    for (uint64_t id = 0; id < FIRST; id++) {
+        serials[id] = esk_catalogue_placement(*state, id).serial;
+    }
+    for (uint32_t i = 0; i < 14; i++) { /* a node misses some, and is lighter when it is back */
+        world.dead_node = i / 2 + 1;
+        add_topic(6, -1);
+        world.dead_node = 0;
+        if (i % 2 == 1) {
+            follow_plans();
+        }
+    }
+    for (uint64_t id = 0; id < FIRST; id++) {
+        assert_int_equal(esk_catalogue_placement(*state, id).serial, serials[id]);
+    }
+}
+
 static void racks_come_before_balance(void **state) {
     (void)state;
     add_nodes("aaa");
@@ -285,6 +305,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_new_node_gets_its_share_and_nothing_else_moves, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(new_topics_are_born_where_they_stay, setup, teardown),
+        cmocka_unit_test_setup_teardown(coordinators_stay_while_topics_come, setup, teardown),
         cmocka_unit_test_setup_teardown(racks_come_before_balance, setup, teardown),
         cmocka_unit_test_setup_teardown(a_draining_node_keeps_only_what_nobody_can_take, setup,
                                         teardown),
