@@ -47,7 +47,8 @@ struct admission {
     uint64_t channel;
     struct esk_arena arena;
     struct application application;
-    uint64_t replica; /* 0: it is to ask again */
+    uint32_t first_later_id; /* nodes from this one on came while the application waited */
+    uint64_t replica;        /* 0: it is to ask again */
 };
 
 static enum esk_err check_application(const struct esk_nodes *nodes,
@@ -76,7 +77,15 @@ static enum esk_err decide_admission(struct esk_change *change,
     const struct esk_placement old = esk_catalogue_placement(catalogue, ESK_CATALOGUE_GROUP);
     admission->replica = 0;
     for (const struct esk_node *node = nodes->all; node < nodes->all + nodes->count; node++) {
-        if (node->state != ESK_NODE_JOINING || strcmp(node->address, application->address) != 0) {
+        if (strcmp(node->address, application->address) != 0) {
+            continue;
+        }
+        if (node->id >= admission->first_later_id && node->token != application->token) {
+            /* The applicant may have ended, and that node be its next start. */
+            return esk_fail(error, ESK_ERR_UNAVAILABLE, "node %u has just joined at this address",
+                            node->id);
+        }
+        if (node->state != ESK_NODE_JOINING) {
             continue;
         }
         if (node->token == application->token) { /* its answer was lost */
@@ -130,7 +139,8 @@ void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery
                                                .frees_room = true,
                                                .reach = ESK_REACH_THIS_NODE},
                                     .shard = shard,
-                                    .channel = delivery->channel};
+                                    .channel = delivery->channel,
+                                    .first_later_id = shard->catalogue.nodes.next_id};
     esk_arena_init(&admission->arena, 0);
     struct esk_parcel parcel = {.in = esk_reader(delivery->body), .arena = &admission->arena};
     carry_application(&parcel, &admission->application);
