@@ -25,6 +25,14 @@ static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entr
     return at + entry->payload.size;
 }
 
+/* The next file came so late that the current one alone is beyond the bound. Nothing is admitted
+ * then, and only a frame makes the journal go on in the next. */
+static bool is_overgrown(const struct esk_journal *journal) {
+    const struct eski_file *current = journal->current;
+    return journal->next != NULL && current->position > current->prepared_bytes &&
+           current->position > journal->options.held_bytes_max;
+}
+
 bool esk_journal_should_carry(const struct esk_journal *journal, uint64_t group_id,
                               uint64_t index) {
     const struct eski_journal_group *group = eski_group_find(&journal->groups, group_id);
@@ -32,7 +40,7 @@ bool esk_journal_should_carry(const struct esk_journal *journal, uint64_t group_
     while (hold && hold->index_max < index) {
         hold = hold->next;
     }
-    return hold && hold->file != journal->current;
+    return hold && (hold->file != journal->current || is_overgrown(journal));
 }
 
 bool esk_journal_carry(struct esk_journal *journal, uint64_t group_id,

@@ -144,7 +144,7 @@ struct esk_journal_append {
  * mails that have arrived were handled. Never fails. */
 void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *append);
 
-/* Whether the entry holds an older file than the current one, and is not being carried. */
+/* Whether the entry holds a file that the journal has left or has to, and is not being carried. */
 bool esk_journal_should_carry(const struct esk_journal *journal, uint64_t group_id, uint64_t index);
 /* Copies a group's entries, up to the last that it has appended, and stores them again, all or
  * none: what waits for a majority then holds no old file. false: they are more than a frame takes.

@@ -106,6 +106,22 @@ static void carried_entries_let_old_files_go(void **unused) {
     assert_entries(&f, "7/2:b 7/3:c ");
 }
 
+static void a_file_that_outgrew_the_bound_is_left_by_carrying(void **unused) {
+    (void)unused;
+    static const uint8_t large[1u << 20];
+    const struct esk_entry entry = {1, 1, ESK_ENTRY_BATCH, esk_slice_text("open")};
+    enum esk_err err;
+    append(&f, 9, 1, "open");
+    append_bytes(&f, 7, 4, esk_slice(large, sizeof(large)));
+    append_part(ESK_STATE_CHECKPOINT, 1, 4);
+    run_all(&f.fake);
+    assert_false(esk_journal_has_room(f.journal, &err));
+    assert_true(esk_journal_should_carry(f.journal, 9, 1));
+    assert_true(esk_journal_carry(f.journal, 9, &entry, 1));
+    run_all(&f.fake);
+    assert_true(esk_journal_has_room(f.journal, &err));
+}
+
 static void entries_of_another_journal_are_there_after_the_open(void **unused) {
     (void)unused;
     static const uint8_t large[300000] = "large";
@@ -140,6 +156,7 @@ int main(void) {
         TEST(an_install_voids_entries_above_its_index_too),
         TEST(a_forgotten_group_comes_back_empty),
         TEST(carried_entries_let_old_files_go),
+        TEST(a_file_that_outgrew_the_bound_is_left_by_carrying),
         TEST(entries_of_another_journal_are_there_after_the_open),
         TEST(a_write_that_hangs_is_seen),
     };
