@@ -26,8 +26,9 @@ struct esk_span {
     uint32_t size;
     uint64_t next_offset;
 };
-/* At most bytes_max, from the batch that holds the offset; only the head of that one is checked.
- * false: too little is to be had from an open file's page cache, so esk_partition_read it. */
+/* At most bytes_max, from the batch that holds the offset; only heads are checked.
+ * false: too little is to be had from an open file's page cache, or a head is amiss:
+ * esk_partition_read it. */
 bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32_t bytes_max,
                         struct esk_span *span);
 

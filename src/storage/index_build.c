@@ -22,7 +22,8 @@ struct walk {
     size_t held;
     enum esk_err err; /* of reading */
     struct esk_error *error;
-    uint64_t last, stop; /* of the last head that fitted, or the first; and of the one behind */
+    uint64_t last, stop;  /* of the last head that fitted, or the first; and of the one behind */
+    uint64_t stop_offset; /* that was due there */
 };
 
 /* Whether a batch of this segment may begin at the position. */
@@ -64,27 +65,60 @@ static bool add_run(struct walk *walk, uint64_t position, uint64_t offset) {
         may_skip = has_gaps;
     }
     walk->stop = position;
+    walk->stop_offset = offset;
     return position == walk->bytes_end;
 }
 
-/* Either of the two heads at which the first run ended may be the damaged one. */
-static void add_behind_damage(struct walk *walk) {
+/* Whether the run ended since its last batch has a wrong length or last offset. */
+static bool is_last_damaged(struct walk *walk) {
+    struct esk_batch_header header;
+    if (walk->last == walk->stop || !read_head(walk, walk->last, &header)) {
+        return false;
+    }
+    uint8_t *batch = esk_alloc(header.size_bytes);
+    size_t got;
+    walk->err = esk_segment_read(walk->segment, batch, header.size_bytes, walk->last,
+                                 walk->bytes_end, 0, &got, walk->error);
+    bool is_sound =
+        walk->err == ESK_OK && got == header.size_bytes && esk_batch_crc_valid(batch, &header);
+    free(batch);
+    return !is_sound;
+}
+
+/* Returns the offset from which on batches are found again. */
+static uint64_t add_behind_damage(struct walk *walk, uint64_t position, uint64_t least_offset) {
     struct esk_index *index = walk->index;
-    index->count -= index->count > 0 && index->entries[index->count - 1].position == walk->last;
     const size_t sound_count = index->count;
     const int64_t sound_ms = index->timestamp_ms;
-    const uint64_t refused = walk->stop;
-    uint64_t least_offset = walk->segment->base_offset + 1;
-    least_offset += sound_count > 0 ? index->entries[sound_count - 1].offset_delta : 0;
+    uint64_t base_offset = walk->segment->base_offset;
     index->ends_in_damage = true;
-    while (walk->err == ESK_OK && walk->last + 1 < walk->bytes_end) {
-        if (++walk->last != refused && add_run(walk, walk->last, least_offset)) {
-            return;
+    for (; walk->err == ESK_OK && position < walk->bytes_end; position = walk->last + 1) {
+        if (add_run(walk, position, least_offset) && index->count > sound_count) {
+            return base_offset + index->entries[sound_count].offset_delta;
         }
         index->count = sound_count;
         index->timestamp_ms = sound_ms;
         index->ends_in_damage = true;
     }
+    return walk->end_offset;
+}
+
+/* Either of the two heads at which the first run ended may be the damaged one. Between gaps the
+ * earlier one's offset may be, which nothing proves. */
+static void pass_damage(struct walk *walk) {
+    struct esk_index *index = walk->index;
+    uint64_t position = is_last_damaged(walk) ? walk->last : walk->stop;
+    uint64_t offset = walk->stop_offset;
+    if (walk->segment->revision > 0 || position < walk->stop) {
+        index->count -= index->count > 0 && index->entries[index->count - 1].position == walk->last;
+        offset = walk->segment->base_offset;
+        offset += index->count > 0 ? index->entries[index->count - 1].offset_delta : 0;
+    }
+    offset = add_behind_damage(walk, position + 1, offset + 1);
+    ESK_LOG(walk->segment->storage->log, ESK_LOG_ERROR, "segment-damaged",
+            "the head of a batch is damaged; reads that meet it fail",
+            esk_field_text("file", walk->segment->path), esk_field_u64("position", position),
+            esk_field_u64("readable_from", offset));
 }
 
 enum esk_err esk_index_build(struct esk_segment *segment, uint64_t end_offset, uint64_t bytes_end,
@@ -97,10 +131,7 @@ enum esk_err esk_index_build(struct esk_segment *segment, uint64_t end_offset, u
                         .error = error};
     esk_index_fini(index);
     if (!add_run(&walk, 0, segment->base_offset) && walk.err == ESK_OK) {
-        ESK_LOG(segment->storage->log, ESK_LOG_ERROR, "segment-damaged",
-                "the head of a batch is damaged; reads that meet it fail",
-                esk_field_text("file", segment->path), esk_field_u64("position", walk.stop));
-        add_behind_damage(&walk);
+        pass_damage(&walk);
     }
     free(walk.buffer);
     if (walk.err != ESK_OK) {

@@ -3,6 +3,8 @@
  * the same one, stops at the end it is told, and finds the batches behind damage. */
 #include "storage/fake_disk.inc"
 
+#include "base/hash.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -28,7 +30,11 @@ static size_t make_batches(uint8_t *data, uint64_t offsets[], uint64_t positions
         offsets[*count] = offset;
         positions[(*count)++] = size;
         esk_index_add(index, offset - BASE, size, timestamp);
-        size += fake_batch(data + size, offset, records, fill, timestamp);
+        uint8_t *batch = data + size;
+        size += fake_batch(batch, offset, records, fill, timestamp);
+        esk_store_u32(batch + ESK_BATCH_AT_CRC,
+                      esk_crc32c(0, batch + ESK_BATCH_AT_ATTRIBUTES,
+                                 (size_t)(data + size - batch) - ESK_BATCH_AT_ATTRIBUTES));
         offset += records;
     }
     return size;
@@ -172,7 +178,7 @@ static void overwrite(struct world *world, uint64_t position, const void *bytes,
         ESK_OK);
 }
 
-/* Every entry is a true one, and one lies behind the damaged batch, at most two further on. */
+/* Every entry is a true one, and one leads to the batch behind the damaged one. */
 static void assert_passes(struct world *world, size_t damaged) {
     struct esk_index built;
     esk_index_init(&built);
@@ -185,7 +191,7 @@ static void assert_passes(struct world *world, size_t damaged) {
         assert_int_equal(built.entries[i].offset_delta, world->offsets[batch] - BASE);
     }
     esk_index_add(&built, END - BASE, world->size, 0);
-    size_t behind = damaged + 2;
+    size_t behind = damaged + 1;
     uint64_t offset = behind < world->count ? world->offsets[behind] : END;
     assert_true(esk_index_find(&built, offset - BASE).position > world->positions[damaged]);
     esk_index_fini(&built);

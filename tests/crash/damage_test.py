@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from harness import Broker
+from harness.kafka import batches
 
 PARTITIONS = 2
 RECORDS = 150
@@ -202,7 +203,43 @@ def test_a_damaged_batch_head_costs_only_its_neighbours(make_broker, folder, kin
         else:
             assert [record["value"] for record in answer.json["records"]] == [value(0, offset)]
     assert lost[0] == damaged
-    assert lost[-1] <= damaged + (1 if kind == "open segment" else 4096 // 200)
+    assert lost[-1] <= damaged + (0 if kind == "open segment" else 4096 // 200)
+
+
+def flip_in_head(broker, batch_number, at, mask):
+    """In the first segment of the only topic, while the broker is stopped."""
+    assert broker.stop() == 0
+    path = min(broker.data_dir.glob("groups/*/*.segment"))
+    data, position = bytearray(path.read_bytes()), 4096
+    for _ in range(batch_number):
+        position += 12 + int.from_bytes(data[position + 8:position + 12], "big")
+    data[position + at] ^= mask
+    path.write_bytes(data)
+    broker.start()
+
+
+@pytest.mark.parametrize("at, mask", [(7, 1), (5, 1), (11, 16)])
+def test_a_fetch_by_sendfile_stops_at_a_damaged_head(broker, at, mask):
+    broker.client().create_topic("log", segment_bytes=12 * 20100)
+    for number in range(14):
+        broker.client().produce("log", f"{number:20000}")
+    flip_in_head(broker, 6, at, mask)
+    kafka = broker.kafka()
+    for _ in range(2):  # the second finds the file open and cached
+        found = batches(kafka.fetch("log")["Records"])
+        assert [head["base_offset"] for head in found] == list(range(6))
+    assert kafka.fetch("log", 6)["ErrorCode"] == 56
+
+
+def test_damage_in_a_compacted_segment_is_not_taken_for_a_gap(broker, client):
+    client.create_topic("log", cleanup_policy="compact", segment_bytes=4096)
+    for keys in "abcd", "efgh", "abcd":
+        client.produce("log", *({"key": key, "value": key} for key in keys))
+    for key in "yz":
+        client.produce("log", {"key": key, "value": key * 4096})
+    assert client.post("/admin/run-compaction").json["records_removed"] == 4
+    flip_in_head(broker, 0, 26, 2)  # the last offset of efgh: 5 for 7
+    assert broker.client().get("/topics/log/consume?partition=0&offset=6").status == 500
 
 
 def index_without_age(path):

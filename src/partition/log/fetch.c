@@ -59,10 +59,12 @@ static enum esk_err take_batch(struct eski_fetch *fetch, uint64_t at, uint64_t g
         (wanted && (base != (uint64_t)header.base_offset || end > fetch->end_offset))) {
         return damaged(fetch, fetch->position + at, "a batch out of place");
     }
+    /* A wrong length or last offset of one that is passed would look like a gap. */
+    if ((wanted || fetch->revision > 0) && !ESK_MUTATED(NO_CRC_CHECK) &&
+        !esk_batch_crc_valid(data, &header)) {
+        return damaged(fetch, fetch->position + at, "a batch whose checksum is wrong");
+    }
     if (wanted) {
-        if (!ESK_MUTATED(NO_CRC_CHECK) && !esk_batch_crc_valid(data, &header)) {
-            return damaged(fetch, fetch->position + at, "a batch whose checksum is wrong");
-        }
         if (fetch->to == fetch->from) {
             fetch->from = fetch->to = at;
         }

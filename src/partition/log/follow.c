@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A span begins where the index and one small read find the offset, and ends at an entry of the
- * index or at the end of what is written; so the batches between are not touched. */
+/* A span begins at an entry of the index, and ends at one or at the end of what is written. Of the
+ * batches between only the heads are read, so small ones are left to a read that copies. */
 #include "partition/follow.h"
 
 #include "model/record_batch.h"
@@ -8,6 +8,8 @@
 #include "storage/loan.h"
 
 #define SPAN_BYTES_MIN (32 * 1024)     /* less is copied as fast */
+#define BATCH_BYTES_MIN (8 * 1024)     /* on average: a head costs a system call */
+#define SMALL_BATCHES 4                /* before that average counts */
 #define PROBE_EVERY_BYTES (256 * 1024) /* the page cache is filled and emptied in such runs */
 
 uint64_t esk_partition_start_offset(const struct esk_partition *partition) {
@@ -35,22 +37,29 @@ static size_t read_cached(const struct eski_segment *segment, uint64_t position,
     return err == ESK_OK ? got : 0;
 }
 
-static bool find_start(const struct eski_segment *segment, uint64_t offset, uint64_t *position) {
-    uint8_t bytes[ESK_INDEX_INTERVAL_BYTES + ESK_BATCH_HEADER_BYTES];
-    size_t got = read_cached(segment, *position, bytes, sizeof bytes);
-    struct esk_batch_header header;
-    for (size_t at = 0; at + ESK_BATCH_HEADER_BYTES <= got; at += header.size_bytes) {
-        if (esk_batch_frame(bytes + at, segment->written - *position, &header) != NULL) {
+/* Whether the first batch is the one wanted, and heads lead from it to the span's end. Clients
+ * check the rest of a batch, but no checksum covers its offset and length. */
+static bool are_heads_sound(const struct eski_segment *segment, uint64_t offset,
+                            struct esk_index_entry first, uint64_t end, uint64_t end_offset) {
+    uint64_t due = segment->base_offset + first.offset_delta;
+    uint64_t position = first.position;
+    for (uint64_t count = 0; position < end; count++) {
+        uint8_t head[ESK_BATCH_HEADER_BYTES];
+        struct esk_batch_header header;
+        if (count > SMALL_BATCHES + (position - first.position) / BATCH_BYTES_MIN ||
+            read_cached(segment, position, head, sizeof head) < sizeof head ||
+            esk_batch_frame(head, end - position, &header) != NULL) {
             return false;
         }
         uint64_t base = (uint64_t)header.base_offset;
-        if (base + (uint64_t)header.last_offset_delta >= offset) {
-            return base >= segment->base_offset &&
-                   (base <= offset || (segment->revision > 0 && base < segment->end_offset));
+        bool fits = segment->revision > 0 && count > 0 ? base >= due : base == due;
+        due = base + (uint64_t)header.last_offset_delta + 1;
+        if (!fits || due <= offset) {
+            return false;
         }
-        *position += header.size_bytes;
+        position += header.size_bytes;
     }
-    return false;
+    return segment->revision > 0 ? due <= end_offset : due == end_offset;
 }
 
 /* The last position up to `limit` at which a batch is known to begin, and that batch's offset. */
@@ -94,12 +103,12 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
         bytes_max < SPAN_BYTES_MIN) {
         return false;
     }
-    uint64_t start = esk_index_find(&segment->index, offset - segment->base_offset).position;
-    if (start + SPAN_BYTES_MIN > segment->written || !find_start(segment, offset, &start)) {
-        return false;
-    }
+    struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
+    uint64_t start = first.position;
     uint64_t end = find_end(segment, start + bytes_max, &span->next_offset);
-    if (end < start + SPAN_BYTES_MIN || !is_cached(segment, start, end)) {
+    if (end < start + SPAN_BYTES_MIN ||
+        !are_heads_sound(segment, offset, first, end, span->next_offset) ||
+        !is_cached(segment, start, end)) {
         return false;
     }
     span->descriptor = esk_segment_lend(segment->file);
