@@ -12,6 +12,7 @@ from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, 
 from harness.cold_format import TIME_MS, forge_store, record_batch
 from harness.es01 import Es01Client
 from harness.kafka import records_of
+from harness.queues import ack, seen, take
 from harness.transactions import Producer
 
 GAP = 2**32
@@ -225,6 +226,17 @@ def test_an_old_backup_reads_but_neither_uploads_nor_deletes(start, broker, clie
     double.esk("tier", "claim")
     freeze(double.client(), 112, 116)
     broker.start().wait_for_event("tier-contested")
+
+
+def test_a_queue_is_restored_as_a_queue(start, broker, client, store):
+    client.create_topic("t", **COLD)
+    freeze(client, 0, 8)
+    assert ack(client, take(client, 2, topic="t")).status == 200
+    freeze(client, 8, 16)
+    lose(broker, store)
+    heir = start()
+    heir.esk("tier", "restore")
+    assert seen(take(heir.restart().client(), 1, topic="t")) == [(value(2), 1)]
 
 
 def test_a_restore_brings_back_all_that_was_uploaded(start, broker, client, store):

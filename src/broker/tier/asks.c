@@ -5,6 +5,8 @@
 #include "broker/shards/place.h"
 #include "broker/shards/tenure.h"
 
+#include "groups/queue_rows.h"
+
 #include <inttypes.h>
 
 #define COMMITS_PER_ENTRY 1000 /* with all their metadata 4 MiB */
@@ -29,15 +31,24 @@ static void carry_answer(struct esk_parcel *parcel, struct esk_ask *ask) {
     esk_carry_bytes(parcel, &asked->answer);
 }
 
+/* Takes the payload. */
+static void append_entry(struct esk_buffer *out, struct esk_block *payload) {
+    esk_buffer_u32(out, payload->size);
+    esk_buffer_append(out, payload->data, payload->size);
+    esk_block_release(payload);
+}
+
+/* Of a share group they are its start offsets. */
 static void append_commits(void *out, const struct esk_consumer_group *group) {
+    const struct esk_slice name = esk_consumer_group_name(group);
+    if (group->is_queue) {
+        append_entry(out, esk_queue_rows_payload(name, esk_slice(NULL, 0)));
+    }
     for (size_t i = 0; i < group->commits.count; i += COMMITS_PER_ENTRY) {
         size_t left = group->commits.count - i;
-        struct esk_block *payload =
-            esk_offsets_commit_payload(esk_consumer_group_name(group), &group->commits.items[i],
-                                       left < COMMITS_PER_ENTRY ? left : COMMITS_PER_ENTRY);
-        esk_buffer_u32(out, payload->size);
-        esk_buffer_append(out, payload->data, payload->size);
-        esk_block_release(payload);
+        append_entry(
+            out, esk_offsets_commit_payload(name, &group->commits.items[i],
+                                            left < COMMITS_PER_ENTRY ? left : COMMITS_PER_ENTRY));
     }
 }
 

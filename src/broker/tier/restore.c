@@ -160,12 +160,22 @@ static int compare_commits(const void *one, const void *other) {
     return esk_committed_compare(one, other);
 }
 
+static enum esk_err submit_to_group(struct eski_restore *restore, struct esk_slice group,
+                                    struct esk_block *payload) {
+    uint32_t partition =
+        esk_offsets_partition(group, restore->archivist->zero->broker->options.offset_partitions);
+    return submit_to(restore, ESK_FIRST_OFFSET_GROUP + partition, ESKI_ASK_SET_COMMITS, payload);
+}
+
 /* Epochs and the time to their expiry begin anew. */
 static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice payload) {
     struct esk_offsets_change entry;
     struct esk_committed *commits = NULL;
     size_t count = 0, kept = 0;
     enum esk_err err = esk_offsets_decode(payload, &entry, restore->error);
+    if (err == ESK_OK && entry.kind == ESK_OFFSETS_QUEUE_STORED) { /* it has no rows */
+        return submit_to_group(restore, entry.queue_stored.group, esk_block_copy(payload));
+    }
     if (err != ESK_OK || entry.kind != ESK_OFFSETS_OFFSETS_COMMITTED) {
         return err;
     }
@@ -182,11 +192,8 @@ static enum esk_err restore_group(struct eski_restore *restore, struct esk_slice
         }
     }
     if (kept > 0) {
-        uint32_t partition = esk_offsets_partition(
-            group, restore->archivist->zero->broker->options.offset_partitions);
         qsort(commits, kept, sizeof(*commits), compare_commits);
-        err = submit_to(restore, ESK_FIRST_OFFSET_GROUP + partition, ESKI_ASK_SET_COMMITS,
-                        esk_offsets_commit_payload(group, commits, kept));
+        err = submit_to_group(restore, group, esk_offsets_commit_payload(group, commits, kept));
     }
     free(commits);
     return err;
