@@ -64,7 +64,7 @@ static const struct {
     {"state", "claimed", "in use"},
     {"state", "unreached", "the store has not answered yet, or refuses; no uploads"},
     {"state", "contested",
-     "a broker with this identity has used it; no uploads until esk tier claim"},
+     "a copy of this broker, or one that adopted its objects, has used it; no uploads"},
     {"state", "missing",
      "the store has no claim of this cluster; is it mounted, and the right one?"},
     {"restore", "unfinished", "topics are hidden; esk tier restore goes on with it"},

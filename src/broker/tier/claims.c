@@ -140,8 +140,9 @@ static enum esk_err stand_back(const struct claiming *claiming) {
     if (claiming->rival != 0) {
         ESK_REACHED(COLD_CONTESTED);
         esk_fail(claiming->error, ESK_ERR_CONFLICT,
-                 "another broker with this cluster's identity has used the store (claim %016" PRIx64
-                 "): no uploads or deletions. Stop the one that is wrong, then: esk tier claim",
+                 "another broker with this cluster's identity has used the store, or has adopted "
+                 "its objects (claim %016" PRIx64 "): no uploads or deletions. If it is a copy "
+                 "of this one, stop the one that is wrong, then: esk tier claim",
                  claiming->rival);
     } else {
         esk_fail(claiming->error, ESK_ERR_CONFLICT,
