@@ -104,6 +104,16 @@ def test_ranges_before_and_after_a_first_reader_share_their_blocks(broker):
     assert broker.client().values("log") == [*values, large(3), large(4)]
 
 
+def test_a_range_for_a_reader_ends_while_all_stages_are_idle(make_broker):
+    client = make_broker("--shards", "1").client()
+    client.create_topic("wide", 16)
+    value = "x" * 70000
+    for _ in range(2):  # as many ranges at once as a shard has
+        client.produce("wide", *({"value": value, "partition": p} for p in range(16)))
+    assert client.values("wide") == [value] * 2
+    assert client.produce("wide", {"value": value, "partition": 0})[0]["offset"] == 2
+
+
 def test_a_torn_last_block_is_mended_and_what_follows_is_cut(broker):
     values = fill(broker, [large(0), "small", large(1)])
     broker.kill9()

@@ -129,8 +129,9 @@ static void range_done(struct esk_mail *mail) {
     struct esk_partition *partition = move->partition;
     struct esk_shard *shard = partition->shard;
     uint64_t placed_index = move->placed_index;
-    ESK_ASSERT(partition->placing.out && shard->placer.stage_count < ESKI_RANGES_OUT_MAX);
+    ESK_ASSERT(partition->placing.out);
     if (move->stage != NULL) {
+        ESK_ASSERT(shard->placer.stage_count < ESKI_RANGES_OUT_MAX);
         shard->placer.stages[shard->placer.stage_count++] = move->stage;
     }
     partition->placing.out = false;
