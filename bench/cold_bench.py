@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage: what uploads cost a produce of 200 MB/s; a cold gigabyte beside curl; a partition
 of 100,000 objects beside one of a single object. The real store is SeaweedFS (--weed PROGRAM). It
-shares this machine's cores and disk, so uploads are measured against a sink as well."""
+shares this machine's cores and disk, so uploads are measured against a sink as well. As the
+least that they can cost, curl sends as many bytes from the disk beside a broker that uploads none,
+at the uploaders' priority."""
 import argparse
+import contextlib
 import os
 import shutil
 import subprocess
 import sys
+import threading
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from statistics import median
 from typing import Any
 
@@ -21,6 +27,7 @@ from harness.cold_format import forge_store
 
 SHAPE = {"topic": "t", "connections": 16, "records": 100, "size": 1000}
 SEGMENT_MB = 67.2
+PRODUCE_MB = 200
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -49,15 +56,42 @@ def produce_steadily(run: Any, endpoint: str, is_tiered: bool) -> tuple[float, f
     return report["latency_ms"]["p99"], waiting / 1e6, report["cpu_us_per_record"]
 
 
+@contextlib.contextmanager
+def bare_uploads(run: Any, endpoint: str) -> Iterator[None]:
+    def upload() -> None:
+        due = time.monotonic()
+        while not ending.wait(due - time.monotonic()):
+            due += SEGMENT_MB / PRODUCE_MB
+            os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            subprocess.run(["chrt", "-b", "0", "nice", "ionice", "-n7", *CURL, "-T", segment.name,
+                            f"{endpoint}/esker/bare/{due}"], stdout=subprocess.DEVNULL, check=True)
+
+    ending = threading.Event()
+    with (run.folder / "segment").open("wb") as segment, ThreadPoolExecutor() as pool:
+        segment.write(os.urandom(64 << 20))
+        os.fsync(segment)
+        uploading = pool.submit(upload)
+        try:
+            yield
+        finally:
+            ending.set()
+        uploading.result()
+
+
 def measure_uploads(run: Any, endpoint: str, store: str) -> None:
-    pairs = [(produce_steadily(run, endpoint, False), produce_steadily(run, endpoint, True))
-             for _ in range(run.rounds)]
-    for side, name in enumerate(("without uploads", f"with uploads to {store}")):
-        run.note(f"{name}: p99 {median(pair[side][0] for pair in pairs):.2f} ms, broker CPU "
-                 f"{median(pair[side][2] for pair in pairs):.2f} µs a record")
+    rounds = []
+    for _ in range(run.rounds):
+        plain, tiered = (produce_steadily(run, endpoint, is_tiered) for is_tiered in (False, True))
+        with bare_uploads(run, endpoint):
+            rounds.append((plain, tiered, produce_steadily(run, endpoint, False)))
+    for side, name in enumerate(("without uploads", f"with uploads to {store}", "beside curl's")):
+        run.note(f"{name}: p99 {median(each[side][0] for each in rounds):.2f} ms, broker CPU "
+                 f"{median(each[side][2] for each in rounds):.2f} µs a record")
     run.goal(f"{store}: p99 of produce, times that without uploads",
-             median(tiered[0] / plain[0] for plain, tiered in pairs), 1.2)
-    run.goal(f"{store}: waiting for upload at the end", median(tiered[1] for _, tiered in pairs),
+             median(tiered[0] / plain[0] for plain, tiered, _ in rounds), 1.2)
+    run.note(f"{store}: the same beside curl's uploads: "
+             f"{median(bare[0] / plain[0] for plain, _, bare in rounds):.2f}")
+    run.goal(f"{store}: waiting for upload at the end", median(each[1][1] for each in rounds),
              5 * SEGMENT_MB, " MB")
 
 

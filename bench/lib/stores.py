@@ -16,6 +16,7 @@ KEYS = {"AWS_ACCESS_KEY_ID": "bench", "AWS_SECRET_ACCESS_KEY": "bench-secret"}
 CURL = ["curl", "-sf", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user",
         ":".join(KEYS.values()), "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
 KEPT_BYTES = 1 << 20
+CHECKSUM = "x-amz-checksum-crc32c"
 
 
 @contextlib.contextmanager
@@ -69,7 +70,7 @@ def sink() -> Iterator[str]:
             while left > KEPT_BYTES and (part := self.rfile.read(min(left - KEPT_BYTES, 1 << 16))):
                 left -= len(part)
             objects[self.path.removeprefix("/esker/")] = size, self.rfile.read(left)
-            self.answer(200, {"x-amz-checksum-crc32c": self.headers["x-amz-checksum-crc32c"]})
+            self.answer(200, {CHECKSUM: self.headers.get(CHECKSUM, "")})
 
         def do_GET(self) -> None:
             if prefix := urllib.parse.unquote(self.path.partition("prefix=")[2]):
