@@ -90,7 +90,7 @@ static void encoding_gives_the_golden_bytes(void **state) {
     assert_memory_equal(bytes, golden.bytes, sizeof(bytes));
 
     load(&golden, "index-v3.bin");
-    const struct esk_index index = {entries, 3, 3, 1800000000000, false};
+    const struct esk_index index = {entries, 3, 3, 1800000000000, false, false};
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
     eski_index_encode(&buffer, GROUP, &summary_2, &index);
