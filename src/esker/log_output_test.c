@@ -85,9 +85,8 @@ static int end_of(struct child *child) {
     return status;
 }
 
-/* Takes the numbered lines from *text on, which must be without a gap; how many. */
-static unsigned take_lines(char **text) {
-    unsigned count = 0;
+/* Takes the numbered lines from *text on, which must be without a gap; the next number. */
+static unsigned take_lines(char **text, unsigned count) {
     for (char *at; (at = strstr(*text, " number=")) && at < strchr(*text, '\n'); count++) {
         assert_int_equal(strtoul(at + strlen(" number="), NULL, 10), count);
         *text = strchr(*text, '\n') + 1;
@@ -108,7 +107,7 @@ static void what_was_logged_before_an_end_arrives(void **state) {
         struct child child = start(write_and_end, flags[i]);
         char *text = read_log(&child);
         char *rest = text;
-        assert_int_equal(take_lines(&rest), 1000);
+        assert_int_equal(take_lines(&rest, 0), 1000);
         assert_string_equal(rest, "");
         assert_int_equal(WEXITSTATUS(end_of(&child)), 7);
         free(text);
@@ -126,7 +125,7 @@ static void a_failed_assertion_is_the_last_line(void **state) {
     struct child child = start(write_and_fail, 0);
     char *text = read_log(&child);
     char *rest = text;
-    assert_int_equal(take_lines(&rest), 100);
+    assert_int_equal(take_lines(&rest, 0), 100);
     assert_ptr_equal(strstr(rest, "esker: assertion failed: logger.json ("), rest);
     int status = end_of(&child);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
@@ -163,14 +162,15 @@ static void a_reader_that_comes_back_learns_how_much_is_missing_and_where(void *
     assert_int_equal(read(child.said, &byte, 1), 1);
     char *text = read_log(&child);
     char *rest = text;
-    unsigned there = take_lines(&rest);
-    assert_true(there > 2000);
-    unsigned missing = 0;
+    unsigned number = take_lines(&rest, 0);
+    assert_true(number > 2000);
+    /* A writer that got its first turn late has two gaps. */
     for (char *at; (at = strstr(rest, " warn log-dropped: ")) && at < strchr(rest, '\n');) {
-        missing += (unsigned)strtoul(strstr(at, " lines=") + strlen(" lines="), NULL, 10);
+        number += (unsigned)strtoul(strstr(at, " lines=") + strlen(" lines="), NULL, 10);
         rest = strchr(rest, '\n') + 1;
+        number = take_lines(&rest, number);
     }
-    assert_int_equal(there + missing, MANY);
+    assert_int_equal(number, MANY);
     assert_non_null(strstr(rest, " info after: all is well\n"));
     assert_int_equal(WEXITSTATUS(end_of(&child)), 9);
     free(text);
