@@ -192,8 +192,8 @@ static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint6
 /* Writes zeros from `from` until `until`, in slices, with pauses unless the file is waited for. */
 static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uint64_t from,
                          uint64_t until, struct esk_error *error) {
-    uint8_t *zeros = eski_aligned_alloc(FILL_HURRY_BYTES);
-    memset(zeros, 0, FILL_HURRY_BYTES);
+    size_t zero_bytes = until - from < FILL_HURRY_BYTES ? (size_t)(until - from) : FILL_HURRY_BYTES;
+    uint8_t *zeros = memset(eski_aligned_alloc(zero_bytes), 0, zero_bytes);
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && from < until) {
         if (atomic_load_explicit(&journal->abandon, memory_order_relaxed)) {

@@ -26,8 +26,8 @@ endfunction()
 
 sim_library(sim_base "base;model;platform;observe" "isal;xxhash;lz4;zstd;snappy;z")
 
-add_library(sim_platform STATIC coroutine.c executor.c files.c folders.c image.c image_crash.c
-    mutation.c network.c world.c)
+add_library(sim_platform STATIC copy.c coroutine.c executor.c files.c folders.c heap.c image.c
+    image_crash.c mutation.c network.c world.c)
 target_compile_definitions(sim_platform PUBLIC ESK_MUTATIONS=1)
 target_include_directories(sim_platform PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(sim_platform PUBLIC sim_base)

@@ -83,17 +83,20 @@ static void note_batch(struct bs *bs, struct esk_slice batch,
 }
 
 static void note_segment(struct bs *bs, const struct sim_inode *file) {
+    uint8_t *media = esk_alloc(file->media_size);
+    sim_copy_read(&file->media, media, 0, file->media_size);
     uint64_t at = SIM_PAGE;
     while (at < file->media_size) {
-        struct esk_slice bytes = esk_slice(file->media + at, file->media_size - at);
+        struct esk_slice bytes = esk_slice(media + at, file->media_size - at);
         struct esk_batch_header header;
         if (esk_batch_parse(bytes, &header, NULL) != ESK_OK ||
             !esk_batch_crc_valid(bytes.data, &header)) {
-            return; /* the end mark, or what no sync covered */
+            break; /* the end mark, or what no sync covered */
         }
         note_batch(bs, esk_slice(bytes.data, header.size_bytes), &header);
         at += header.size_bytes;
     }
+    free(media);
 }
 
 void bc_note_segments(struct bs *bs, const struct sim_inode *folder) {

@@ -259,18 +259,19 @@ static void check_start(struct life *life) {
 }
 
 /* Puts the byte back where it and what is around it are as they were left. */
-static void byte_repair(const struct file_damage *file, uint8_t *bytes, uint8_t before) {
-    uint64_t within = file->position % SIM_PAGE, page = file->position - within;
+static void byte_repair(const struct file_damage *file, struct sim_copy *copy, uint8_t before) {
+    uint64_t within = file->position % SIM_PAGE;
+    const uint8_t *page = sim_copy_page(copy, file->position / SIM_PAGE);
     uint64_t from = within < 8 ? 0 : within - 8, to = within + 8 < SIM_PAGE ? within + 8 : SIM_PAGE;
-    if (memcmp(bytes + page + from, file->page + from, to - from) == 0) {
-        bytes[file->position] = before;
+    if (memcmp(page + from, file->page + from, to - from) == 0) {
+        sim_copy_write(copy, &before, file->position, 1);
     }
 }
 
 static void file_repair(struct file_damage *file) {
-    byte_repair(file, file->inode->media, file->before[1]);
-    byte_repair(file, file->inode->device, file->before[0]);
-    byte_repair(file, file->inode->cache, file->before[0]);
+    byte_repair(file, &file->inode->media, file->before[1]);
+    byte_repair(file, &file->inode->device, file->before[0]);
+    byte_repair(file, &file->inode->cache, file->before[0]);
     file->done = false;
 }
 
@@ -392,12 +393,12 @@ static void damage_file(struct life *life) {
     }
     size_t page = (size_t)(file->position / SIM_PAGE);
     sim_inode_write_back(file->inode, page);
-    file->before[0] = file->inode->device[file->position];
-    file->before[1] = file->inode->media[file->position];
+    sim_copy_read(&file->inode->device, &file->before[0], file->position, 1);
+    sim_copy_read(&file->inode->media, &file->before[1], file->position, 1);
     uint8_t byte = file->before[0] ^ (uint8_t)(1u << sim_below(&run->random, 8));
     sim_inode_damage(file->inode, file->position, &byte, 1);
     sim_inode_drop(file->inode);
-    memcpy(file->page, file->inode->device + page * SIM_PAGE, SIM_PAGE);
+    memcpy(file->page, sim_copy_page(&file->inode->device, page), SIM_PAGE);
     sim_trace(&run->world, "damage", file->path, file->position, byte);
 }
 

@@ -18,8 +18,9 @@ void simi_executor_wake(struct sim_executor *executor) {
     struct sim_world *world = executor->world;
     for (size_t i = 0; i < world->thread_count; i++) {
         struct sim_thread *thread = world->threads[i];
-        if (thread->executor == executor && !thread->busy && thread->state == SIMI_WAITING) {
-            thread->state = SIMI_RUNNABLE;
+        if (thread->executor == executor && thread->is_idle) {
+            thread->is_idle = false;
+            thread->due_ns = 0;
         }
     }
 }
@@ -87,9 +88,7 @@ static void run_mail(struct sim_executor *executor, struct sim_thread *thread) {
     executor->post_count--;
     memmove(&executor->posts[index], &executor->posts[index + 1],
             (executor->post_count - index) * sizeof(struct simi_post));
-    thread->busy = true;
     mail->run(mail);
-    thread->busy = false;
 }
 
 /* --- timers --- */
@@ -98,17 +97,26 @@ static struct sim_executor *of_loop(struct esk_loop *loop) {
     return of(&loop->executor);
 }
 
-uint64_t simi_executor_due(const struct sim_executor *executor) {
+static uint64_t next_timer_ns(const struct sim_executor *executor) {
     const struct esk_deadline *first = esk_deadlines_min(&executor->timers);
     return first ? first->due_ns : UINT64_MAX;
 }
 
+/* The network sets timers from outside. */
+static void review_idle(struct sim_executor *executor) {
+    if (executor->own->is_idle) {
+        executor->own->due_ns = next_timer_ns(executor);
+    }
+}
+
 static void timer_stop(struct esk_loop *loop, struct esk_timer *timer) {
     esk_deadlines_remove(&of_loop(loop)->timers, &timer->deadline);
+    review_idle(of_loop(loop));
 }
 
 static void timer_start(struct esk_loop *loop, struct esk_timer *timer, uint64_t due_ns) {
     esk_deadlines_push(&of_loop(loop)->timers, &timer->deadline, due_ns);
+    review_idle(of_loop(loop));
 }
 
 /* Those that were started by now; one that a timer starts waits for the next turn. */
@@ -139,11 +147,9 @@ static void loop_main(void *argument) {
             run_mail(executor, thread);
             simi_point(world);
         }
-        thread->busy = true;
         run_timers(executor);
-        thread->busy = false;
-        if (executor->post_count == 0 && simi_executor_due(executor) > world->now_ns) {
-            simi_wait(world);
+        if (executor->post_count == 0 && next_timer_ns(executor) > world->now_ns) {
+            simi_idle(world, next_timer_ns(executor));
         } else {
             sim_coroutine_yield();
         }
@@ -162,7 +168,7 @@ static void worker_main(void *argument) {
             executor->threads--;
             return;
         } else {
-            simi_wait(world);
+            simi_idle(world, UINT64_MAX);
         }
     }
 }
@@ -189,7 +195,7 @@ struct esk_loop *sim_loop_create(struct sim_world *world, const char *name) {
     struct sim_executor *executor = executor_create(world, name);
     executor->is_loop = true;
     executor->turn_ns = world->now_ns;
-    simi_thread_create(world, executor, executor->name, loop_main, executor);
+    executor->own = simi_thread_create(world, executor, executor->name, loop_main, executor);
     return &executor->loop;
 }
 

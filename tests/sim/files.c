@@ -117,7 +117,7 @@ static enum esk_err file_write(struct esk_file *base, const struct esk_slice *sl
         esk_buffer_append(&bytes, slices[i].data, slices[i].size);
     }
     simi_begin(world, "write", file->path, position, bytes.size);
-    world->hash ^= esk_hash64(bytes.data, bytes.size);
+    world->hash ^= sim_hashes ? esk_hash64(bytes.data, bytes.size) : 0;
     size_t size = bytes.size;
     int number = 0;
     if (simi_fault(world, SIM_FAULT_WRITE)) {

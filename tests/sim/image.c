@@ -196,25 +196,17 @@ void sim_inode_unlinked(struct sim_image *image, struct sim_inode *inode) {
 
 /* --- pages --- */
 
-static uint8_t *grown(uint8_t *old, size_t before, size_t after) {
-    uint8_t *bytes = esk_alloc_zeroed(after, 1);
-    if (before) {
-        memcpy(bytes, old, before);
-    }
-    free(old);
-    return bytes;
-}
-
 void simi_inode_reserve(struct sim_inode *inode, uint64_t size) {
     size_t need = (size_t)((size + SIM_PAGE - 1) / SIM_PAGE), have = inode->page_count;
     if (need <= have) {
         return;
     }
     size_t count = need > have * 2 ? need : have * 2;
-    inode->cache = grown(inode->cache, have * SIM_PAGE, count * SIM_PAGE);
-    inode->device = grown(inode->device, have * SIM_PAGE, count * SIM_PAGE);
-    inode->media = grown(inode->media, have * SIM_PAGE, count * SIM_PAGE);
-    inode->pages = grown(inode->pages, have, count);
+    sim_copy_extend(&inode->cache, count);
+    sim_copy_extend(&inode->device, count);
+    sim_copy_extend(&inode->media, count);
+    inode->pages = esk_realloc(inode->pages, count);
+    memset(inode->pages + have, 0, count - have);
     inode->page_count = count;
 }
 
@@ -250,7 +242,7 @@ void sim_inode_allocate(struct sim_image *image, struct sim_inode *inode, uint64
 static void load(struct sim_inode *inode, uint64_t position, uint64_t end) {
     for (size_t page = (size_t)(position / SIM_PAGE); page < page_end(inode, end); page++) {
         if (!(inode->pages[page] & SIM_CACHED)) {
-            memcpy(inode->cache + page * SIM_PAGE, inode->device + page * SIM_PAGE, SIM_PAGE);
+            sim_copy_take_page(&inode->cache, &inode->device, page);
             inode->pages[page] |= SIM_CACHED;
         }
     }
@@ -259,7 +251,7 @@ static void load(struct sim_inode *inode, uint64_t position, uint64_t end) {
 void sim_inode_read(struct sim_inode *inode, void *buffer, uint64_t position, size_t size) {
     ESK_ASSERT(position + size <= inode->size);
     load(inode, position, position + size);
-    memcpy(buffer, inode->cache + position, size);
+    sim_copy_read(&inode->cache, buffer, position, size);
 }
 
 /* As Linux has it, a direct read first writes back what is dirty in its range. */
@@ -269,7 +261,7 @@ void sim_inode_read_device(struct sim_inode *inode, void *buffer, uint64_t posit
          page++) {
         sim_inode_write_back(inode, page);
     }
-    memcpy(buffer, inode->device + position, size);
+    sim_copy_read(&inode->device, buffer, position, size);
 }
 
 size_t sim_inode_cached(const struct sim_inode *inode, uint64_t position, size_t size) {
@@ -284,7 +276,7 @@ void sim_inode_write(struct sim_image *image, struct sim_inode *inode, const voi
                      uint64_t position, size_t size) {
     sim_inode_allocate(image, inode, position, size);
     load(inode, position, position + size);
-    memcpy(inode->cache + position, bytes, size);
+    sim_copy_write(&inode->cache, bytes, position, size);
     for (size_t page = (size_t)(position / SIM_PAGE); page < page_end(inode, position + size);
          page++) {
         inode->pages[page] |= SIM_DIRTY;
@@ -296,16 +288,14 @@ void sim_inode_truncate(struct sim_image *image, struct sim_inode *inode, uint64
         size_t keep = page_end(inode, size);
         if (size % SIM_PAGE) {
             load(inode, size, size + 1);
-            memset(inode->cache + size, 0, keep * SIM_PAGE - size);
             inode->pages[size / SIM_PAGE] |= SIM_DIRTY;
         }
         for (size_t page = keep; page < inode->page_count; page++) {
             image->pages_used -= (inode->pages[page] & SIM_ALLOCATED) != 0;
             inode->pages[page] = 0;
         }
-        if (keep < inode->page_count) {
-            memset(inode->device + keep * SIM_PAGE, 0, (inode->page_count - keep) * SIM_PAGE);
-        }
+        sim_copy_clear_from(&inode->cache, size);
+        sim_copy_clear_from(&inode->device, keep * SIM_PAGE);
         inode->floor = size < inode->floor ? size : inode->floor;
     }
     simi_inode_reserve(inode, size);
@@ -314,7 +304,7 @@ void sim_inode_truncate(struct sim_image *image, struct sim_inode *inode, uint64
 
 void sim_inode_write_back(struct sim_inode *inode, size_t page) {
     if (inode->pages[page] & SIM_DIRTY) {
-        memcpy(inode->device + page * SIM_PAGE, inode->cache + page * SIM_PAGE, SIM_PAGE);
+        sim_copy_take_page(&inode->device, &inode->cache, page);
         inode->pages[page] = (uint8_t)((inode->pages[page] & ~SIM_DIRTY) | SIM_VOLATILE);
     }
 }
@@ -326,15 +316,14 @@ void sim_inode_write_back_failed(struct sim_inode *inode, size_t page, enum esk_
 }
 
 void sim_inode_flush(struct sim_inode *inode, size_t page) {
-    memcpy(inode->media + page * SIM_PAGE, inode->device + page * SIM_PAGE, SIM_PAGE);
+    sim_copy_take_page(&inode->media, &inode->device, page);
     inode->pages[page] &= (uint8_t) ~(SIM_VOLATILE | SIM_SYNCING);
 }
 
 void sim_inode_flush_size(struct sim_inode *inode) {
-    if (inode->floor < inode->media_size) {
-        size_t from = (size_t)(inode->floor / SIM_PAGE);
-        memcpy(inode->media + from * SIM_PAGE, inode->device + from * SIM_PAGE,
-               (inode->page_count - from) * SIM_PAGE);
+    for (size_t page = (size_t)(inode->floor / SIM_PAGE);
+         inode->floor < inode->media_size && page < inode->page_count; page++) {
+        sim_copy_take_page(&inode->media, &inode->device, page);
     }
     inode->media_size = inode->floor = inode->size;
 }
@@ -356,8 +345,7 @@ struct sim_flight *sim_flight_begin(struct sim_image *image, struct sim_inode *i
         sim_inode_write_back(inode, page);
     }
     struct sim_flight *flight = esk_alloc(sizeof(*flight));
-    *flight = (struct sim_flight){inode, position, esk_alloc(size), size, dsync, image->flights};
-    memcpy(flight->data, data, size);
+    *flight = (struct sim_flight){inode, position, data, size, dsync, image->flights};
     image->flights = flight;
     return flight;
 }
@@ -365,7 +353,7 @@ struct sim_flight *sim_flight_begin(struct sim_image *image, struct sim_inode *i
 void sim_flight_end(struct sim_image *image, struct sim_flight *flight) {
     struct sim_inode *inode = flight->inode;
     sim_inode_allocate(image, inode, flight->position, flight->size);
-    memcpy(inode->device + flight->position, flight->data, flight->size);
+    sim_copy_write(&inode->device, flight->data, flight->position, flight->size);
     for (size_t page = (size_t)(flight->position / SIM_PAGE);
          page < page_end(inode, flight->position + flight->size); page++) {
         inode->pages[page] =
@@ -382,6 +370,5 @@ void sim_flight_end(struct sim_image *image, struct sim_flight *flight) {
         at = &(*at)->next;
     }
     *at = flight->next;
-    free(flight->data);
     free(flight);
 }

@@ -17,9 +17,9 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "copy.h"
 #include "random.h"
 
-#define SIM_PAGE 4096u
 #define SIM_SECTOR 512u
 
 enum sim_page_flags {
@@ -54,8 +54,9 @@ struct sim_inode {
     unsigned opens; /* descriptors */
     void *locked_by;
     /* file */
-    uint8_t *cache, *device, *media, *pages;
-    size_t page_count; /* room in the four arrays */
+    struct sim_copy cache, device, media;
+    uint8_t *pages;    /* their flags */
+    size_t page_count; /* of these four */
     uint64_t size, media_size;
     uint64_t floor;  /* least size since the last sync */
     uint64_t errors; /* failed write-backs; a descriptor that has seen fewer is told */
@@ -70,7 +71,7 @@ struct sim_inode {
 struct sim_flight { /* a direct write that the device has not finished */
     struct sim_inode *inode;
     uint64_t position;
-    uint8_t *data;
+    const uint8_t *data;
     size_t size;
     bool dsync;
     struct sim_flight *next;
@@ -122,7 +123,7 @@ void sim_inode_flush(struct sim_inode *inode, size_t page); /* device to media *
 void sim_inode_flush_size(struct sim_inode *inode);
 void sim_inode_drop(struct sim_inode *inode); /* clean pages leave the cache */
 
-/* A direct write: begins, and is done (or is what a crash leaves of it). */
+/* A direct write: begins, and is done (or is what a crash leaves of it). `data` lasts till then. */
 struct sim_flight *sim_flight_begin(struct sim_image *image, struct sim_inode *inode,
                                     const uint8_t *data, uint64_t position, size_t size,
                                     bool dsync);

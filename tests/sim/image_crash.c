@@ -114,9 +114,9 @@ static enum luck draw_luck(struct sim_random *random) {
     return (enum luck)sim_below(random, LUCK_COUNT);
 }
 
-/* Copies what arrives; `end` bounds it. */
-static void arrive(struct sim_image *image, enum luck luck, uint8_t *to, const uint8_t *from,
-                   size_t size) {
+/* Copies what arrives. */
+static void arrive(struct sim_image *image, enum luck luck, struct sim_copy *to, uint64_t position,
+                   const uint8_t *from, size_t size) {
     unsigned kept = 0, all = 0;
     for (size_t page = 0; page < size; page += SIM_PAGE) {
         bool keep = luck == LUCK_ALL || (luck == LUCK_PAGES && sim_one_in(&image->random, 2));
@@ -128,7 +128,7 @@ static void arrive(struct sim_image *image, enum luck luck, uint8_t *to, const u
             all++;
             if (keep) {
                 kept++;
-                memcpy(to + at, from + at, count);
+                sim_copy_write(to, from + at, position + at, count);
             }
         }
     }
@@ -151,19 +151,16 @@ static void flights_land(struct sim_image *image, bool power_loss) {
         }
         if (end > inode->size) {
             if (sim_one_in(&image->random, 2) || luck == LUCK_NONE || size == 0) {
-                free(flight->data);
                 free(flight);
                 continue;
             }
             sim_inode_allocate(image, inode, flight->position, size);
         }
-        uint8_t *place = inode->device + flight->position;
-        arrive(image, luck, place, flight->data, size);
+        arrive(image, luck, &inode->device, flight->position, flight->data, size);
         for (uint64_t at = flight->position; at < end; at += SIM_PAGE) {
             uint8_t *flags = &inode->pages[at / SIM_PAGE];
             *flags = (uint8_t)((*flags & ~(SIM_CACHED | SIM_DIRTY)) | SIM_VOLATILE);
         }
-        free(flight->data);
         free(flight);
     }
 }
@@ -176,7 +173,7 @@ static void file_power_loss(struct sim_image *image, struct sim_inode *inode) {
     if (truncated && sim_one_in(random, 2)) {
         taken = inode->floor; /* the truncation is lost, and what was written behind it */
     } else if (truncated) {
-        memset(inode->media + inode->floor, 0, inode->page_count * SIM_PAGE - inode->floor);
+        sim_copy_clear_from(&inode->media, inode->floor);
         size = inode->floor;
     }
     if (taken == UINT64_MAX && inode->size > size) {
@@ -186,24 +183,19 @@ static void file_power_loss(struct sim_image *image, struct sim_inode *inode) {
     enum luck luck = draw_luck(random);
     for (size_t page = 0; page < inode->page_count && (page + 1) * SIM_PAGE <= taken; page++) {
         uint8_t flags = inode->pages[page];
-        uint8_t *media = inode->media + page * SIM_PAGE;
         if (flags & SIM_VOLATILE) {
-            arrive(image, luck, media, inode->device + page * SIM_PAGE, SIM_PAGE);
+            arrive(image, luck, &inode->media, page * SIM_PAGE, sim_copy_page(&inode->device, page),
+                   SIM_PAGE);
         }
         if (flags & SIM_DIRTY) {
-            arrive(image, luck, media, inode->cache + page * SIM_PAGE, SIM_PAGE);
+            arrive(image, luck, &inode->media, page * SIM_PAGE, sim_copy_page(&inode->cache, page),
+                   SIM_PAGE);
         }
     }
+    sim_copy_clear_from(&inode->media, size);
     for (size_t page = 0; page < inode->page_count; page++) {
-        uint8_t *media = inode->media + page * SIM_PAGE;
-        bool inside = page * SIM_PAGE < size;
-        if (!inside) {
-            memset(media, 0, SIM_PAGE);
-        } else if (size - page * SIM_PAGE < SIM_PAGE) {
-            memset(media + size % SIM_PAGE, 0, SIM_PAGE - size % SIM_PAGE);
-        }
-        memcpy(inode->device + page * SIM_PAGE, media, SIM_PAGE);
-        inode->pages[page] = inside ? inode->pages[page] & SIM_ALLOCATED : 0;
+        sim_copy_take_page(&inode->device, &inode->media, page);
+        inode->pages[page] = page * SIM_PAGE < size ? inode->pages[page] & SIM_ALLOCATED : 0;
     }
     inode->size = inode->media_size = inode->floor = size;
     inode->errors = inode->errors_told = 0;
@@ -253,6 +245,6 @@ void sim_image_power_loss(struct sim_image *image) {
 
 void sim_inode_damage(struct sim_inode *inode, uint64_t position, const uint8_t *bytes,
                       size_t size) {
-    memcpy(inode->device + position, bytes, size);
-    memcpy(inode->media + position, bytes, size);
+    sim_copy_write(&inode->device, bytes, position, size);
+    sim_copy_write(&inode->media, bytes, position, size);
 }

@@ -143,15 +143,17 @@ static void change(struct jd_damage *damage, uint64_t at, const uint8_t *bytes, 
     damage->at = at;
     damage->size = size;
     damage->before = esk_alloc(2 * size);
-    memcpy(damage->before, damage->inode->device + at, size);
-    memcpy(damage->before + size, damage->inode->media + at, size);
+    sim_copy_read(&damage->inode->device, damage->before, at, size);
+    sim_copy_read(&damage->inode->media, damage->before + size, at, size);
     sim_inode_damage(damage->inode, at, bytes, size);
     sim_inode_drop(damage->inode);
 }
 
 static void flip(struct sim_run *run, struct jd_damage *damage, uint64_t from, uint64_t size) {
     uint64_t at = from + sim_below(&run->random, size);
-    uint8_t byte = damage->inode->device[at] ^ (uint8_t)(1u << sim_below(&run->random, 8));
+    uint8_t byte;
+    sim_copy_read(&damage->inode->device, &byte, at, 1);
+    byte ^= (uint8_t)(1u << sim_below(&run->random, 8));
     change(damage, at, &byte, 1);
 }
 
@@ -237,8 +239,9 @@ void jd_damage_repair(struct jd_damage *damage) {
         damage->inode->size = damage->truncated_from;
         damage->inode->media_size = damage->inode->floor = damage->truncated_from;
     } else {
-        memcpy(damage->inode->device + damage->at, damage->before, damage->size);
-        memcpy(damage->inode->media + damage->at, damage->before + damage->size, damage->size);
+        sim_copy_write(&damage->inode->device, damage->before, damage->at, damage->size);
+        sim_copy_write(&damage->inode->media, damage->before + damage->size, damage->at,
+                       damage->size);
         free(damage->before);
     }
     sim_inode_drop(damage->inode);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "heap.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -46,6 +47,7 @@ struct esk_log sim_log_of(struct sim_world *world) {
 }
 
 void sim_run_seed(sim_scenario scenario, uint64_t seed, bool trace, struct sim_result *result) {
+    sim_heap_prepare();
     struct sim_run *run = esk_alloc_zeroed(1, sizeof(*run));
     sim_world_init(&run->world, seed, 64u << 20);
     run->world.trace = trace;

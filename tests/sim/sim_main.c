@@ -167,11 +167,12 @@ static unsigned states_print(const struct tally *tally, const struct scenario *s
 static int run_seeds(const struct scenario *scenario, uint64_t first, uint64_t count,
                      unsigned jobs) {
     struct tally tally = {.scenario = scenario->name};
+    sim_hashes = false;
     sim_run_seeds(scenario->run, first, count, jobs, tally_add, &tally);
     unsigned missed = states_print(&tally, scenario);
-    printf("%s: %llu seeds, %llu failed, %llu calls of the platform, hash %016llx\n",
-           scenario->name, (unsigned long long)tally.seeds, (unsigned long long)tally.failures,
-           (unsigned long long)tally.points, (unsigned long long)tally.hash);
+    printf("%s: %llu seeds, %llu failed, %llu calls of the platform\n", scenario->name,
+           (unsigned long long)tally.seeds, (unsigned long long)tally.failures,
+           (unsigned long long)tally.points);
     if (count >= SEEDS_DEFAULT && missed) {
         printf("%u states were never reached\n", missed);
         return 1;
@@ -208,6 +209,7 @@ static bool is_staged(unsigned mutation) {
 static int run_mutations(const struct scenario *named, uint64_t first, uint64_t count,
                          unsigned jobs) {
     int survivors = 0;
+    sim_hashes = false;
     unsigned only = esk_mutation_active;
     for (unsigned m = ESK_MUTATION_NONE + 1; m < ESK_MUTATION_COUNT; m++) {
         if ((only != ESK_MUTATION_NONE ? m != only : is_staged(m)) ||

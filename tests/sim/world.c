@@ -3,6 +3,7 @@
 #include "world_private.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -11,6 +12,8 @@
 
 #define PREEMPTED_ONE_IN 50
 #define TURNS_MAX 3000000 /* of one process; a run needs some thousands */
+
+bool sim_hashes = true;
 
 void sim_world_init(struct sim_world *world, uint64_t seed, uint64_t disk_bytes) {
     *world = (struct sim_world){.platform = {&simi_platform_ops}};
@@ -24,19 +27,16 @@ void sim_world_init(struct sim_world *world, uint64_t seed, uint64_t disk_bytes)
 
 void sim_trace(struct sim_world *world, const char *text, const char *name, uint64_t a,
                uint64_t b) {
-    uint64_t hash = world->hash ^ world->now_ns;
-    for (const char *at = text; *at; at++) {
-        hash = (hash ^ (uint8_t)*at) * 0x100000001b3u;
+    name = name ? name : "";
+    if (sim_hashes) {
+        uint64_t hash = sim_mix(world->hash ^ world->now_ns ^ esk_hash64(text, strlen(text)));
+        world->hash = sim_mix(sim_mix(hash ^ esk_hash64(name, strlen(name)) ^ a) ^ b);
     }
-    for (const char *at = name ? name : ""; *at; at++) {
-        hash = (hash ^ (uint8_t)*at) * 0x100000001b3u;
-    }
-    world->hash = sim_mix(sim_mix(hash ^ a) ^ b);
     if (world->trace) {
         const struct sim_thread *thread = world->current;
         printf("%14.3f us %s %-14s %-18s %s %llu %llu\n",
                (double)(world->now_ns - world->origin_ns) / 1000.0, world->name ? world->name : "",
-               thread ? thread->name : "-", text, name ? name : "", (unsigned long long)a,
+               thread ? thread->name : "-", text, name, (unsigned long long)a,
                (unsigned long long)b);
     }
 }
@@ -69,8 +69,9 @@ struct sim_thread *simi_thread_create(struct sim_world *world, struct sim_execut
     sim_coroutine_start(&thread->coroutine, thread_main, thread);
     if (world->thread_count == world->thread_capacity) {
         world->thread_capacity = world->thread_capacity * 2 + 16;
-        world->threads =
-            esk_realloc(world->threads, world->thread_capacity * sizeof(struct sim_thread *));
+        size_t bytes = world->thread_capacity * sizeof(struct sim_thread *);
+        world->threads = esk_realloc(world->threads, bytes);
+        world->runnable = esk_realloc(world->runnable, bytes);
     }
     world->threads[world->thread_count++] = thread;
     return thread;
@@ -107,66 +108,55 @@ void simi_sleep(struct sim_world *world, uint64_t ns) {
         world->now_ns += ns;
         return;
     }
-    thread->state = SIMI_SLEEPING;
-    thread->wake_ns = world->now_ns + ns;
+    thread->due_ns = world->now_ns + ns;
     sim_coroutine_yield();
 }
 
-void simi_wait(struct sim_world *world) {
-    world->current->state = SIMI_WAITING;
+void simi_idle(struct sim_world *world, uint64_t due_ns) {
+    world->current->is_idle = true;
+    world->current->due_ns = due_ns;
     sim_coroutine_yield();
 }
 
 /* --- the scheduler --- */
 
 static bool held(const struct sim_world *world, const struct sim_thread *thread) {
-    return thread->executor && thread->executor->is_loop && world->now_ns < world->loops_held_ns;
+    return world->now_ns < world->loops_held_ns && thread->executor && thread->executor->is_loop;
 }
 
-/* Wakes what is due; returns how many can run, or 0 and when the next one is due. */
+/* Lists those that can run, and says when the next of the others is due. */
 static size_t wake(struct sim_world *world, uint64_t *next_ns) {
+    uint64_t now_ns = world->now_ns, first_ns = UINT64_MAX;
     size_t runnable = 0;
-    *next_ns = UINT64_MAX;
     for (size_t i = 0; i < world->thread_count; i++) {
         struct sim_thread *thread = world->threads[i];
-        uint64_t due = UINT64_MAX;
-        if (thread->state == SIMI_SLEEPING) {
-            due = thread->wake_ns;
-        } else if (thread->state == SIMI_WAITING && thread->executor && !thread->busy) {
-            due = simi_executor_due(thread->executor);
+        uint64_t due_ns = thread->due_ns;
+        if (due_ns <= now_ns) {
+            thread->due_ns = 0;
+            thread->is_idle = false;
+            if (!held(world, thread)) {
+                world->runnable[runnable++] = thread;
+            }
+            due_ns = world->loops_held_ns;
         }
-        if (due <= world->now_ns) {
-            thread->state = SIMI_RUNNABLE;
-        }
-        if (thread->state == SIMI_RUNNABLE && held(world, thread)) {
-            due = world->loops_held_ns;
-        } else {
-            runnable += thread->state == SIMI_RUNNABLE;
-        }
-        *next_ns = due < *next_ns ? due : *next_ns;
+        first_ns = due_ns < first_ns ? due_ns : first_ns;
     }
+    *next_ns = first_ns;
     return runnable;
 }
 
-static void turn(struct sim_world *world, size_t which) {
-    size_t i = 0;
-    for (;; i++) {
-        if (world->threads[i]->state == SIMI_RUNNABLE && !held(world, world->threads[i]) &&
-            which-- == 0) {
-            break;
-        }
-    }
-    struct sim_thread *thread = world->threads[i];
+static void turn(struct sim_world *world, struct sim_thread *thread) {
     if (sim_one_in(&world->random, PREEMPTED_ONE_IN)) { /* the system runs others meanwhile */
-        thread->state = SIMI_SLEEPING;
-        thread->wake_ns = world->now_ns + sim_scaled(&world->random, 5 * SIM_MS);
+        thread->due_ns = world->now_ns + sim_scaled(&world->random, 5 * SIM_MS);
         return;
     }
     world->current = thread;
     sim_coroutine_resume(&thread->coroutine);
     world->current = NULL;
     if (thread->coroutine.done) {
-        for (i = 0; world->threads[i] != thread; i++) {
+        size_t i = 0;
+        while (world->threads[i] != thread) {
+            i++;
         }
         memmove(&world->threads[i], &world->threads[i + 1],
                 (--world->thread_count - i) * sizeof(struct sim_thread *));
@@ -202,7 +192,7 @@ static bool run_one(struct sim_world *world, uint64_t *next_ns) {
     }
     size_t runnable = wake(world, next_ns);
     if (runnable > 0) {
-        turn(world, (size_t)sim_below(&world->random, runnable));
+        turn(world, world->runnable[sim_below(&world->random, runnable)]);
     }
     return runnable > 0;
 }

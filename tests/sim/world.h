@@ -70,7 +70,7 @@ struct sim_world {
 
     struct sim_executor **executors;
     size_t executor_count, executor_capacity;
-    struct sim_thread **threads;
+    struct sim_thread **threads, **runnable;
     size_t thread_count, thread_capacity;
     struct sim_thread *current;
     uint64_t loops_held_ns; /* until then the loops get no turn, as on a machine in trouble */
@@ -109,6 +109,8 @@ struct esk_loop *sim_loop_create(struct sim_world *world, const char *name);
 /* A bare thread that runs once. */
 void sim_thread_start(struct sim_world *world, const char *name, void (*run)(void *),
                       void *argument);
+
+extern bool sim_hashes; /* false: `hash` means nothing, which saves a tenth of the time */
 
 /* Adds to the hash, and prints when tracing. text and name: no addresses in them. */
 void sim_trace(struct sim_world *world, const char *text, const char *name, uint64_t a, uint64_t b);

@@ -7,8 +7,6 @@
 #include "coroutine.h"
 #include "world.h"
 
-enum simi_state { SIMI_RUNNABLE, SIMI_SLEEPING, SIMI_WAITING };
-
 /* What a thread knows of the others' posts: how many of each have come to its ears. Threads share
  * the places when there are many, which forbids some overtaking that could be. */
 #define SIMI_CLOCK_PLACES 64
@@ -17,17 +15,16 @@ struct simi_clock {
 };
 
 struct sim_thread {
-    struct sim_coroutine coroutine;
+    uint64_t due_ns; /* when it can run; 0: it can, whatever becomes of its timers */
+    bool is_idle;    /* it waits for a mail or a timer of its executor */
     struct sim_world *world;
     struct sim_executor *executor; /* NULL: a bare thread */
     const char *name;
     uint64_t id;
-    enum simi_state state;
-    uint64_t wake_ns; /* sleeping: when */
-    bool busy;        /* runs a mail */
     struct simi_clock clock;
     void (*run)(void *argument);
     void *argument;
+    struct sim_coroutine coroutine;
 };
 
 struct simi_post {
@@ -44,6 +41,7 @@ struct sim_executor {
     bool is_loop;
     bool stopping;
     unsigned threads;        /* alive */
+    struct sim_thread *own;  /* of a loop */
     struct simi_post *posts; /* in order of posting */
     size_t post_count, post_capacity;
     struct esk_deadlines timers;
@@ -54,15 +52,14 @@ struct sim_executor {
 /* A call of the platform: the process may end here, another thread may go first. */
 void simi_point(struct sim_world *world);
 void simi_sleep(struct sim_world *world, uint64_t ns);
-/* Until somebody sets the thread runnable. */
-void simi_wait(struct sim_world *world);
+/* Until then, or until simi_executor_wake. */
+void simi_idle(struct sim_world *world, uint64_t due_ns);
 struct sim_thread *simi_thread_create(struct sim_world *world, struct sim_executor *executor,
                                       const char *name, void (*run)(void *), void *argument);
 bool simi_fault(struct sim_world *world, enum sim_fault fault);
 
 /* executor.c */
 void simi_executor_wake(struct sim_executor *executor);
-uint64_t simi_executor_due(const struct sim_executor *executor); /* next timer; UINT64_MAX: none */
 void simi_executor_free(struct sim_executor *executor);
 struct esk_executor *simi_worker_create(struct esk_platform *platform, const char *name,
                                         unsigned threads);
