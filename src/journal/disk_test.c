@@ -248,6 +248,31 @@ static void what_was_forgotten_leaves_the_files(void **unused) {
     assert_null(esk_journal_recovery_find(f.recovery, 8));
 }
 
+static void no_file_is_made_behind_an_unused_one_that_cannot_go(void **unused) {
+    (void)unused;
+    uint64_t last = 0;
+    start();
+    append_state(&f, 7, 1, 0);
+    while (f.journal->next == NULL || !f.journal->next->reused) {
+        last++;
+        append_many(last, last);
+        append_state(&f, 7, 1, last - 1);
+        run_all(&f.fake);
+        advance(&f.fake, 20000000);
+    }
+    f.fake.spare_result = ESK_ERR_IO;
+    eski_files_erase(f.journal);
+    eski_settle(f.journal);
+    while (run_one(&f.fake.workers[f.fake.worker_count - 1])) { /* before the loop hears of it */
+    }
+    run_all(&f.fake);
+    assert_int_equal(f.failed, ESK_ERR_IO);
+    f.fake.spare_result = ESK_OK;
+    fixture_crash(&f);
+    fixture_recover(&f);
+    assert_range(last, last);
+}
+
 static void without_descriptors_it_goes_on_in_the_file_it_has(void **unused) {
     (void)unused;
     enum esk_err err;
@@ -469,6 +494,7 @@ int main(void) {
         TEST(a_full_disk_stalls_appends_until_there_is_room),
         TEST(where_old_blocks_need_room_too_the_files_end_makes_some),
         TEST(what_was_forgotten_leaves_the_files),
+        TEST(no_file_is_made_behind_an_unused_one_that_cannot_go),
         TEST(without_descriptors_it_goes_on_in_the_file_it_has),
         TEST(a_stop_on_a_full_disk_ends),
         TEST(a_full_disk_leaves_room_for_checkpoints_which_free_files),

@@ -136,7 +136,10 @@ static void prepared(struct esk_mail *mail) {
 static void prepare_in_helper(struct esk_mail *mail) {
     struct eski_prepare *prepare = ESK_CONTAINER(mail, struct eski_prepare, mail);
     struct esk_journal *journal = prepare->journal;
-    prepare->result = eski_prepare_run(journal, prepare, &prepare->error);
+    /* An unused file that was to go would stand between this one and the one that it follows. */
+    prepare->result = journal->release_failed ? esk_fail(&prepare->error, ESK_ERR_IO,
+                                                         "an earlier file was not released")
+                                              : eski_prepare_run(journal, prepare, &prepare->error);
     mail->run = prepared;
     esk_post(&journal->options.loop->executor, mail);
 }
