@@ -40,6 +40,7 @@
     X(DEAD_LEADER_TRUSTED, "followers keep a leader whose node is dead")                           \
     X(REPLICA_KEEPS_OWN_CLOCK, "a new leader takes the ages of windows by its machine's clock")    \
     X(REFUSES_UNCONFIRMED, "a deposed leader refuses a submit by its old state")                   \
+    X(SILENT_VOTER_COUNTS, "a voter loses its vote in favour of one that has fallen silent")       \
     X(RESTS_TOO_EARLY, "a leader rests while a follower lags")                                     \
     X(FULL_FOLLOWER_KEEPS_ALL, "a follower whose disk is full ignores the leader's log start")     \
     X(WEDGED_LEADER_STAYS, "a leader waits for an entry that its journal has no room for")         \
@@ -50,6 +51,7 @@
     X(STALL_UNNOTICED, "a node whose disk hangs counts as alive")                                  \
     X(SILENCE_UNNOTICED, "a node that does not answer counts as alive")                            \
     X(REFUSAL_UNNOTICED, "a killed node is found dead by its silence only")                        \
+    X(STOPS_AS_LEADER, "a node that stops without an heir is asked until its channels close")      \
     X(START_AWAITS_LEADER, "a start waits until the catalogue has a leader")                       \
     X(JOINER_FOUNDS, "a replica that a move adds takes itself for a founder")                      \
     X(DELETED_BEFORE_REPLACED, "a replica is deleted while its group still counts on it")          \

@@ -35,6 +35,23 @@ static void read_log_line(void *world, const char *line, size_t size) {
     }
 }
 
+/* What is still sent to a node as it closes has an unknown outcome. */
+static void check_forgotten(const struct cs_node *stopped) {
+    struct cs *cs = stopped->cs;
+    CS_EACH_NODE(cs, node) {
+        for (size_t i = 0; node->serves && i < cs->log_count; i++) {
+            const struct esk_broker_shard *shard = esk_broker_shard(node->broker, 0);
+            struct esk_topic_view view;
+            if (esk_broker_topic_find(shard, esk_slice_text(cs->logs[i].topic), &view) &&
+                esk_broker_leader(shard, esk_partition_group(
+                                             &view.groups, cs->logs[i].partition)) == stopped->id) {
+                sim_run_fail(cs->run, "%s has stopped, and %s takes it for a leader",
+                             stopped->host->address, node->host->address);
+            }
+        }
+    }
+}
+
 static void run_process(void *argument) {
     struct cs_node *node = argument;
     struct esk_error error;
@@ -49,6 +66,9 @@ static void run_process(void *argument) {
         node->serves = false;
         sim_trace(&node->host->world, "STOPS", "", 0, 0);
         err = esk_broker_stop(node->broker, &error);
+        if (node->cs->forbids_errors) {
+            check_forgotten(node);
+        }
     }
     if (err != ESK_OK && !(err == ESK_ERR_UNAVAILABLE && node->id == 0)) { /* nobody let it in */
         note_failure(node, &error);
@@ -165,10 +185,12 @@ void cs_actor_done(struct cs_actor *actor, enum esk_err err) {
     struct cs *cs = actor->cs;
     sim_trace(&actor->node->host->world, actor->name, esk_err_name(err), 0, 0);
     bool is_of_disk = err == ESK_ERR_IO || err == ESK_ERR_NO_SPACE;
+    bool is_excused = actor->seeks_leader ||
+                      (actor->log == &cs->logs[CS_SINGLE_LOG] && err != ESK_ERR_OUTCOME_UNKNOWN);
     if (err == ESK_OK) {
         actor->served_ns = actor->begun_ns;
     } else if ((!is_passing(err) && !(is_of_disk && cs->had_disk_faults)) ||
-               (cs->forbids_errors && !actor->seeks_leader)) {
+               (cs->forbids_errors && !is_excused)) {
         sim_run_fail(cs->run, "%s at %s: %s", actor->name, actor->node->host->address,
                      esk_err_name(err));
     }

@@ -258,13 +258,14 @@ static void replace_node(struct cs *cs, struct cs_node *node) {
     }
 }
 
-/* Clients of the other nodes see no error. */
+/* Clients of the other nodes see no error; those of a log with one replica none that leaves doubt.
+ */
 static void restart_in_turn(struct cs *cs) {
     cs->forbids_errors = true;
     CS_EACH_NODE(cs, node) {
         if (node->is_member) {
             node->is_shunned = true;
-            wake_replicated_clients(cs);
+            rest_clients(cs, false);
             cs_pass_time(cs, sim_below(cs->random, 300 * SIM_MS));
             do_harm(node, STOP);
             await_node(node);

@@ -190,6 +190,15 @@ static bool look_as_leader(struct eski_steward *steward, struct esk_partition *p
            hand_back(steward, partition, placement->replicas[0].node) || standing.has_straggler;
 }
 
+static void announce_end(struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct eski_leadership *known = eski_leadership_of(shard, group_id);
+    if (known != NULL && known->node == shard->broker->node && !known->has_ended) {
+        struct eski_leadership ended = *known;
+        ended.has_ended = true;
+        eski_leadership_announce(shard, group_id, ended);
+    }
+}
+
 static bool look_at_group(struct eski_steward *steward, uint64_t group_id) {
     struct esk_broker_shard *shard = steward->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
@@ -201,12 +210,7 @@ static bool look_at_group(struct eski_steward *steward, uint64_t group_id) {
     if (partition != NULL) {
         esk_partition_place(partition, NULL);
     }
-    const struct eski_leadership *known = eski_leadership_of(shard, group_id);
-    if (known != NULL && known->node == shard->broker->node && !known->has_ended) {
-        struct eski_leadership ended = *known;
-        ended.has_ended = true;
-        eski_leadership_announce(shard, group_id, ended);
-    }
+    announce_end(shard, group_id);
     const struct esk_placed_replica *own = esk_placement_on(&placement, shard->broker->node);
     if (own != NULL && esk_replica_id(own->node, own->serial) ==
                            (uintptr_t)esk_u64_map_get(&steward->lost, group_id)) {
@@ -276,9 +280,16 @@ void eski_steward_start(struct esk_broker_shard *shard) {
 }
 
 void eski_steward_stop(struct esk_broker_shard *shard) {
-    if (shard->steward != NULL) {
-        shard->steward->is_stopped = true;
-        esk_timer_stop(shard->loop, &shard->steward->timer);
+    if (running_steward(shard) == NULL) {
+        return;
+    }
+    shard->steward->is_stopped = true;
+    esk_timer_stop(shard->loop, &shard->steward->timer);
+    size_t position = 0;
+    for (struct esk_partition *partition;
+         !ESK_MUTATED(STOPS_AS_LEADER) &&
+         (partition = esk_shard_next_partition(shard->log, &position)) != NULL;) {
+        announce_end(shard, esk_partition_group_id(partition));
     }
 }
 

@@ -9,7 +9,8 @@
 #include "partition/replicas.h"
 
 void eski_steward_start(struct esk_broker_shard *shard);
-void eski_steward_stop(struct esk_broker_shard *shard); /* its change may still be under way */
+/* Tells all that what it still leads has no leader. Its change may still be under way. */
+void eski_steward_stop(struct esk_broker_shard *shard);
 void eski_steward_fini(struct esk_broker_shard *shard);
 
 /* The group is to be looked at soon; all of them, since a node came or went. */

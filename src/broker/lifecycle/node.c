@@ -105,7 +105,8 @@ static bool wait_for_flag(struct esk_broker *broker, const atomic_bool *flag) {
         esk_pause(broker->options.platform, POLL_MS * ESKI_NS_PER_MS);
         if (polls % (REMINDER_MS / POLL_MS) == 0) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "start-waits",
-                    "this node waits for the catalogue: the others must reach it at this address",
+                    "this node waits for the catalogue: the others must reach it at this address; "
+                    "if it began to join at another, let it join anew with an empty folder",
                     esk_field_text("address", broker->options.cluster_address));
         }
     }
@@ -159,10 +160,15 @@ void esk_broker_hand_over(struct esk_broker *broker) {
     }
 }
 
+static void resign_run(struct esk_mail *mail) {
+    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
+    eski_steward_stop(shard);
+    eski_shard_told(shard);
+}
+
 /* What the log applies from here on, the next start finds as state. */
 static void disconnect_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    eski_steward_stop(shard);
     if (shard->index == 0) {
         shard->catalogue.revised = NULL;
         eski_proposals_stop(shard->broker->changes);
@@ -172,9 +178,12 @@ static void disconnect_run(struct esk_mail *mail) {
     eski_shard_told(shard);
 }
 
-/* It goes on refusing for a moment: a question that left before the new leader was known, and meets
- * a closed channel, has an unknown outcome. */
+/* It goes on refusing for a moment: a question that left before its asker knew that this node leads
+ * nothing, and meets a closed channel, has an unknown outcome. */
 bool eski_node_disconnect(struct esk_broker *broker) {
+    if (!eski_run_in_shards(broker, resign_run)) {
+        return false;
+    }
     esk_pause(broker->options.platform, ESK_HEARTBEAT_MS * ESKI_NS_PER_MS);
     if (!eski_run_in_shards(broker, disconnect_run)) {
         return false;

@@ -49,8 +49,9 @@ struct eski_partner {
     uint64_t replica;
     bool votes;
     bool wants_heartbeat;
-    bool is_full;    /* it refused the last append */
-    bool is_offered; /* an install, since it fell behind */
+    bool has_answered; /* since the configuration that is wanted was named */
+    bool is_full;      /* it refused the last append */
+    bool is_offered;   /* an install, since it fell behind */
     unsigned reminders;
     uint64_t commit_index; /* of what it has, when the leader last attended */
     uint64_t remind_ns;    /* when it gets a heartbeat unless it answers; 0: it owes nothing */

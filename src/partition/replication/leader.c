@@ -23,6 +23,7 @@ void eski_leader_hear(struct esk_partition *partition, const struct eski_letter 
     if (partner == NULL) {
         return;
     }
+    partner->has_answered |= letter->kind == ESKI_LETTER_CONSENSUS;
     if (letter->kind == ESKI_LETTER_QUERY || message->kind == ESK_RAFT_PRE_VOTE) {
         partner->wants_heartbeat = true;
     } else if (letter->kind == ESKI_LETTER_FULL) {

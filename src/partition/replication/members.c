@@ -128,6 +128,20 @@ static void pursue_hand_over(struct esk_partition *partition) {
 
 /* --- the members --- */
 
+/* A node counts as alive for a while after it fell silent. No step is to rest on such a one. */
+static void call_roll(struct esk_partition *partition, bool anew) {
+    struct eski_replica *replica = partition->replica;
+    for (uint32_t i = 0; replica != NULL && i < replica->partner_count; i++) {
+        struct eski_partner *partner = &replica->partners[i];
+        partner->has_answered &= !anew;
+        if (!partner->has_answered && partner->replica != replica->id &&
+            eski_replica_health(partition->shard, partner->replica).is_alive) {
+            partner->wants_heartbeat = true;
+            eski_partition_touch(partition);
+        }
+    }
+}
+
 void esk_partition_place(struct esk_partition *partition, const struct esk_configuration *wanted) {
     eski_assert_in_loop(partition->shard);
     struct eski_leading *leadership = &partition->leadership;
@@ -142,6 +156,7 @@ void esk_partition_place(struct esk_partition *partition, const struct esk_confi
         ESK_ASSERT(esk_configuration_voter_count(wanted) > 0);
         leadership->wanted = esk_alloc(sizeof(*wanted));
         *leadership->wanted = *wanted;
+        call_roll(partition, true);
         eski_partition_touch(partition);
     }
 }
@@ -162,8 +177,10 @@ static void approach_wanted(struct esk_partition *partition) {
     struct esk_configuration next;
     uint32_t live = 0;
     for (uint32_t i = 0; i < partition->replica->partner_count; i++) {
-        uint64_t id = partition->replica->partners[i].replica;
-        live |= (uint32_t)eski_replica_health(partition->shard, id).is_alive << i;
+        const struct eski_partner *partner = &partition->replica->partners[i];
+        bool is_there = eski_replica_health(partition->shard, partner->replica).is_alive &&
+                        (partner->has_answered || ESK_MUTATED(SILENT_VOTER_COUNTS));
+        live |= (uint32_t)is_there << i;
     }
     if (!esk_group_approach(partition->group, partition->leadership.wanted, live, &next)) {
         return;
@@ -228,6 +245,7 @@ bool eski_members_look(struct esk_partition *partition) {
         return true;
     }
     if (is_moving(partition)) {
+        call_roll(partition, false);
         eski_members_attend(partition);
         return true;
     }

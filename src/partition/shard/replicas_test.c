@@ -403,6 +403,18 @@ static void a_group_grows_from_one_voter_and_shrinks_to_another(void **state) {
     stop_nodes(state);
 }
 
+static void no_vote_is_given_up_in_favour_of_a_silent_one(void **state) {
+    (void)state;
+    const uint32_t leader = leader_of(RECORDS);
+    const struct esk_configuration alone = esk_configuration_of_one(leader);
+    write_numbers(0, 5);
+    net.is_mute[leader == 3 ? 2 : 3] = true; /* who would be the last to lose the vote */
+    esk_partition_place(records_at(leader), &alone);
+    pass_ms(500);
+    assert_true(esk_partition_is_placed(records_at(leader)));
+    write_numbers(5, 10);
+}
+
 static void a_machine_that_others_act_on_never_goes_back(void **state) {
     (void)state;
     struct write write;
@@ -426,6 +438,7 @@ int main(void) {
         ON_THREE(a_start_applies_nothing_that_is_not_committed),
         ON_THREE(without_a_majority_writes_end_and_reads_go_on),
         ON_THREE(a_hand_over_leaves_no_outcome_unknown),
+        ON_THREE(no_vote_is_given_up_in_favour_of_a_silent_one),
         ON_THREE(a_hand_over_that_fails_takes_the_submits_after_all),
         ON_THREE(a_shard_that_leaves_leads_nothing),
         ON_THREE(a_sequence_that_was_cut_is_new_again),
