@@ -258,8 +258,21 @@ static bool is_left_alone(struct esk_plan *plan, const struct esk_placement *pla
     return placement->is_moving;
 }
 
+static bool loses_pin(struct esk_plan *plan, const struct esk_placement *placement) {
+    for (uint32_t i = 0; placement->is_pinned && i < placement->count; i++) {
+        const struct esk_plan_node *node = esk_plan_node(plan, placement->replicas[i].node);
+        if (!placement->replicas[i].is_leaving &&
+            (node == NULL || node->member->state != ESK_NODE_ACTIVE)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t asked) {
-    const struct esk_placement old = esk_catalogue_placement(plan->catalogue, group_id);
+    struct esk_placement old = esk_catalogue_placement(plan->catalogue, group_id);
+    bool is_unpinned = loses_pin(plan, &old);
+    old.is_pinned &= !is_unpinned;
     uint64_t size = plan->size_bytes != NULL ? plan->size_bytes(plan, group_id) : 0;
     struct choice choice = {.plan = plan, .old = &old, .needed_bytes = size + size / 5};
     if (is_left_alone(plan, &old) || !choose_nodes(&choice, asked)) {
@@ -272,7 +285,7 @@ static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t ask
     }
     choose_leader(&choice);
     const struct esk_placement next = placement_of_choice(&choice);
-    if ((!next.is_moving && next.replicas[0].node == old.replicas[0].node) ||
+    if ((!next.is_moving && next.replicas[0].node == old.replicas[0].node && !is_unpinned) ||
         !plan->accept(plan, &old, &next)) {
         return;
     }

@@ -260,6 +260,23 @@ static void a_draining_node_keeps_only_what_nobody_can_take(void **state) {
     assert_int_equal(plan_now().nodes[0].held, 0);
 }
 
+static void a_drain_ends_a_pin_and_racks_count_again(void **state) {
+    add_nodes("aabbc");
+    add_topic(1, -1);
+    struct esk_placement placement = esk_catalogue_placement(*state, FIRST);
+    placement = esk_placement_toward(&placement, (const uint32_t[]){2, 3, 4}, 3, 3);
+    placement.is_pinned = true;
+    placement = esk_placement_settled(&placement);
+    esk_placement_write(&placement, &world.placements);
+    revise((struct esk_catalogue_change){0});
+    follow_plans();
+    assert_int_equal(share_of(FIRST, 1, 5).replicas, 0);
+    revise(node_in(3, ESK_NODE_DRAINING, "b"));
+    follow_plans();
+    assert_int_equal(share_of(FIRST, 1, 5).replicas, 1);
+    assert_false(esk_catalogue_placement(*state, FIRST).is_pinned);
+}
+
 static void a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none(void **state) {
     (void)state;
     add_nodes("aaa");
@@ -307,6 +324,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(new_topics_are_born_where_they_stay, setup, teardown),
         cmocka_unit_test_setup_teardown(coordinators_stay_while_topics_come, setup, teardown),
         cmocka_unit_test_setup_teardown(racks_come_before_balance, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_drain_ends_a_pin_and_racks_count_again, setup, teardown),
         cmocka_unit_test_setup_teardown(a_draining_node_keeps_only_what_nobody_can_take, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none,
