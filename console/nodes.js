@@ -9,6 +9,7 @@ import { badge, curlBox, facts, link } from './widgets.js';
 export const CLUSTER = { path: '/cluster' };
 
 const TROUBLES = [
+  ['without_majority', 'bad', 'without a majority'],
   ['leaderless', 'bad', 'without a leader'],
   ['under_replicated', 'warn', 'under-replicated'],
   ['moving', 'plain', 'moving'],

@@ -51,8 +51,9 @@ static void log_stranger(struct esk_courier *courier, const struct eski_hello *h
     snprintf(address, sizeof(address), "%.*s", (int)hello->address.size,
              (const char *)hello->address.data);
     ESK_LOG(cluster->options.log, ESK_LOG_ERROR, "other-cluster",
-            "another cluster expects a member here; if this node lost its folder, stop it, and "
-            "start it with an empty one and --join",
+            "a node of another cluster expects a member here. If that cluster was given up, stop "
+            "the caller. If this node began anew because its folder was lost, stop it, set its "
+            "folder aside, and start it with an empty one and --join",
             esk_field_text("caller", address), esk_field_u64("expected_node", hello->receiver));
 }
 

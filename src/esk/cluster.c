@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* esk cluster key, nodes, drain, resume, remove, move. */
+/* esk cluster key, nodes, topic, drain, resume, remove, move. */
 #include "esk/commands.h"
 #include "esk/listing.h"
 #include "esk/terminal.h"
@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -34,7 +35,8 @@ int esk_cluster_key(struct esk_session *session) {
 
 /* --- the overview --- */
 
-static const char *const troubles[][2] = {{"leaderless", "without a leader"},
+static const char *const troubles[][2] = {{"without_majority", "without a majority"},
+                                          {"leaderless", "without a leader"},
                                           {"under_replicated", "under-replicated"},
                                           {"moving", "moving"},
                                           {"to_move", "still to move"},
@@ -130,10 +132,19 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
                                               {">SIZE", "size_bytes", false},
                                               {">REMAINING", "remaining_bytes", false},
                                               {0}};
+    static const struct esk_column outages[] = {{"UNAVAILABLE", "topic", false},
+                                                {">PARTITION", "partition", false},
+                                                {"REPLICAS", "replicas", false},
+                                                {0}};
     esk_listing_table(out, root, "nodes", nodes);
     esk_buffer_u8(out, '\n');
     print_partitions(out, root);
     esk_buffer_u8(out, '\n');
+    if (partitions_that_are(root, "leaderless") + partitions_that_are(root, "without_majority") >
+        0) {
+        esk_buffer_u8(out, '\n');
+        esk_listing_table(out, root, "unavailable", outages);
+    }
     if (partitions_that_are(root, "moving") > 0) {
         esk_buffer_u8(out, '\n');
         esk_listing_table(out, root, "moves", moves);
@@ -157,6 +168,18 @@ int esk_cluster_nodes(struct esk_session *session) {
     }
     print_overview(&session->out, &root);
     return esk_session_flush(session);
+}
+
+int esk_cluster_topic(struct esk_session *session) {
+    static const struct esk_column columns[] = {
+        {">PARTITION", "partition", false}, {">LEADER", "leader", false},
+        {"REPLICAS", "replicas", false},    {"IN SYNC", "in_sync", false},
+        {"PINNED", "pinned", false},        {0},
+    };
+    char *path = esk_path("/cluster/topics/", session->arguments->arguments[0], "");
+    int code = esk_listing_get(session, path, "partitions", columns);
+    free(path);
+    return code;
 }
 
 /* --- wishes: each ends with the overview --- */

@@ -26,6 +26,7 @@ esk_command_function esk_cluster_nodes;
 esk_command_function esk_cluster_drain;
 esk_command_function esk_cluster_resume;
 esk_command_function esk_cluster_remove;
+esk_command_function esk_cluster_topic;
 esk_command_function esk_cluster_move;
 /* The cluster's line of esk status; none for a single broker. It replaces the last answer. */
 void esk_cluster_print_status(struct esk_session *session);

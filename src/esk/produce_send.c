@@ -153,6 +153,7 @@ static int send_http(struct eski_producing *producing) {
             return ESK_EXIT_DONE;
         }
         char *path = esk_path("/topics/", producing->topic, "/produce");
+        producing->retry.is_numbered = producing->producer_id[0] != '\0';
         code = esk_retry_exchange(
             &producing->retry, "POST", path,
             esk_produce_request_body(&producing->request, producing->producer_id));
@@ -170,13 +171,17 @@ int eski_produce_send(struct eski_producing *producing) {
     }
     describe_lines(&producing->first, &producing->last, lines);
     int code = eski_produce_route(producing);
+    bool is_in_doubt = false;
     if (code == ESK_EXIT_DONE) {
         prepare_to_end(producing, true);
         code = producing->binary ? send_binary(producing) : send_http(producing);
+        is_in_doubt = producing->retry.is_in_doubt;
     }
     if (code != ESK_EXIT_DONE) {
-        return esk_complain(code, "%s %s not acknowledged, and those behind %s were not sent",
-                            lines, count == 1 ? "was" : "were", count == 1 ? "it" : "them");
+        return esk_complain(code, "%s %s not acknowledged%s, and those behind %s were not sent",
+                            lines, count == 1 ? "was" : "were",
+                            is_in_doubt ? " but may have been written" : "",
+                            count == 1 ? "it" : "them");
     }
     if (producing->retry.is_in_doubt && !producing->producer_id[0]) {
         (void)esk_complain(0, "%s had to be sent again, and may have been written twice", lines);

@@ -24,9 +24,10 @@ void esk_retry_reset(struct esk_retry *retry) {
 
 bool esk_retry_pause(struct esk_retry *retry, const char *cause, uint64_t least_ms) {
     /* The broker's words for a produce that only some partitions took. */
-    retry->is_in_doubt |= strstr(cause, "some of the records were written") != NULL;
-    if (retry->count == retry->count_max || esk_interrupted() ||
-        !(retry->session->was_reached || retry->awaits_first)) {
+    bool is_in_part = strstr(cause, "some of the records were written") != NULL;
+    retry->is_in_doubt |= is_in_part;
+    if ((is_in_part && !retry->is_numbered) || retry->count == retry->count_max ||
+        esk_interrupted() || !(retry->session->was_reached || retry->awaits_first)) {
         return false;
     }
     if (retry->told_ms == 0 || esk_steady_ms() > retry->told_ms + TOLD_EVERY_MS) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests that are sent again while the broker is away, busy (503), over a quota (429) or out of
- * room (507). A broker that never answered is not waited for unless --retries is given: its address
- * is more likely wrong. */
+/* Requests that are sent again while the broker is away, busy (503, 504), over a quota (429) or out
+ * of room (507). A broker that never answered is not waited for unless --retries is given: its
+ * address is more likely wrong. */
 #ifndef ESK_ESK_RETRY_H
 #define ESK_ESK_RETRY_H
 
@@ -11,6 +11,7 @@ struct esk_retry {
     struct esk_session *session;
     uint64_t count_max; /* for one request */
     bool awaits_first;  /* also a broker that never answered */
+    bool is_numbered;   /* what is sent again is written once */
     uint64_t count;     /* of the present request */
     bool is_in_doubt;   /* the broker may have acted on one of its earlier attempts */
     uint64_t told_ms;

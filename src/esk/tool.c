@@ -37,6 +37,7 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_CLUSTER_DRAIN] = esk_cluster_drain,
     [ESK_TOOL_CLUSTER_RESUME] = esk_cluster_resume,
     [ESK_TOOL_CLUSTER_REMOVE] = esk_cluster_remove,
+    [ESK_TOOL_CLUSTER_TOPIC] = esk_cluster_topic,
     [ESK_TOOL_CLUSTER_MOVE] = esk_cluster_move,
     [ESK_TOOL_KEY_CREATE] = esk_key_create,
     [ESK_TOOL_KEY_LIST] = esk_key_list,

@@ -101,3 +101,50 @@ def test_options_that_do_not_go_together_are_named(data_root, options, cause):
                             capture_output=True, timeout=60, check=False)
     assert result.returncode == 2 and cause in result.stderr
     assert not list(data_root.iterdir())
+
+
+def test_an_outage_is_named_and_a_request_that_some_partitions_took_is_not_repeated(cluster):
+    cluster[1].client().create_topic("cheap", 3, replicas=1)
+    rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]
+    lost = next(row["partition"] for row in rows if row["replicas"] == [3])
+    assert rows[lost]["leader"] == 3 and not rows[lost]["pinned"]
+    assert "topic 'x' does not exist" in cluster[1].client().get("/cluster/topics/x").error
+    cluster[3].kill9()
+    cluster.until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["leaderless"] == 1
+                  and cluster.get(cluster[1], "/cluster")["partitions"]["without_majority"] == 1)
+    shown = cluster[1].esk("cluster", "nodes").stdout
+    assert "1 without a majority" in shown and shown.split()[-3:] == ["cheap", str(lost), "3"]
+    shown = cluster[1].esk("cluster", "topic", "cheap").stdout
+    assert shown.splitlines()[1 + lost].split()[:3] == [str(lost), "-", "3"]
+    assert cluster[1].client().get("/topics/cheap").error.startswith(f"partition {lost}: ")
+
+    result = cluster[1].esk("produce", "cheap", stdin="a\nb\nc\n", check=False)
+    assert result.returncode == 1 and "may have been written" in result.stderr
+    for partition in {0, 1, 2} - {lost}:
+        assert len(cluster[1].client().values("cheap", partition)) == 1
+
+
+def test_a_dead_node_is_not_removed_while_a_partition_needs_it(make_cluster):
+    cluster = make_cluster(5)
+    client = cluster[1].client()
+    client.create_topic("orders")
+    cluster[1].esk("cluster", "move", "orders", "0", "1", "4", "5", "--wait")
+    row = cluster.settle().get(cluster[2], "/cluster/topics/orders")["partitions"][0]
+    assert (row["leader"], row["replicas"], row["pinned"]) == (1, [1, 4, 5], True)
+    cluster[4].kill9()
+    cluster[5].kill9()
+    cluster.settle()
+    refused = client.delete("/cluster/nodes/4")
+    assert refused.status == 409 and "topic 'orders' has no majority" in refused.error
+
+
+def test_a_dead_node_is_not_removed_while_consumer_groups_need_it(make_cluster):
+    cluster = make_cluster(4)
+    voters = {row["node"] for row in cluster.replicas(None)[1]["replicas"] if row["voter"]}
+    dead = [max(voters), *(cluster.nodes.keys() - voters)]
+    for node in dead:
+        cluster[node].kill9()
+    cluster.until(lambda: all(cluster.get(broker, "/cluster")["partitions"]["without_majority"]
+                              for broker in cluster.running))
+    refused = cluster[1].client().delete(f"/cluster/nodes/{dead[0]}")
+    assert refused.status == 409 and "consumer groups has no majority" in refused.error

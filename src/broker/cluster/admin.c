@@ -13,17 +13,6 @@ static bool is_dead(const struct esk_broker_shard *zero, uint32_t node) {
 
 /* --- nodes --- */
 
-static bool has_live_majority(const struct esk_broker_shard *zero,
-                              const struct esk_placement *placement) {
-    int lead = 0;
-    for (uint32_t i = 0; i < placement->count; i++) {
-        if (placement->replicas[i].votes && !placement->replicas[i].is_adding) {
-            lead += is_dead(zero, placement->replicas[i].node) ? -1 : 1;
-        }
-    }
-    return lead > 0;
-}
-
 /* Only a group's own majority can take a replica out of it. */
 static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint32_t node,
                                       struct esk_error *error) {
@@ -31,14 +20,21 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint3
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
         const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
         const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, id);
-        if (topic != NULL && esk_placement_on(&placement, node) != NULL &&
-            esk_broker_leader(zero, id) == 0 && !has_live_majority(zero, &placement)) {
-            return esk_fail(error, ESK_ERR_CONFLICT,
-                            "node %u is dead, and a partition of topic '%s' has no majority "
-                            "without it: start the node, or delete the topic; if most nodes are "
-                            "gone for good, see --new-cluster-from",
-                            node, topic->name);
+        if (esk_placement_on(&placement, node) == NULL || esk_broker_has_majority(zero, id)) {
+            continue;
         }
+        if (topic == NULL) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "node %u is dead, and a partition of the consumer groups has no "
+                            "majority without it: start a dead node; if all of them are gone for "
+                            "good, see --new-cluster-from",
+                            node);
+        }
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "node %u is dead, and a partition of topic '%s' has no majority "
+                        "without it: start the node, or delete the topic; if most nodes are "
+                        "gone for good, see --new-cluster-from",
+                        node, topic->name);
     }
     return ESK_OK;
 }

@@ -19,23 +19,22 @@ static void list_nodes(const struct esk_broker_shard *shard,
     }
 }
 
-static struct esk_move_overview describe_move(const struct esk_broker_shard *shard,
-                                              uint64_t group_id, const struct esk_place *place) {
+struct esk_group_overview esk_broker_group_overview(const struct esk_broker_shard *shard,
+                                                    uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
     const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
-    struct esk_move_overview move = {.group_id = group_id,
-                                     .adding = place->adding,
-                                     .leaving = place->leaving,
-                                     .partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
+    struct esk_group_overview group = {.group_id = group_id,
+                                       .place = esk_broker_place(shard, group_id),
+                                       .partition = (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
     if (topic != NULL) {
-        move.topic = topic->name;
-        esk_group_partition(&topic->groups, group_id, &move.partition);
+        group.topic = topic->name;
+        esk_group_partition(&topic->groups, group_id, &group.partition);
     }
     if (leadership != NULL) {
-        move.size_bytes = leadership->size_bytes;
-        move.behind_bytes = leadership->behind_bytes;
+        group.size_bytes = leadership->size_bytes;
+        group.behind_bytes = leadership->behind_bytes;
     }
-    return move;
+    return group;
 }
 
 static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
@@ -56,8 +55,13 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
     overview->displaced += place.leader != 0 && place.leader != place.replicas.nodes[0];
     overview->under_replicated += lacks_one;
     if (esk_catalogue_placement(&shard->catalogue, group_id).is_moving &&
-        overview->moving++ < ESK_OVERVIEW_MOVES_MAX) {
-        overview->moves[overview->moving - 1] = describe_move(shard, group_id, &place);
+        overview->moving++ < ESK_OVERVIEW_ROWS_MAX) {
+        overview->moves[overview->moving - 1] = esk_broker_group_overview(shard, group_id);
+    }
+    bool has_majority = esk_broker_has_majority(shard, group_id);
+    overview->without_majority += !has_majority;
+    if ((place.leader == 0 || !has_majority) && overview->unavailable++ < ESK_OVERVIEW_ROWS_MAX) {
+        overview->outages[overview->unavailable - 1] = esk_broker_group_overview(shard, group_id);
     }
 }
 

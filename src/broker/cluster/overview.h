@@ -6,7 +6,7 @@
 #include "broker/shards/place.h"
 #include "catalogue/nodes.h"
 
-#define ESK_OVERVIEW_MOVES_MAX 100
+#define ESK_OVERVIEW_ROWS_MAX 100
 
 struct esk_node_overview {
     const struct esk_node *member;
@@ -14,11 +14,11 @@ struct esk_node_overview {
     uint32_t replicas, leaders;
 };
 
-struct esk_move_overview {
+struct esk_group_overview {
     uint64_t group_id;
     const char *topic; /* NULL: the catalogue, or an offset partition */
     uint32_t partition;
-    struct esk_node_set adding, leaving;
+    struct esk_place place;
     uint64_t size_bytes, behind_bytes; /* roughly */
 };
 
@@ -33,9 +33,15 @@ struct esk_cluster_overview {
     uint32_t leaderless;
     uint32_t under_replicated; /* a replica that should keep up does not */
     uint32_t displaced;        /* led by another node than the preferred one */
+    uint32_t without_majority;
     uint32_t moving;
-    struct esk_move_overview moves[ESK_OVERVIEW_MOVES_MAX]; /* the first of those */
+    uint32_t unavailable; /* without a leader or a majority */
+    /* The first of the last two kinds. */
+    struct esk_group_overview moves[ESK_OVERVIEW_ROWS_MAX], outages[ESK_OVERVIEW_ROWS_MAX];
 };
+
+struct esk_group_overview esk_broker_group_overview(const struct esk_broker_shard *shard,
+                                                    uint64_t group_id);
 
 /* Each looks at every group. */
 void esk_broker_overview(const struct esk_broker_shard *shard,

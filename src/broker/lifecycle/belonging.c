@@ -44,10 +44,11 @@ enum esk_err eski_belonging_load(struct esk_broker *broker, const struct eski_la
                         broker->data_folder);
     }
     if (!is_of_cluster && joins) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "%s has a single broker's data, and only an empty folder can join; without "
-                        "--join it becomes the first node of a cluster",
-                        broker->data_folder);
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "%s has a single broker's data, also after --new-cluster-from, and only an "
+            "empty folder can join; without --join it becomes the first node of a cluster",
+            broker->data_folder);
     }
     broker->node = layout->node;
     broker->catalogue_replica = layout->catalogue_replica;

@@ -59,6 +59,7 @@ struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t
     const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
     struct esk_place place = {.leader = esk_broker_leader(shard, group_id),
                               .epoch = leadership != NULL ? leadership->epoch : -1,
+                              .is_pinned = placement.is_pinned,
                               .shard = eski_owner(shard->broker, group_id)->index};
     for (uint32_t i = 0; i < placement.count; i++) {
         const struct esk_placed_replica *replica = &placement.replicas[i];
@@ -75,6 +76,18 @@ struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t
         }
     }
     return place;
+}
+
+bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
+    int lead = 0;
+    for (uint32_t i = 0; i < placement.count; i++) {
+        const struct esk_placed_replica *replica = &placement.replicas[i];
+        if (replica->votes && !replica->is_adding) {
+            lead += esk_broker_status(shard, replica->node).liveness == ESK_NODE_DEAD ? -1 : 1;
+        }
+    }
+    return lead > 0;
 }
 
 uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,

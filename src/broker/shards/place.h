@@ -23,6 +23,7 @@ struct esk_place {
     uint32_t leader; /* the node that clients are sent to; 0: none is known that lives */
     int32_t epoch;   /* the newest that a leader was heard of; -1: none, or the broker is alone */
     uint32_t shard;  /* that owns this node's replica, if there is one */
+    bool is_pinned;  /* by an operator's move */
     struct esk_node_set replicas; /* the preferred leader first; those of a move too */
     struct esk_node_set in_sync;  /* those that live and keep up */
     struct esk_node_set adding;   /* by a move that is under way */
@@ -33,6 +34,8 @@ uint32_t esk_broker_node(const struct esk_broker_shard *shard); /* this broker's
 struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t group_id);
 /* Its `leader` alone, for each request. A broker without --cluster-bind leads everything. */
 uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_id);
+/* Whether most of its voters are on nodes that are not dead; a move counts when it has ended. */
+bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id);
 
 bool esk_broker_is_alone(const struct esk_broker_shard *shard); /* without --cluster-bind */
 /* False too for a group that this node's catalogue does not have yet. */

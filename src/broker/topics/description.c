@@ -70,11 +70,14 @@ static void end_description(struct esk_survey *survey) {
     struct description *description = ESK_CONTAINER(survey, struct description, survey);
     struct esk_topic_description *request = description->request;
     bool exists = survey->count > 0;
-    bool is_unreached = false;
+    enum esk_err err = ESK_OK;
     request->partitions = esk_alloc_zeroed(survey->count, sizeof(struct esk_partition_view));
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct esk_partition_figures *figures = &survey->rows[i].figures;
-        is_unreached |= survey->rows[i].is_unreached;
+        if (survey->rows[i].is_unreached && err == ESK_OK) {
+            err = eski_no_leader(&request->error);
+            esk_wrap(&request->error, "partition %u", i);
+        }
         exists &= survey->rows[i].is_found;
         request->partitions[i] = (struct esk_partition_view){
             .partition = i,
@@ -89,10 +92,9 @@ static void end_description(struct esk_survey *survey) {
     if (!exists) {
         free(request->partitions);
         request->partitions = NULL;
+        err = err != ESK_OK ? err : eski_unknown_topic(request->name, &request->error);
     }
-    request->done(request, exists         ? ESK_OK
-                           : is_unreached ? eski_no_leader(&request->error)
-                                          : eski_unknown_topic(request->name, &request->error));
+    request->done(request, err);
 }
 
 void esk_broker_topic_describe(struct esk_broker_shard *shard,

@@ -50,6 +50,12 @@ void esk_broker_overview(const struct esk_broker_shard *shard,
     (void)shard;
     *overview = (struct esk_cluster_overview){.id = ""};
 }
+struct esk_group_overview esk_broker_group_overview(const struct esk_broker_shard *shard,
+                                                    uint64_t group_id) {
+    (void)shard;
+    return (struct esk_group_overview){.group_id = group_id};
+}
+
 uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
     (void)shard;
     return 0;

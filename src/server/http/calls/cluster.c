@@ -43,17 +43,37 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     esk_json_close_object(writer);
 }
 
-static void write_move(struct esk_json_writer *writer, const struct esk_move_overview *move) {
-    bool is_catalogue = move->group_id == ESK_CATALOGUE_GROUP;
+static void write_group(struct esk_json_writer *writer, const struct esk_group_overview *group) {
+    bool is_catalogue = group->group_id == ESK_CATALOGUE_GROUP;
     const char *internal = is_catalogue ? "$catalogue" : ESK_OFFSETS_TOPIC;
     esk_json_open_object(writer);
-    eski_write_text(writer, "topic", move->topic != NULL ? move->topic : internal);
-    eski_write_number(writer, "partition", is_catalogue ? 0 : move->partition);
-    eski_write_nodes(writer, "adding", &move->adding);
-    eski_write_nodes(writer, "leaving", &move->leaving);
-    eski_write_number(writer, "size_bytes", move->size_bytes);
-    eski_write_number(writer, "remaining_bytes", move->behind_bytes);
+    eski_write_text(writer, "topic", group->topic != NULL ? group->topic : internal);
+    eski_write_number(writer, "partition", is_catalogue ? 0 : group->partition);
+    esk_json_write_key(writer, "leader");
+    if (group->place.leader != 0) {
+        esk_json_write_uint64(writer, group->place.leader);
+    } else {
+        esk_json_write_null(writer);
+    }
+    eski_write_nodes(writer, "replicas", &group->place.replicas);
+    eski_write_nodes(writer, "in_sync", &group->place.in_sync);
+    eski_write_nodes(writer, "adding", &group->place.adding);
+    eski_write_nodes(writer, "leaving", &group->place.leaving);
+    esk_json_write_key(writer, "pinned");
+    esk_json_write_bool(writer, group->place.is_pinned);
+    eski_write_number(writer, "size_bytes", group->size_bytes);
+    eski_write_number(writer, "remaining_bytes", group->behind_bytes);
     esk_json_close_object(writer);
+}
+
+static void write_groups(struct esk_json_writer *writer, const char *name,
+                         const struct esk_group_overview *groups, uint32_t count) {
+    esk_json_write_key(writer, name);
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; i < count && i < ESK_OVERVIEW_ROWS_MAX; i++) {
+        write_group(writer, &groups[i]);
+    }
+    esk_json_close_array(writer);
 }
 
 void eski_cluster_run(struct esk_request *request) {
@@ -74,15 +94,34 @@ void eski_cluster_run(struct esk_request *request) {
     esk_json_open_object(&writer);
     eski_write_number(&writer, "total", overview.groups);
     eski_write_number(&writer, "leaderless", overview.leaderless);
+    eski_write_number(&writer, "without_majority", overview.without_majority);
     eski_write_number(&writer, "under_replicated", overview.under_replicated);
     eski_write_number(&writer, "displaced_leaders", overview.displaced);
     eski_write_number(&writer, "moving", overview.moving);
     eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker));
     esk_json_close_object(&writer);
-    esk_json_write_key(&writer, "moves");
+    write_groups(&writer, "unavailable", overview.outages, overview.unavailable);
+    write_groups(&writer, "moves", overview.moves, overview.moving);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+void eski_cluster_topic_run(struct esk_request *request) {
+    struct esk_topic_view view;
+    struct esk_slice name = request->parameters[0];
+    if (!esk_broker_topic_find(request->broker, name, &view)) {
+        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
+                               (int)name.size, (const char *)name.data);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "partitions");
     esk_json_open_array(&writer);
-    for (uint32_t i = 0; i < overview.moving && i < ESK_OVERVIEW_MOVES_MAX; i++) {
-        write_move(&writer, &overview.moves[i]);
+    for (uint32_t i = 0; i < view.partition_count; i++) {
+        const struct esk_group_overview group =
+            esk_broker_group_overview(request->broker, esk_partition_group(&view.groups, i));
+        write_group(&writer, &group);
     }
     esk_json_close_array(&writer);
     esk_json_close_object(&writer);
