@@ -115,6 +115,7 @@ struct eski_replication {
     struct esk_link offered; /* replicas that wait for their install */
     unsigned installs;
     uint64_t next_pull_ns;
+    uint8_t *stage;        /* for their large pieces, while there are installs */
     size_t jobs_out;       /* of installs, on either side */
     bool has_synced_names; /* recovery */
 

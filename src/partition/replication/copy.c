@@ -7,6 +7,7 @@
 #include "base/mutation.h"
 #include "storage/incoming.h"
 #include "storage/pool.h"
+#include "storage/range.h"
 
 #include <stdlib.h>
 
@@ -57,12 +58,17 @@ void eski_copy_fini(struct eski_log_copy *copy) {
 
 /* --- in the writer --- */
 
+/* Such a file has records that count in its last block, which a range could tear. */
+static bool continues_file(const struct eski_log_copy *copy) {
+    return copy->segment == 0 && copy->has_first_file;
+}
+
 static enum esk_err obtain_file(struct eski_log_copy *copy, struct esk_error *error) {
     const struct esk_segment_summary *segment = &copy->image.segments[copy->segment];
     if (copy->file != NULL) {
         return ESK_OK;
     }
-    if (copy->segment == 0 && copy->has_first_file) {
+    if (continues_file(copy)) {
         return esk_segment_open(&copy->target, copy->group_id, segment->base_offset, &copy->file,
                                 error);
     }
@@ -113,7 +119,10 @@ static enum esk_err write_piece(struct eski_log_copy *copy, struct esk_error *er
     copy->damage_offset = copy->audit.next_offset;
     enum esk_err err = obtain_file(copy, error);
     if (err == ESK_OK) {
-        err = esk_segment_append(copy->file, copy->segment_position, &bytes, 1, 0, error);
+        err =
+            copy->stage != NULL && !continues_file(copy)
+                ? esk_range_write(copy->file, copy->segment_position, &bytes, 1, copy->stage, error)
+                : esk_segment_append(copy->file, copy->segment_position, &bytes, 1, 0, error);
         copy->segment_position += bytes.size;
     }
     return err;

@@ -18,6 +18,7 @@ struct eski_log_copy {
     uint64_t segment_position;
     struct esk_segment *file;
     struct esk_block *piece; /* to be written next, or NULL */
+    uint8_t *stage;          /* by which it goes around the page cache, or NULL; borrowed */
     struct eski_audit audit; /* of that segment */
     const char *damage;      /* what the last piece showed of the leader's files, or NULL; */
     uint64_t damage_offset;  /* from here on */

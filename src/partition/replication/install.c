@@ -9,6 +9,7 @@
 #include "partition/replication/copy_private.h"
 
 #include "base/mutation.h"
+#include "platform/huge_page.h"
 
 #include <stdlib.h>
 
@@ -56,6 +57,12 @@ static void begin_offered(struct esk_shard *shard);
 /* --- the end --- */
 
 void eski_install_destroy(struct eski_install *install) {
+    struct eski_replication *replicas = &install->partition->shard->replicas;
+    replicas->installs -= install->partition->machine == NULL;
+    if (replicas->installs == 0 && replicas->stage != NULL) {
+        esk_huge_page_destroy(replicas->stage);
+        replicas->stage = NULL;
+    }
     install->partition->replica->install = NULL;
     eski_copy_fini(&install->copy);
     esk_buffer_fini(&install->description);
@@ -66,7 +73,6 @@ static void end_install(struct eski_install *install) {
     struct esk_partition *partition = install->partition;
     struct esk_shard *shard = partition->shard;
     eski_install_destroy(install);
-    shard->replicas.installs -= partition->machine == NULL;
     partition->serving = !partition->removed;
     eski_partition_touch(partition);
     eski_partition_release(partition);
@@ -312,6 +318,18 @@ static void piece_written(struct eski_install *install) {
     }
 }
 
+/* Old records would push out of the page cache what readers want, and cost most of a copy's CPU on
+ * their way through it. The writer has one piece at a time, so a shard's installs share a stage. */
+static uint8_t *stage_for(struct esk_shard *shard, size_t piece_bytes) {
+    if (shard->options.range_bytes_min == 0 || piece_bytes < shard->options.range_bytes_min) {
+        return NULL;
+    }
+    if (shard->replicas.stage == NULL) {
+        shard->replicas.stage = esk_huge_page_create();
+    }
+    return shard->replicas.stage;
+}
+
 static void take_piece(struct eski_install *install, const struct eski_letter *piece) {
     struct esk_buffer *description = &install->description;
     esk_timer_stop(install->partition->shard->loop, &install->timer);
@@ -321,6 +339,7 @@ static void take_piece(struct eski_install *install, const struct eski_letter *p
     install->pulls = 0;
     if (install->copy.has_begun) {
         install->copy.piece = esk_block_copy(piece->bytes);
+        install->copy.stage = stage_for(install->partition->shard, piece->bytes.size);
         start_job(install, WRITING, eski_copy_write, piece_written);
         return;
     }
