@@ -386,7 +386,8 @@ static void computed(struct esk_mail *mail) {
         }
     }
     if (rebalance->round.payload == NULL || !eski_group_is_ours(rebalance->group)) {
-        finish_rebalance(rebalance, ESK_OK);
+        finish_rebalance(rebalance,
+                         eski_group_is_ours(rebalance->group) ? ESK_OK : ESK_ERR_NOT_LEADER);
         return;
     }
     if (!rebalance->group->is_adopting) {
