@@ -52,6 +52,7 @@
     X(SILENCE_UNNOTICED, "a node that does not answer counts as alive")                            \
     X(REFUSAL_UNNOTICED, "a killed node is found dead by its silence only")                        \
     X(STOPS_AS_LEADER, "a node that stops without an heir is asked until its channels close")      \
+    X(UNSTORED_JOIN_IN_DOUBT, "a join that was only computed has an unknown outcome")              \
     X(START_AWAITS_LEADER, "a start waits until the catalogue has a leader")                       \
     X(JOINER_FOUNDS, "a replica that a move adds takes itself for a founder")                      \
     X(DELETED_BEFORE_REPLACED, "a replica is deleted while its group still counts on it")          \

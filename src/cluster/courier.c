@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard's channels to other nodes. They follow what shard 0 says of each node: open while it is
- * not dead, and made anew for each of its starts. */
+/* A shard's channels to other nodes. They follow what shard 0 says of each node: open while it
+ * answers, and made anew for each of its starts. One from before its first answer might lead to an
+ * earlier start, and nobody would know. */
 #include "cluster/cluster_private.h"
 
 #include <stdlib.h>
@@ -34,7 +35,7 @@ void eski_wire_close(const struct esk_cluster *cluster, struct eski_wire *wire) 
 }
 
 static void connect_if_due(struct esk_courier *courier, struct eski_peer *peer) {
-    if (peer->wire.channel == NULL && peer->contact.status.liveness != ESK_NODE_DEAD) {
+    if (peer->wire.channel == NULL && peer->contact.status.liveness >= ESK_NODE_STALLED) {
         eski_wire_connect(courier, &peer->wire, &peer->contact);
         courier->cluster->options.events->connected(courier->shard, peer->contact.node);
     }
@@ -72,7 +73,7 @@ static void update_peer(struct esk_courier *courier, struct eski_peer *peer,
     const struct esk_node_status before = peer->contact.status;
     uint32_t node = contact->node != 0 ? contact->node : peer->contact.node;
     bool is_dead = contact->status.liveness == ESK_NODE_DEAD;
-    bool is_another = (before.start != 0 && before.start != contact->status.start) ||
+    bool is_another = before.start != contact->status.start ||
                       strcmp(peer->contact.address, contact->address) != 0;
     peer->contact = *contact;
     if (contact->node == 0 || (is_dead && before.liveness != ESK_NODE_DEAD)) {

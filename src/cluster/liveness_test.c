@@ -160,6 +160,7 @@ static int setup(void **state) {
     esk_courier_open(world.courier, NULL);
     esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1"}, 1, 4);
     assert_int_equal(verdict(), ESK_NODE_UNHEARD);
+    assert_null(world.data); /* it might lead to a start that is never heard of */
     assert_int_equal(after_echo(5, 0), ESK_NODE_ALIVE);
     return 0;
 }

@@ -78,18 +78,14 @@ set_tests_properties(sim.transactions PROPERTIES TIMEOUT 1800 LABELS sim)
 add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
 add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)
 add_test(NAME sim.cluster_seeds COMMAND esk_sim --scenario cluster --seeds 100)
-# One seed in thousands has a request to join that is decided after its sender's next start.
-add_test(NAME sim.cluster_late_join COMMAND esk_sim --scenario cluster --seed 6066)
-# And one has a coordinator that hands over while it computes a join, which is then asked again.
-add_test(NAME sim.cluster_moved_join COMMAND esk_sim --scenario cluster --seed 26190)
 add_test(NAME sim.cluster_twice COMMAND esk_sim --scenario cluster --twice 3)
 add_test(NAME sim.seeds COMMAND esk_sim --scenario broker --seeds 2000)
 add_test(NAME sim.same_seed_same_run COMMAND esk_sim --scenario broker --twice 50)
 add_test(NAME sim.mutations COMMAND esk_sim --mutations 4000)
 set_tests_properties(sim.journal_seeds sim.seeds sim.same_seed_same_run sim.mutations PROPERTIES
     TIMEOUT 1800 LABELS sim)
-set_tests_properties(sim.group_seeds sim.cluster_seeds sim.cluster_late_join
-    sim.cluster_moved_join sim.cluster_twice PROPERTIES TIMEOUT 1800 LABELS sim)
+set_tests_properties(sim.group_seeds sim.cluster_seeds sim.cluster_twice
+    PROPERTIES TIMEOUT 1800 LABELS sim)
 # It tests the simulation, not the broker, and takes minutes.
 set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
 set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first

@@ -19,8 +19,9 @@ struct cs_node {
     struct esk_log log;
     struct esk_broker_options options;
     struct esk_broker *broker;
-    uint32_t id;       /* 0: it never served with this disk */
-    uint64_t start_ns; /* while it is down: when it starts */
+    struct esk_mail chore; /* of its helper */
+    uint32_t id;           /* 0: it never served with this disk */
+    uint64_t start_ns;     /* while it is down: when it starts */
     bool stays_down;
     bool is_member; /* it is to run */
     bool joins;     /* else it founds the cluster */
@@ -81,7 +82,8 @@ static inline uint64_t cs_now_ns(const struct cs *cs) {
 }
 
 /* cluster_nodes.c */
-void cs_pass_time(struct cs *cs, uint64_t ns); /* nodes start and end, clients act */
+void cs_pass_time(struct cs *cs, uint64_t ns);       /* nodes start and end, clients act */
+void cs_node_keep_helper_busy(struct cs_node *node); /* for a moment, if it serves */
 void cs_node_end(struct cs_node *node, bool power_loss);
 struct cs_node *cs_any_node(struct cs *cs); /* that serves and is not shunned; NULL: none */
 struct cs_node *cs_node_of(struct cs *cs, uint32_t id); /* NULL: none has it */

@@ -3,6 +3,7 @@
 #include "cluster.h"
 
 #include "base/assert.h"
+#include "broker/shards/broker_private.h"
 #include "broker/shards/place.h"
 
 #define LOOK_NS (2 * SIM_MS)
@@ -126,6 +127,19 @@ static void start_node(struct cs_node *node) {
         host->world.crash_at = host->world.points + sim_between(cs->random, 1, 3000);
     }
     sim_thread_start(&host->world, "main", run_process, node);
+}
+
+static void do_chore(struct esk_mail *mail) {
+    struct cs_node *node = ESK_CONTAINER(mail, struct cs_node, chore);
+    esk_pause(node->options.platform, sim_below(node->cs->random, 400 * SIM_MS));
+}
+
+void cs_node_keep_helper_busy(struct cs_node *node) {
+    if (node->serves) {
+        node->chore.run = do_chore;
+        esk_post(node->broker->helpers, &node->chore);
+        node->host->due_ns = 0;
+    }
 }
 
 void cs_node_end(struct cs_node *node, bool power_loss) {

@@ -266,6 +266,7 @@ static void restart_in_turn(struct cs *cs) {
         if (node->is_member) {
             node->is_shunned = true;
             rest_clients(cs, false);
+            cs_node_keep_helper_busy(node); /* what it computes outlasts the hand-over */
             cs_pass_time(cs, sim_below(cs->random, 300 * SIM_MS));
             do_harm(node, STOP);
             await_node(node);

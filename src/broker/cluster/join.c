@@ -2,7 +2,6 @@
 #include "broker/cluster/join_private.h"
 
 #include "base/parcel.h"
-#include "broker/shards/changes.h"
 #include "cluster/knock.h"
 
 #include <stdlib.h>
@@ -10,12 +9,6 @@
 #define PATIENCE_MS 60000 /* the first node may be started later */
 #define ANSWER_MS 7000    /* more than a change may take */
 #define RETRY_MS 100
-
-struct application {
-    uint64_t token; /* the same in each try of one start */
-    uint32_t level;
-    const char *address;
-};
 
 struct verdict {
     enum esk_err err;
@@ -25,7 +18,7 @@ struct verdict {
     uint32_t offset_partitions;
 };
 
-static void carry_application(struct esk_parcel *parcel, struct application *application) {
+static void carry_application(struct esk_parcel *parcel, struct eski_application *application) {
     ESK_CARRY(parcel, application->token);
     ESK_CARRY(parcel, application->level);
     esk_carry_text(parcel, &application->address);
@@ -41,18 +34,8 @@ static void carry_verdict(struct esk_parcel *parcel, struct verdict *verdict) {
 
 /* --- the member --- */
 
-struct admission {
-    struct esk_change change;
-    struct esk_broker_shard *shard;
-    uint64_t channel;
-    struct esk_arena arena;
-    struct application application;
-    uint32_t first_later_id; /* nodes from this one on came while the application waited */
-    uint64_t replica;        /* 0: it is to ask again */
-};
-
 static enum esk_err check_application(const struct esk_nodes *nodes,
-                                      const struct application *application,
+                                      const struct eski_application *application,
                                       struct esk_error *error) {
     if (nodes->count == 0) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "that node is still starting");
@@ -68,11 +51,10 @@ static enum esk_err check_application(const struct esk_nodes *nodes,
     return ESK_OK;
 }
 
-static enum esk_err decide_admission(struct esk_change *change,
-                                     const struct esk_catalogue *catalogue,
-                                     struct esk_catalogue_change *entry, struct esk_error *error) {
-    struct admission *admission = ESK_CONTAINER(change, struct admission, change);
-    const struct application *application = &admission->application;
+enum esk_err eski_admission_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                   struct esk_catalogue_change *entry, struct esk_error *error) {
+    struct eski_admission *admission = ESK_CONTAINER(change, struct eski_admission, change);
+    const struct eski_application *application = &admission->application;
     const struct esk_nodes *nodes = &catalogue->nodes;
     const struct esk_placement old = esk_catalogue_placement(catalogue, ESK_CATALOGUE_GROUP);
     admission->replica = 0;
@@ -114,7 +96,7 @@ static enum esk_err decide_admission(struct esk_change *change,
 }
 
 static void answer_application(struct esk_change *change, enum esk_err err) {
-    struct admission *admission = ESK_CONTAINER(change, struct admission, change);
+    struct eski_admission *admission = ESK_CONTAINER(change, struct eski_admission, change);
     const struct esk_broker *broker = admission->shard->broker;
     if (err == ESK_OK && admission->replica == 0) {
         err = esk_fail(&change->error, ESK_ERR_UNAVAILABLE, "an earlier attempt is being removed");
@@ -132,15 +114,15 @@ static void answer_application(struct esk_change *change, enum esk_err err) {
 }
 
 void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery) {
-    struct admission *admission = esk_alloc(sizeof(*admission));
+    struct eski_admission *admission = esk_alloc(sizeof(*admission));
     struct esk_change *change = &admission->change;
-    *admission = (struct admission){.change = {.decide = decide_admission,
-                                               .done = answer_application,
-                                               .frees_room = true,
-                                               .reach = ESK_REACH_THIS_NODE},
-                                    .shard = shard,
-                                    .channel = delivery->channel,
-                                    .first_later_id = shard->catalogue.nodes.next_id};
+    *admission = (struct eski_admission){.change = {.decide = eski_admission_decide,
+                                                    .done = answer_application,
+                                                    .frees_room = true,
+                                                    .reach = ESK_REACH_THIS_NODE},
+                                         .shard = shard,
+                                         .channel = delivery->channel,
+                                         .first_later_id = shard->catalogue.nodes.next_id};
     esk_arena_init(&admission->arena, 0);
     struct esk_parcel parcel = {.in = esk_reader(delivery->body), .arena = &admission->arena};
     carry_application(&parcel, &admission->application);
@@ -181,7 +163,8 @@ static enum esk_err adopt_verdict(struct esk_broker *broker, struct esk_slice by
 static enum esk_err apply_at(struct esk_broker *broker, const char *address,
                              struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
-    struct application application = {broker->start, esk_feature_level(), options->cluster_address};
+    struct eski_application application = {broker->start, esk_feature_level(),
+                                           options->cluster_address};
     struct esk_buffer request, reply;
     esk_buffer_init(&request);
     esk_buffer_init(&reply);

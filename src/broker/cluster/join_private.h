@@ -5,7 +5,29 @@
 #define ESK_BROKER_CLUSTER_JOIN_PRIVATE_H
 
 #include "broker/shards/broker_private.h"
+#include "broker/shards/changes.h"
 #include "cluster/courier.h"
+
+struct eski_application {
+    uint64_t token; /* the same in each try of one start */
+    uint32_t level;
+    const char *address;
+};
+
+/* An application at the member that got it. */
+struct eski_admission {
+    struct esk_change change;
+    struct esk_broker_shard *shard;
+    uint64_t channel;
+    struct esk_arena arena;
+    struct eski_application application;
+    uint32_t first_later_id; /* nodes from this one on came while the application waited */
+    uint64_t replica;        /* 0: it is to ask again */
+};
+
+/* The `decide` of its change. */
+enum esk_err eski_admission_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                   struct esk_catalogue_change *entry, struct esk_error *error);
 
 /* Asks the nodes of options.join in turn, for a minute; sets the broker's node, uuid,
  * catalogue_replica and offset_partitions. Blocks. */

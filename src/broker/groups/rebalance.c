@@ -386,8 +386,9 @@ static void computed(struct esk_mail *mail) {
         }
     }
     if (rebalance->round.payload == NULL || !eski_group_is_ours(rebalance->group)) {
-        finish_rebalance(rebalance,
-                         eski_group_is_ours(rebalance->group) ? ESK_OK : ESK_ERR_NOT_LEADER);
+        bool has_moved =
+            !eski_group_is_ours(rebalance->group) && !ESK_MUTATED(UNSTORED_JOIN_IN_DOUBT);
+        finish_rebalance(rebalance, has_moved ? ESK_ERR_NOT_LEADER : ESK_OK);
         return;
     }
     if (!rebalance->group->is_adopting) {

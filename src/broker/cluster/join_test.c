@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An application from an address at which node 2 is joining, with another start's token. */
+#include "broker/cluster/join_private.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static enum esk_err decide(uint32_t first_later_id, struct esk_catalogue_change *entry) {
+    static char none[] = "", address[] = "two:1";
+    struct esk_catalogue catalogue;
+    struct esk_error error;
+    struct eski_admission admission = {.application = {.token = 5, .address = address},
+                                       .first_later_id = first_later_id};
+    esk_catalogue_init(&catalogue, 17);
+    catalogue.nodes.all[catalogue.nodes.count++] =
+        (struct esk_node){2, ESK_NODE_JOINING, 1, 6, address, none, none, none, none};
+    enum esk_err err = eski_admission_decide(&admission.change, &catalogue, entry, &error);
+    assert_int_equal(admission.replica, 0);
+    catalogue.nodes.count = 0;
+    esk_catalogue_fini(&catalogue);
+    return err;
+}
+
+static void an_earlier_attempt_is_removed(void **state) {
+    struct esk_catalogue_change entry = {0};
+    (void)state;
+    assert_int_equal(decide(3, &entry), ESK_OK);
+    assert_int_equal(entry.node_described.node, 2);
+    assert_int_equal(entry.node_described.state, ESK_NODE_REMOVING);
+}
+
+static void one_that_came_while_the_application_waited_stays(void **state) {
+    struct esk_catalogue_change entry = {0};
+    (void)state;
+    assert_int_equal(decide(2, &entry), ESK_ERR_UNAVAILABLE);
+    assert_int_equal(entry.kind, 0);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_earlier_attempt_is_removed),
+        cmocka_unit_test(one_that_came_while_the_application_waited_stays),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
