@@ -36,7 +36,8 @@ struct eski_caller {
     uint64_t number;
     uint32_t node, lane;
     uint64_t start;
-    bool is_refused; /* it was told so, and closes */
+    bool is_refused; /* it was told so, or was overtaken; its sender closes it */
+    uint64_t hello_number;
 };
 
 struct eski_watched {

@@ -20,6 +20,7 @@ void eski_wire_connect(struct esk_courier *courier, struct eski_wire *wire,
             .lane = wire->role == ESKI_WIRE_HEARTBEAT ? ESKI_HEARTBEAT_LANE : courier->port.index,
             .start = options->start,
             .address = esk_slice_text(options->address),
+            .number = ++courier->last_number,
         }};
     wire->channel =
         options->network->ops->connect(options->network, &courier->port, contact->address);

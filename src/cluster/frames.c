@@ -20,6 +20,7 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u64(&writer, frame->hello.start);
         esk_write_u16(&writer, (uint16_t)frame->hello.address.size);
         esk_write_bytes(&writer, frame->hello.address);
+        esk_write_u64(&writer, frame->hello.number);
         break;
     case ESKI_FRAME_REFUSAL:
         esk_write_u8(&writer, (uint8_t)frame->refusal);
@@ -51,6 +52,7 @@ static void read_hello(struct esk_reader *reader, struct eski_hello *hello) {
     hello->lane = esk_read_u32(reader);
     hello->start = esk_read_u64(reader);
     hello->address = esk_read_bytes(reader, esk_read_u16(reader));
+    hello->number = esk_reader_left(reader) >= sizeof(uint64_t) ? esk_read_u64(reader) : 0;
     reader->failed |= hello->address.size > ESK_ADDRESS_BYTES_MAX;
 }
 

@@ -29,6 +29,7 @@ struct eski_hello {
     uint32_t lane; /* the sender's shard, or ESKI_HEARTBEAT_LANE */
     uint64_t start;
     struct esk_slice address;
+    uint64_t number; /* grows with each channel that this start opens on the lane; 0: unknown */
 };
 
 struct eski_node_frame {

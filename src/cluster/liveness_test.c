@@ -220,9 +220,13 @@ static void only_members_of_this_cluster_are_heard(void **state) {
     (void)state;
     for (size_t i = 0; i < 4; i++) {
         struct fake_channel *caller = (struct fake_channel *)dial(NULL, NULL, NULL);
-        const struct eski_hello hello = {
-            esk_uuid(7, cases[i][0]), cases[i][1], cases[i][2],
-            ESKI_HEARTBEAT_LANE,      5,           esk_slice_text("two:1")};
+        const struct eski_hello hello = {esk_uuid(7, cases[i][0]),
+                                         cases[i][1],
+                                         cases[i][2],
+                                         ESKI_HEARTBEAT_LANE,
+                                         5,
+                                         esk_slice_text("two:1"),
+                                         1};
         bring(caller, (struct eski_node_frame){.type = ESKI_FRAME_HELLO, .hello = hello});
         bring(caller, (struct eski_node_frame){.type = ESKI_FRAME_MESSAGE,
                                                .message = {.kind = ESK_DELIVERY_REPLICA}});
@@ -233,6 +237,24 @@ static void only_members_of_this_cluster_are_heard(void **state) {
     assert_int_equal(world.expulsions, 1);
 }
 
+static struct fake_channel *call_with(uint64_t number) {
+    struct fake_channel *caller = (struct fake_channel *)dial(NULL, NULL, NULL);
+    const struct eski_hello hello = {esk_uuid(7, 7), 2, 1, 0, 5, esk_slice_text("two:1"), number};
+    bring(caller, (struct eski_node_frame){.type = ESKI_FRAME_HELLO, .hello = hello});
+    bring(caller, (struct eski_node_frame){.type = ESKI_FRAME_MESSAGE,
+                                           .message = {.kind = ESK_DELIVERY_REPLICA}});
+    return caller;
+}
+
+static void of_two_channels_the_one_that_was_opened_later_counts(void **state) {
+    (void)state;
+    const struct fake_channel *first = call_with(1), *third = call_with(3);
+    call_with(2);
+    assert_true(first->is_closed);
+    assert_false(third->is_closed);
+    assert_int_equal(world.received, 2);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(silence_takes_one_and_a_half_seconds, setup, teardown),
@@ -240,6 +262,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(an_old_write_stalls_a_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_start_gets_a_new_channel, setup, teardown),
+        cmocka_unit_test_setup_teardown(of_two_channels_the_one_that_was_opened_later_counts, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_full_queue_refuses, setup, teardown),
         cmocka_unit_test_setup_teardown(only_members_of_this_cluster_are_heard, setup, teardown),
     };

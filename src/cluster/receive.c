@@ -27,16 +27,22 @@ void eski_callers_close(struct esk_courier *courier, uint32_t only_node) {
     }
 }
 
-/* Its sender has given it up, and what still comes on it would be out of order. */
-static void close_predecessor(struct esk_courier *courier, const struct eski_hello *hello) {
+/* A lane has one channel: the sender has given the older one up, and what still comes on it would
+ * be out of order. False: the older one is that of this hello, which was overtaken. */
+static bool take_lane(struct esk_courier *courier, const struct eski_hello *hello) {
     for (struct esk_link *link = courier->callers.next; link != &courier->callers;
          link = link->next) {
         struct eski_caller *caller = ESK_CONTAINER(link, struct eski_caller, link);
-        if (caller->node == hello->sender && caller->lane == hello->lane && !caller->is_refused) {
-            close_caller(courier, caller);
-            return;
+        if (caller->node != hello->sender || caller->lane != hello->lane || caller->is_refused) {
+            continue;
         }
+        if (caller->start == hello->start && caller->hello_number > hello->number) {
+            return false;
+        }
+        close_caller(courier, caller);
+        break;
     }
+    return true;
 }
 
 /* A first node that lost its folder has no --join: it founds a new cluster, and looks well. */
@@ -71,7 +77,6 @@ static enum eski_refusal admit_node(struct esk_courier *courier, const struct es
         !eski_liveness_greet(courier->cluster, hello)) {
         return ESKI_REFUSED_REMOVED;
     }
-    close_predecessor(courier, hello);
     return 0;
 }
 
@@ -79,17 +84,19 @@ static void add_caller(struct esk_courier *courier, struct esk_peer_channel *cha
                        const struct eski_hello *hello) {
     const struct eski_node_frame verdict = {
         .type = ESKI_FRAME_REFUSAL, .refusal = hello->sender != 0 ? admit_node(courier, hello) : 0};
+    bool is_refused = verdict.refusal != 0 || (hello->sender != 0 && !take_lane(courier, hello));
     struct eski_caller *caller = esk_alloc(sizeof(*caller));
     *caller = (struct eski_caller){.wire = {ESKI_WIRE_IN, channel},
                                    .number = ++courier->last_number,
                                    .node = hello->sender,
                                    .lane = hello->lane,
                                    .start = hello->start,
-                                   .is_refused = verdict.refusal != 0};
+                                   .hello_number = hello->number,
+                                   .is_refused = is_refused};
     channel->context = &caller->wire;
     esk_list_append(&courier->callers, &caller->link);
     esk_u64_map_put(&courier->callers_by_number, caller->number, caller);
-    if (caller->is_refused) {
+    if (verdict.refusal != 0) {
         eski_node_frame_send(courier->cluster->options.network, channel, &verdict, NULL);
     }
 }
