@@ -2,6 +2,7 @@
 """Brokers become a cluster: joining, replicas that come by themselves, one catalogue for all."""
 import concurrent.futures
 import subprocess
+import time
 
 import pytest
 
@@ -148,3 +149,15 @@ def test_a_dead_node_is_not_removed_while_consumer_groups_need_it(make_cluster):
                               for broker in cluster.running))
     refused = cluster[1].client().delete(f"/cluster/nodes/{dead[0]}")
     assert refused.status == 409 and "consumer groups has no majority" in refused.error
+
+
+def test_a_move_waits_for_the_leader_of_its_partition(cluster):
+    cluster[1].client().create_topic("cheap", 3, replicas=1)
+    rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]
+    move = {"topic": "cheap", "nodes": [1],
+            "partition": next(row["partition"] for row in rows if row["replicas"] == [3])}
+    cluster[3].kill9()
+    cluster.until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["leaderless"] == 1)
+    began = time.monotonic()
+    assert cluster[1].client().post("/cluster/moves", move).status == 503
+    assert time.monotonic() - began > 4

@@ -3,8 +3,10 @@
 
 #include "broker/cluster/placer_private.h"
 #include "broker/cluster/presence_private.h"
+#include "broker/shards/ask.h"
 #include "broker/shards/leaders_private.h"
 
+#define LEADER_LOOK_MS 50
 #define SURVIVORS_MIN 3 /* for the replicas that a topic has by default */
 
 static bool is_dead(const struct esk_broker_shard *zero, uint32_t node) {
@@ -198,6 +200,7 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     const struct eski_leadership *last = eski_leadership_of(zero, old.group_id);
     bool is_handed_over = last != NULL && last->has_ended;
     if (old.is_founding && esk_broker_leader(zero, old.group_id) == 0 && !is_handed_over) {
+        move->awaits_leader = true;
         return eski_no_leader(error); /* late founders would begin empty */
     }
     const struct esk_placement next = moved_placement(&old, move->nodes);
@@ -205,14 +208,36 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     return ESK_OK;
 }
 
+static void submit_move(struct esk_move *move);
+
+static void move_again(struct esk_timer *timer) {
+    struct esk_move *move = ESK_CONTAINER(timer, struct esk_move, timer);
+    submit_move(move);
+    eski_operation_end(move->home);
+}
+
 static void move_begun(struct esk_change *change, enum esk_err err) {
     struct esk_move *move = ESK_CONTAINER(change, struct esk_move, change);
-    move->done(move, err);
+    uint64_t now_ns = esk_loop_now_ns(move->home->loop);
+    if (!move->awaits_leader || now_ns >= move->deadline_ns || move->home->stopping) {
+        move->done(move, err);
+        return;
+    }
+    eski_operation_begin(move->home);
+    move->timer = (struct esk_timer){.run = move_again};
+    esk_timer_start(move->home->loop, &move->timer, now_ns + LEADER_LOOK_MS * ESKI_NS_PER_MS);
+}
+
+static void submit_move(struct esk_move *move) {
+    move->awaits_leader = false;
+    move->change =
+        (struct esk_change){.decide = decide_move, .done = move_begun, .frees_room = true};
+    esk_change_submit(move->home, &move->change);
 }
 
 void esk_broker_move(struct esk_broker_shard *shard, struct esk_move *move) {
     move->broker = shard->broker;
-    move->change =
-        (struct esk_change){.decide = decide_move, .done = move_begun, .frees_room = true};
-    esk_change_submit(shard, &move->change);
+    move->home = shard;
+    move->deadline_ns = esk_loop_now_ns(shard->loop) + ESK_ASK_PATIENCE_MS * ESKI_NS_PER_MS;
+    submit_move(move);
 }

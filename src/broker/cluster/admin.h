@@ -27,6 +27,10 @@ struct esk_move {
     bool was_moving;          /* out */
     struct esk_change change; /* internal, but for its error */
     struct esk_broker *broker;
+    struct esk_broker_shard *home;
+    struct esk_timer timer;
+    uint64_t deadline_ns;
+    bool awaits_leader;
 };
 /* ESK_ERR_NOT_FOUND: topic or partition. ESK_ERR_INVALID: the nodes. ESK_ERR_CONFLICT: one of them
  * is dead or lacks the room. ESK_ERR_UNAVAILABLE: the partition has no leader. */
