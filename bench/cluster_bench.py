@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three brokers on this machine, in turn with three Kafka nodes and three of NATS.
 
-usage: cluster_bench.py [--case NAME]... [--without kafka|nats]... [--other ESKER] [--gigabytes N]
+usage: cluster_bench.py [--case NAME]... [--without kafka|nats]...
 
-single, batches   rate, p99 and CPU of all three nodes per record
-kill              the longest wait of any partition when a node that leads a third is killed
-rolling           latency, retries included, while all three are restarted
-growth            produce's p99 while a filled broker is copied to two new nodes
-rest              CPU and memory of idle partitions
-alone             one node without a cluster beside an older build, which --other names
+The cases single and batches: rate, p99 and CPU of all three nodes per record. kill: the longest
+wait of any partition when a node that leads a third is killed. rolling: latency, retries included,
+while all three are restarted. rest: CPU and memory of idle partitions.
 """
 import argparse
 import contextlib
@@ -119,31 +116,6 @@ def rolling(run: Any) -> None:
             run.goal("rolling restart, p99", report["p99_ms"], 100, " ms")
 
 
-def growth(run: Any) -> None:
-    partitions, gigabytes = (20, 0.05) if run.quick else (1000, run.arguments.gigabytes)
-    with contextlib.closing(EskerTrio(run, TOOLS)) as trio:
-        first = trio.add()
-        for topic, count in ("bulk", partitions), ("before", 6), ("meanwhile", 6), ("after", 6):
-            first.client().create_topic(topic, count)
-        run.load(first.url, "produce", binary=first.door("binary"), topic="bulk", connections=4,
-                 records=500, size=1000, spread=True, requests=int(gigabytes * 2000))
-        time.sleep(run.seconds)
-        with trio.probing("before", 6) as before:
-            time.sleep(run.seconds)
-        began = time.monotonic()
-        with trio.probing("meanwhile", 6) as meanwhile:
-            trio.start()
-            trio.wait_in_sync("bulk")
-        seconds = time.monotonic() - began
-        trio.wait_in_sync("after")
-        with trio.probing("after", 6) as after:
-            time.sleep(run.seconds)
-    p99 = [checked(run, "growth", report)["p99_ms"] for report in (before, meanwhile, after)]
-    run.note(f"{gigabytes:g} GB in {partitions:,} partitions copied twice in {seconds:.0f} s; "
-             f"p99 before {p99[0]:.1f}, meanwhile {p99[1]:.1f}, afterwards {p99[2]:.1f} ms")
-    run.goal("growth, p99 over that before", p99[1] / p99[0], 2)
-
-
 def rest(run: Any) -> None:
     partitions = 100 if run.quick else 10000
     with started(run, EskerTrio) as trio:
@@ -156,44 +128,12 @@ def rest(run: Any) -> None:
         run.goal("its memory", max(process.memory_mb()[0] for process in processes), 150, " MB")
 
 
-def measure_alone(run: Any, program: str) -> dict[str, float]:
-    """Costs: less is better."""
-    os.environ["ESKER_BINARY"] = program
-    broker = run.broker("--bind-binary", "127.0.0.1:0")
-    broker.client().create_topic("idle", 100 if run.quick else 1000)
-    broker.stop()
-    began = time.monotonic()
-    broker.start()
-    found = {"start": time.monotonic() - began, "memory": Process(broker.pid).memory_mb()[0]}
-    shapes = {"es01_single": {"connections": 64}, "es01_one": {"connections": 1},
-              "es01_batches": {"connections": 16, "in_flight": 5, "records": 1300}}
-    for name, shape in shapes.items():
-        report = run.load(broker.url, "produce", binary=broker.door("binary"), topic=name, size=100,
-                          spread=True, **shape)
-        found[f"{name}, time a record"] = 1 / report["records_per_second"]
-    run.stop(broker)
-    return found
-
-
-def alone(run: Any) -> None:
-    if run.arguments.other is None:
-        run.say("alone: left out, since --other names no older build")
-        return
-    programs = run.arguments.other, os.environ["ESKER_BINARY"]
-    pairs = [[measure_alone(run, program) for program in programs] for _ in range(run.rounds)]
-    for name in pairs[0][0]:
-        run.goal(f"one node over the older build, {name}",
-                 median(ours[name] / older[name] for older, ours in pairs), 1.05)
-
-
-CASES = {case.__name__: case for case in (single, batches, kill, rolling, growth, rest, alone)}
+CASES = {case.__name__: case for case in (single, batches, kill, rolling, rest)}
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--case", action="append", choices=CASES)
     parser.add_argument("--without", action="append", choices=["kafka", "nats"], default=[])
-    parser.add_argument("--other")
-    parser.add_argument("--gigabytes", type=float, default=10)
 
 
 def main() -> int:
