@@ -20,7 +20,9 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u64(&writer, frame->hello.start);
         esk_write_u16(&writer, (uint16_t)frame->hello.address.size);
         esk_write_bytes(&writer, frame->hello.address);
-        esk_write_u64(&writer, frame->hello.number);
+        if (frame->hello.number != 0) {
+            esk_write_u64(&writer, frame->hello.number);
+        }
         break;
     case ESKI_FRAME_REFUSAL:
         esk_write_u8(&writer, (uint8_t)frame->refusal);
