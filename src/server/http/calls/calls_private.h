@@ -30,5 +30,8 @@ void eski_write_nodes(struct esk_json_writer *writer, const char *name,
 
 /* topics.c: the list without totals. */
 void eski_topic_names_respond(struct esk_request *request);
+/* False: there is none, and the request is answered. */
+bool eski_topic_find_or_refuse(struct esk_request *request, struct esk_slice name,
+                               struct esk_topic_view *topic);
 
 #endif

@@ -108,10 +108,7 @@ void eski_cluster_run(struct esk_request *request) {
 
 void eski_cluster_topic_run(struct esk_request *request) {
     struct esk_topic_view view;
-    struct esk_slice name = request->parameters[0];
-    if (!esk_broker_topic_find(request->broker, name, &view)) {
-        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
-                               (int)name.size, (const char *)name.data);
+    if (!eski_topic_find_or_refuse(request, request->parameters[0], &view)) {
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);

@@ -65,10 +65,5 @@ bool eski_queue_topic(struct esk_request *request, struct esk_slice name,
     if (!esk_request_may(request, ESK_ACTION_READ, name)) {
         return false;
     }
-    if (!esk_broker_topic_find(request->broker, name, topic)) {
-        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
-                               (int)name.size, (const char *)name.data);
-        return false;
-    }
-    return true;
+    return eski_topic_find_or_refuse(request, name, topic);
 }

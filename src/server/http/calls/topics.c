@@ -204,6 +204,16 @@ void eski_topic_names_respond(struct esk_request *request) {
     esk_respond(request, 200);
 }
 
+bool eski_topic_find_or_refuse(struct esk_request *request, struct esk_slice name,
+                               struct esk_topic_view *topic) {
+    if (!esk_broker_topic_find(request->broker, name, topic)) {
+        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
+                               (int)name.size, (const char *)name.data);
+        return false;
+    }
+    return true;
+}
+
 /* --- describe --- */
 
 struct describe_call {
@@ -288,10 +298,7 @@ static void respond_config(struct esk_request *request, const struct esk_topic_c
 
 void eski_config_get_run(struct esk_request *request) {
     struct esk_topic_view view;
-    struct esk_slice name = request->parameters[0];
-    if (!esk_broker_topic_find(request->broker, name, &view)) {
-        esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "topic '%.*s' does not exist",
-                               (int)name.size, (const char *)name.data);
+    if (!eski_topic_find_or_refuse(request, request->parameters[0], &view)) {
         return;
     }
     respond_config(request, &view.config);
