@@ -16,12 +16,14 @@ struct verdict {
     struct esk_uuid uuid;
     uint64_t replica; /* of the catalogue */
     uint32_t offset_partitions;
+    uint32_t next_node; /* the next application's first_later_id */
 };
 
 static void carry_application(struct esk_parcel *parcel, struct eski_application *application) {
     ESK_CARRY(parcel, application->token);
     ESK_CARRY(parcel, application->level);
     esk_carry_text(parcel, &application->address);
+    ESK_CARRY(parcel, application->first_later_id);
 }
 
 static void carry_verdict(struct esk_parcel *parcel, struct verdict *verdict) {
@@ -30,6 +32,7 @@ static void carry_verdict(struct esk_parcel *parcel, struct verdict *verdict) {
     esk_carry_fixed(parcel, &verdict->uuid, sizeof(verdict->uuid));
     ESK_CARRY(parcel, verdict->replica);
     ESK_CARRY(parcel, verdict->offset_partitions);
+    ESK_CARRY(parcel, verdict->next_node);
 }
 
 /* --- the member --- */
@@ -62,10 +65,9 @@ enum esk_err eski_admission_decide(struct esk_change *change, const struct esk_c
         if (strcmp(node->address, application->address) != 0) {
             continue;
         }
-        if (node->id >= admission->first_later_id && node->token != application->token) {
+        if (node->id >= application->first_later_id && node->token != application->token) {
             /* The applicant may have ended, and that node be its next start. */
-            return esk_fail(error, ESK_ERR_UNAVAILABLE, "node %u has just joined at this address",
-                            node->id);
+            return esk_fail(error, ESK_ERR_UNAVAILABLE, "node %u has had this address", node->id);
         }
         if (node->state != ESK_NODE_JOINING) {
             continue;
@@ -101,8 +103,12 @@ static void answer_application(struct esk_change *change, enum esk_err err) {
     if (err == ESK_OK && admission->replica == 0) {
         err = esk_fail(&change->error, ESK_ERR_UNAVAILABLE, "an earlier attempt is being removed");
     }
-    struct verdict verdict = {err, change->error.text, broker->uuid, admission->replica,
-                              broker->options.offset_partitions};
+    struct verdict verdict = {.err = err,
+                              .text = change->error.text,
+                              .uuid = broker->uuid,
+                              .replica = admission->replica,
+                              .offset_partitions = broker->options.offset_partitions,
+                              .next_node = admission->shard->catalogue.nodes.next_id};
     struct esk_buffer bytes;
     esk_buffer_init(&bytes);
     carry_verdict(&(struct esk_parcel){.out = &bytes}, &verdict);
@@ -121,8 +127,7 @@ void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery
                                                     .frees_room = true,
                                                     .reach = ESK_REACH_THIS_NODE},
                                          .shard = shard,
-                                         .channel = delivery->channel,
-                                         .first_later_id = shard->catalogue.nodes.next_id};
+                                         .channel = delivery->channel};
     esk_arena_init(&admission->arena, 0);
     struct esk_parcel parcel = {.in = esk_reader(delivery->body), .arena = &admission->arena};
     carry_application(&parcel, &admission->application);
@@ -139,8 +144,8 @@ void eski_join_receive(struct esk_broker_shard *shard, const struct esk_delivery
 
 /* --- the newcomer --- */
 
-static enum esk_err adopt_verdict(struct esk_broker *broker, struct esk_slice bytes,
-                                  struct esk_error *error) {
+static enum esk_err adopt_verdict(struct esk_broker *broker, struct eski_application *application,
+                                  struct esk_slice bytes, struct esk_error *error) {
     struct esk_arena arena;
     struct verdict verdict = {0};
     esk_arena_init(&arena, 0);
@@ -150,6 +155,9 @@ static enum esk_err adopt_verdict(struct esk_broker *broker, struct esk_slice by
         verdict.err = esk_fail(error, ESK_ERR_VERSION, "this program cannot read its answer");
     } else if (verdict.err != ESK_OK) {
         esk_fail(error, verdict.err, "%s", verdict.text);
+        if (verdict.next_node > application->first_later_id) {
+            application->first_later_id = verdict.next_node;
+        }
     } else {
         broker->node = esk_replica_node(verdict.replica);
         broker->uuid = verdict.uuid;
@@ -160,21 +168,19 @@ static enum esk_err adopt_verdict(struct esk_broker *broker, struct esk_slice by
     return verdict.err;
 }
 
-static enum esk_err apply_at(struct esk_broker *broker, const char *address,
-                             struct esk_error *error) {
+static enum esk_err apply_at(struct esk_broker *broker, struct eski_application *application,
+                             const char *address, struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
-    struct eski_application application = {broker->start, esk_feature_level(),
-                                           options->cluster_address};
     struct esk_buffer request, reply;
     esk_buffer_init(&request);
     esk_buffer_init(&reply);
-    carry_application(&(struct esk_parcel){.out = &request}, &application);
+    carry_application(&(struct esk_parcel){.out = &request}, application);
     const struct esk_knock knock = {options->platform, options->network,
                                     options->loops[0], address,
                                     ANSWER_MS,         esk_buffer_slice(&request)};
     enum esk_err err = esk_cluster_knock(&knock, &reply, error);
     if (err == ESK_OK) {
-        err = adopt_verdict(broker, esk_buffer_slice(&reply), error);
+        err = adopt_verdict(broker, application, esk_buffer_slice(&reply), error);
     }
     if (err != ESK_OK) {
         esk_wrap(error, "--join %s", address);
@@ -187,11 +193,13 @@ static enum esk_err apply_at(struct esk_broker *broker, const char *address,
 enum esk_err eski_join_cluster(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
     uint64_t deadline_ns = esk_monotonic_ns(options->platform) + PATIENCE_MS * ESKI_NS_PER_MS;
+    struct eski_application application = {
+        .token = broker->start, .level = esk_feature_level(), .address = options->cluster_address};
     const char *next = options->join;
     for (unsigned tries = 0;; tries++) {
         size_t size = strcspn(next, ", ");
         char *address = esk_text_format("%.*s", (int)size, next);
-        enum esk_err err = apply_at(broker, address, error);
+        enum esk_err err = apply_at(broker, &application, address, error);
         free(address);
         if (err == ESK_OK || err == ESK_ERR_PERMISSION || err == ESK_ERR_VERSION ||
             err == ESK_ERR_CONFLICT || esk_monotonic_ns(options->platform) > deadline_ns) {

@@ -12,6 +12,9 @@ struct eski_application {
     uint64_t token; /* the same in each try of one start */
     uint32_t level;
     const char *address;
+    /* By a member's last refusal. Nodes from this one on may have come after the applicant has
+     * ended, however long its request was on its way: it never takes their address. */
+    uint32_t first_later_id;
 };
 
 /* An application at the member that got it. */
@@ -21,8 +24,7 @@ struct eski_admission {
     uint64_t channel;
     struct esk_arena arena;
     struct eski_application application;
-    uint32_t first_later_id; /* nodes from this one on came while the application waited */
-    uint64_t replica;        /* 0: it is to ask again */
+    uint64_t replica; /* 0: it is to ask again */
 };
 
 /* The `decide` of its change. */

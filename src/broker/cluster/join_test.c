@@ -11,8 +11,8 @@ static enum esk_err decide(uint32_t first_later_id, struct esk_catalogue_change 
     static char none[] = "", address[] = "two:1";
     struct esk_catalogue catalogue;
     struct esk_error error;
-    struct eski_admission admission = {.application = {.token = 5, .address = address},
-                                       .first_later_id = first_later_id};
+    struct eski_admission admission = {
+        .application = {.token = 5, .address = address, .first_later_id = first_later_id}};
     esk_catalogue_init(&catalogue, 17);
     catalogue.nodes.all[catalogue.nodes.count++] =
         (struct esk_node){2, ESK_NODE_JOINING, 1, 6, address, none, none, none, none};
@@ -31,9 +31,10 @@ static void an_earlier_attempt_is_removed(void **state) {
     assert_int_equal(entry.node_described.state, ESK_NODE_REMOVING);
 }
 
-static void one_that_came_while_the_application_waited_stays(void **state) {
+static void one_that_the_applicant_was_not_told_of_stays(void **state) {
     struct esk_catalogue_change entry = {0};
     (void)state;
+    assert_int_equal(decide(0, &entry), ESK_ERR_UNAVAILABLE);
     assert_int_equal(decide(2, &entry), ESK_ERR_UNAVAILABLE);
     assert_int_equal(entry.kind, 0);
 }
@@ -41,7 +42,7 @@ static void one_that_came_while_the_application_waited_stays(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_earlier_attempt_is_removed),
-        cmocka_unit_test(one_that_came_while_the_application_waited_stays),
+        cmocka_unit_test(one_that_the_applicant_was_not_told_of_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
