@@ -60,7 +60,7 @@ struct cs {
     struct cs_node nodes[SIM_HOSTS];
     struct cs_actor *actors[CS_ACTORS];
     size_t actor_count;
-    struct cs_actor *admin, *auditor;
+    struct cs_actor *admin, *meddler, *auditor;
     size_t log_count;
     struct cm_model model;
     struct cm_log logs[CS_LOGS];

@@ -7,6 +7,7 @@
 #include "broker/offsets/queries.h"
 
 #define INSIST_NS (90 * SIM_S)
+#define MEDDLING_NS (10 * SIM_S) /* of them: moves that begin ever anew would never end */
 
 enum { KEPT, TRIMMED, RETAINED, COMPACTED, SINGLE };
 _Static_assert(SINGLE == CS_SINGLE_LOG, "it is the last one");
@@ -22,10 +23,13 @@ struct admin {
 };
 
 static void insist(struct cs *cs, void (*act)(struct cs_actor *actor), const char *what) {
-    uint64_t end_ns = cs_now_ns(cs) + INSIST_NS;
+    uint64_t begun_ns = cs_now_ns(cs);
     cs->admin->act = act;
     while (cs_actor_call(cs->admin, cs_any_node(cs), 0) != ESK_OK && !cs->run->failed) {
-        if (cs_now_ns(cs) > end_ns) {
+        if (cs->meddler != NULL && cs_now_ns(cs) > begun_ns + MEDDLING_NS) {
+            cs->meddler->rests = true;
+        }
+        if (cs_now_ns(cs) > begun_ns + INSIST_NS) {
             sim_run_fail(cs->run, "%s does not end: %s", what, esk_err_name(cs->admin->err));
         }
         cs_pass_time(cs, 200 * SIM_MS);
@@ -135,7 +139,8 @@ void cs_create_topics(struct cs *cs) {
             insist(cs, create_topic, "the creation of a topic");
         }
     }
-    cs_actor_create(cs, sizeof(struct admin), "meddler", meddle, 400u << sim_below(cs->random, 3));
+    cs->meddler = cs_actor_create(cs, sizeof(struct admin), "meddler", meddle,
+                                  400u << sim_below(cs->random, 3));
 }
 
 /* --- nodes --- */

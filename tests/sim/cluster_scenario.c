@@ -130,6 +130,11 @@ static void calm_down(struct cs *cs) {
     await_service(cs, RECOVERY_NS, "when the faults are over");
     rest_clients(cs, true);
     cs_audit(cs);
+    CS_EACH_NODE(cs, node) { /* else an ordeal's failure would be the second */
+        while (node->is_member && node->host->world.stalls > 0 && !cs->run->failed) {
+            cs_pass_time(cs, 10 * SIM_MS);
+        }
+    }
     cs->may_relax = cs->log_count == CS_SINGLE_LOG;
 }
 

@@ -31,7 +31,9 @@ void simi_take_time(struct sim_world *world) {
         simi_sleep(world, 50 * SIM_MS);
     }
     if (simi_fault(world, SIM_FAULT_STALL)) {
+        world->stalls++;
         simi_sleep(world, sim_between(random, 1, 5 * SIM_S));
+        world->stalls--;
     } else if (sim_one_in(random, 20)) {
         simi_sleep(world, sim_below(random, 5 * SIM_MS));
     } else {

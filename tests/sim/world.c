@@ -247,6 +247,7 @@ void sim_world_end(struct sim_world *world, bool power_loss) {
     world->now_ns += sim_scaled(&world->random, 3600 * SIM_S);
     world->image.pages_foreign = 0;
     world->loops_held_ns = world->disk_held_ns = 0;
+    world->stalls = 0;
     world->crashed = false;
     world->crash_at = 0;
     memset(world->faults, 0, sizeof(world->faults));

@@ -75,6 +75,7 @@ struct sim_world {
     struct sim_thread *current;
     uint64_t loops_held_ns; /* until then the loops get no turn, as on a machine in trouble */
     uint64_t disk_held_ns;  /* and until then the device ends nothing */
+    unsigned stalls;        /* calls that SIM_FAULT_STALL holds now */
     struct sim_file *files; /* open ones */
     uint64_t next_id;
 
