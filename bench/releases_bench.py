@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """This broker in turn with another build of it, under the loads of es01_one, es01_single,
 produce_single, es01_batches and es01_consume, and at a start with 1,000 partitions: whether a
-change has cost speed or memory.
+change has cost speed or memory. Consumed records were read before: the first read of batches that
+were written once comes from the disk, at about half the rate.
 
 usage: releases_bench.py --other ESKER
 """
@@ -45,6 +46,8 @@ def measure(run: Any, program: str) -> dict[str, dict[str, float]]:
     for name, shape in LOADS.items():
         door = {"binary": broker.door("binary")} if name.startswith("es01") else {}
         mode = "consume" if name.endswith("consume") else "produce"
+        if mode == "consume":
+            run.load(broker.url, mode, topic="load", seconds=3 * run.seconds, **door, **shape)
         reports[name] = run.broker_load(broker, mode, topic="load", **door, **shape)
     run.stop(broker)
     return reports | {"start": measure_start(run)}
