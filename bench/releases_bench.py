@@ -1,74 +1,93 @@
 # SPDX-License-Identifier: Apache-2.0
 """This broker in turn with another build of it, under the loads of es01_one, es01_single,
 produce_single, es01_batches and es01_consume, and at a start with 1,000 partitions: whether a
-change has cost speed or memory. Consumed records were read before: the first read of batches that
-were written once comes from the disk, at about half the rate.
+change has cost speed or memory. A machine's pace changes by more than that within seconds, so both
+run at once and get many short loads in turn. Consumed records were read before: the first read of
+batches that were written once comes from the disk, at about half the rate.
 
 usage: releases_bench.py --other ESKER
 """
 import os
 import sys
 import time
-from statistics import median
+from collections.abc import Iterator
+from statistics import median, quantiles
 from typing import Any
 
 from lib import Run
 from lib.process import Process
 
-SINGLE = {"connections": 64, "size": 100}
-BATCHES = {"connections": 16, "in_flight": 5, "records": 1300, "size": 100}
+SINGLE = {"connections": 64, "size": 100, "requests": 20000}
+BATCHES = {"connections": 16, "in_flight": 5, "records": 1300, "size": 100, "requests": 3000}
 LOADS: dict[str, dict[str, Any]] = {
-    "es01_one": {"connections": 1, "size": 100},
+    "es01_one": {"connections": 1, "size": 100, "requests": 2000},
     "es01_single": SINGLE, "produce_single": SINGLE, "es01_batches": BATCHES,
     "es01_consume": {"connections": 16, "max_records": 10000, "max_bytes": 1 << 20},
 }
+IN_TURN = 0, 1, 1, 0  # ours and the other
 
 
-def measure_start(run: Any) -> dict[str, float]:
-    broker = run.broker()
-    broker.client().create_topic("idle", 1000)
-    seconds = []
-    for _ in range(5):
+def start_both(run: Any, programs: tuple[str, str], partitions: int) -> list[Any]:
+    brokers = []
+    for program in programs:
+        os.environ["ESKER_BINARY"] = program
+        brokers.append(run.broker("--bind-binary", "127.0.0.1:0"))
+        brokers[-1].client().create_topic("load", partitions)
+    return brokers
+
+
+def compare_starts(run: Any, programs: tuple[str, str]) -> None:
+    brokers = start_both(run, programs, 1000)
+    for broker in brokers:
         broker.stop()
+    found: list[list[dict[str, float]]] = [[], []]
+    for which in IN_TURN * (4 * run.rounds):
+        os.environ["ESKER_BINARY"] = programs[which]
         began = time.monotonic()
-        broker.start()
-        seconds.append(time.monotonic() - began)
-    found = {"time": median(seconds), "memory": Process(broker.pid).memory_mb()[0]}
-    run.stop(broker)
-    return found
+        brokers[which].start()
+        found[which].append({"time": time.monotonic() - began,
+                             "memory": Process(brokers[which].pid).memory_mb()[0]})
+        brokers[which].stop()
+    for figure in "time", "memory":
+        ours, other = (median(start[figure] for start in starts) for starts in found)
+        run.goal(f"start, {figure} to the other's", ours / other, 1.05)
 
 
-def measure(run: Any, program: str) -> dict[str, dict[str, float]]:
-    os.environ["ESKER_BINARY"] = program
-    broker = run.broker("--bind-binary", "127.0.0.1:0")
-    broker.client().create_topic("load", 16)
-    reports = {}
-    for name, shape in LOADS.items():
-        door = {"binary": broker.door("binary")} if name.startswith("es01") else {}
-        mode = "consume" if name.endswith("consume") else "produce"
-        if mode == "consume":
-            run.load(broker.url, mode, topic="load", seconds=3 * run.seconds, **door, **shape)
-        reports[name] = run.broker_load(broker, mode, topic="load", **door, **shape)
-    run.stop(broker)
-    return reports | {"start": measure_start(run)}
+def measure_pairs(run: Any, brokers: list[Any], name: str) -> Iterator[tuple[Any, Any]]:
+    """Reports of ours and of the other, one right after the other."""
+    mode = "consume" if name.endswith("consume") else "produce"
+    shapes = [LOADS[name] | {"topic": "load", "warmup_seconds": 0}
+              | ({"binary": broker.door("binary")} if name.startswith("es01") else {})
+              for broker in brokers]
+    if mode == "consume":
+        for broker, shape in zip(brokers, shapes, strict=True):
+            run.load(broker.url, mode, seconds=3 * run.seconds, **shape)
+    found: list[list[Any]] = [[], []]
+    for which in IN_TURN * (3 if LOADS[name].keys() == SINGLE.keys() else 1):
+        found[which].append(run.broker_load(brokers[which], mode, **shapes[which]))
+    return zip(*found, strict=True)
 
 
 def main() -> int:
-    with Run("beside another build", seconds=2,
+    with Run("beside another build", seconds=1,
              add_options=lambda parser: parser.add_argument("--other", required=True)) as run:
         programs = (os.environ["ESKER_BINARY"], run.arguments.other)
-        orders = [(1, -1)[number % 2] for number in range(run.rounds)]  # each is first in turn
-        rounds = [[measure(run, program) for program in programs[::order]][::order]
-                  for order in orders]
         run.note(f"the other: {os.path.basename(run.arguments.other)}; {run.rounds} rounds")
+        compare_starts(run, programs)
+        pairs: dict[str, list[tuple[Any, Any]]] = {name: [] for name in LOADS}
+        for _ in range(run.rounds):
+            brokers = start_both(run, programs, 16)
+            for name in LOADS:
+                pairs[name] += measure_pairs(run, brokers, name)
+            for broker in brokers:
+                run.stop(broker)
         for name in LOADS:
-            rate, cpu = (median(ours[name][figure] / other[name][figure] for ours, other in rounds)
-                         for figure in ("records_per_second", "cpu_us_per_record"))
-            run.goal(f"{name}, rate to the other's", rate, 0.95, at_least=True)
-            run.note(f"{name}, CPU a record to the other's: {cpu:.2f}")
-        for figure in "time", "memory":
-            run.goal(f"start, {figure} to the other's", median(
-                ours["start"][figure] / other["start"][figure] for ours, other in rounds), 1.05)
+            rates, cpus = ([ours[figure] / other[figure] for ours, other in pairs[name]]
+                           for figure in ("records_per_second", "cpu_us_per_record"))
+            low, middle, high = quantiles(rates)
+            run.goal(f"{name}, rate to the other's", middle, 0.95, at_least=True)
+            run.note(f"{name}: half of {len(rates)} pairs between {low:.2f} and {high:.2f}; "
+                     f"CPU a record to the other's: {median(cpus):.2f}")
     return int(run.code)
 
 
