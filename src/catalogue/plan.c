@@ -173,14 +173,24 @@ static bool is_open(const struct esk_plan_node *node) {
     return node->is_available && node->member->state == ESK_NODE_ACTIVE;
 }
 
+/* Balance is not worth giving up a live replica beside a dead one. */
+static bool are_all_available(const struct choice *choice) {
+    for (uint32_t i = 0; i < choice->count; i++) {
+        if (!choice->nodes[i]->is_available) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Exchanges one node at most: the fullest that can be relieved, for the emptiest. */
 static void even_replicas(struct choice *choice) {
     struct esk_plan_node **from = NULL, *to = NULL;
     for (uint32_t i = 0; i < choice->count; i++) {
         for (uint32_t n = 0; n < choice->plan->count; n++) {
             struct esk_plan_node *a = choice->nodes[i], *b = &choice->plan->nodes[n];
-            if (evens_out(choice, a->replicas, b->replicas) && a->is_available && is_open(b) &&
-                can_take(choice, b) && !is_chosen(choice, b) &&
+            if (evens_out(choice, a->replicas, b->replicas) && is_open(b) && can_take(choice, b) &&
+                !is_chosen(choice, b) &&
                 (strcmp(a->member->rack, b->member->rack) == 0 ||
                  chosen_in_rack(choice, b) < chosen_in_rack(choice, a)) &&
                 (from == NULL || is_lighter((*from)->replicas, a->replicas) ||
@@ -280,7 +290,8 @@ static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t ask
     }
     if (group_id == ESK_CATALOGUE_GROUP) {
         choose_all_others(&choice);
-    } else if (!old.is_pinned && !placement_of_choice(&choice).is_moving) {
+    } else if (!old.is_pinned && are_all_available(&choice) &&
+               !placement_of_choice(&choice).is_moving) {
         even_replicas(&choice);
     }
     choose_leader(&choice);

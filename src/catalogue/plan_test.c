@@ -293,6 +293,19 @@ static void a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none(void **stat
     assert_int_equal(share_of(FIRST + 12, 12, 2).replicas, 0);
 }
 
+static void no_live_replica_moves_beside_a_dead_one(void **state) {
+    (void)state;
+    add_nodes("aaa");
+    add_topic(12, -1);
+    follow_plans();
+    world.dead_node = 3;
+    add_nodes("a");
+    assert_int_equal(follow_plans(), 0);
+    revise(node_in(3, ESK_NODE_REMOVING, "a"));
+    assert_int_equal(follow_plans(), 12);
+    assert_int_equal(share_of(FIRST, 12, 4).votes, 12);
+}
+
 static void plans_come_to_an_end_whatever_the_nodes_do(void **state) {
     const struct esk_nodes *nodes = &((struct esk_catalogue *)*state)->nodes;
     add_nodes("a");
@@ -329,6 +342,7 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(a_dead_node_keeps_its_replicas_and_a_tight_one_gets_none,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(no_live_replica_moves_beside_a_dead_one, setup, teardown),
         cmocka_unit_test_setup_teardown(plans_come_to_an_end_whatever_the_nodes_do, setup,
                                         teardown),
     };
