@@ -32,11 +32,11 @@ static void finish_produce(struct eski_produce_job *job, enum esk_err err,
     produce->done(produce, err);
 }
 
-static void note_part(bool in_part, struct esk_error *error) {
+static void note_part(bool in_part, const char *others, struct esk_error *error) {
     if (in_part) {
         const struct esk_error whole = *error;
-        (void)esk_fail(error, whole.code, "%s: some of the records were written, some not",
-                       whole.code == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text);
+        (void)esk_fail(error, whole.code, "%s: some of the records were written, %s",
+                       whole.code == ESK_ERR_NO_SPACE ? "the disk is full" : whole.text, others);
     }
 }
 
@@ -47,7 +47,7 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
     } else {
         eski_explain(err, error);
     }
-    note_part(in_part && err != ESK_ERR_OUTCOME_UNKNOWN, error);
+    note_part(in_part, err == ESK_ERR_OUTCOME_UNKNOWN ? "the others perhaps" : "some not", error);
     return error->code;
 }
 
@@ -119,7 +119,7 @@ static void answer(struct eski_produce_job *job) {
         err = esk_produce_graver(err, part->err);
     }
     if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
-        note_part(in_part, &produce->error);
+        note_part(in_part, "some not", &produce->error);
     } else if (err != ESK_OK) {
         err = esk_produce_explain(err, in_part, &produce->error);
     } else if (job->is_array) {
