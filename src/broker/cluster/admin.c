@@ -34,8 +34,9 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint3
         }
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "node %u is dead, and a partition of topic '%s' has no majority "
-                        "without it: start the node, or delete the topic; if most nodes are "
-                        "gone for good, see --new-cluster-from",
+                        "without it: start the node. If it is gone for good, see "
+                        "--new-cluster-from, which keeps what another node has a copy of, or "
+                        "delete the topic",
                         node, topic->name);
     }
     return ESK_OK;
@@ -113,7 +114,7 @@ static enum esk_err check_target(const struct esk_broker_shard *zero,
                                  struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(&zero->catalogue.nodes, id);
     const struct eski_leadership *leadership = eski_leadership_of(zero, old->group_id);
-    if (esk_placement_on(old, id) != NULL && (node == NULL || esk_node_counts(node))) {
+    if (esk_placement_on(old, id) != NULL && (node == NULL || node->state == ESK_NODE_ACTIVE)) {
         return ESK_OK;
     }
     if (node == NULL || node->state != ESK_NODE_ACTIVE) {

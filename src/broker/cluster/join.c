@@ -67,7 +67,9 @@ enum esk_err eski_admission_decide(struct esk_change *change, const struct esk_c
         }
         if (node->id >= application->first_later_id && node->token != application->token) {
             /* The applicant may have ended, and that node be its next start. */
-            return esk_fail(error, ESK_ERR_UNAVAILABLE, "node %u has had this address", node->id);
+            return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                            "node %u was at this address before; the next try takes it over",
+                            node->id);
         }
         if (node->state != ESK_NODE_JOINING) {
             continue;

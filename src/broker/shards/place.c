@@ -80,14 +80,17 @@ struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t
 
 bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    int lead = 0;
+    int of_voters = 0, of_all = 0;
     for (uint32_t i = 0; i < placement.count; i++) {
         const struct esk_placed_replica *replica = &placement.replicas[i];
-        if (replica->votes && !replica->is_adding) {
-            lead += esk_broker_status(shard, replica->node).liveness == ESK_NODE_DEAD ? -1 : 1;
+        if (!replica->is_adding) {
+            int weight = esk_broker_status(shard, replica->node).liveness == ESK_NODE_DEAD ? -1 : 1;
+            of_voters += replica->votes ? weight : 0;
+            of_all += weight;
         }
     }
-    return lead > 0;
+    return of_voters > 0 ||
+           (placement.is_moving && of_all > 0 && esk_broker_leader(shard, group_id) != 0);
 }
 
 uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
