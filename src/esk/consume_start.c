@@ -15,14 +15,57 @@ struct start {
     uint64_t number;
 };
 
-/* All partitions of the topic, with their ends. */
-static int find_partitions(struct eski_consuming *consuming) {
+/* The offset of the first record that is no older, or the end. */
+static int find_by_time(const struct eski_consuming *consuming, uint64_t ms,
+                        struct eski_reading *reading) {
+    struct esk_json_value root;
+    struct esk_json_value record;
+    char query[128];
+    snprintf(query, sizeof(query),
+             "/consume?partition=%" PRIu32 "&timestamp_ms=%" PRIu64
+             "&max_records=1&encoding=base64",
+             reading->partition, ms);
+    char *path = esk_path("/topics/", consuming->topic, query);
+    int code = esk_session_get(consuming->session, path, &root);
+    free(path);
+    if (code == ESK_EXIT_DONE) {
+        struct esk_json_iterator each = esk_json_field_elements(&root, "records");
+        reading->offset = esk_json_next_element(&each, &record)
+                              ? esk_json_field_number(&record, "offset")
+                              : esk_json_field_number(&root, "next_offset");
+        reading->end = esk_json_field_number(&root, "high_watermark");
+    }
+    return code;
+}
+
+/* A topic is only described while all its partitions have leaders; the others can still be read. */
+static int find_one_by_one(struct eski_consuming *consuming, const struct esk_tool_value *asked) {
+    int code = ESK_EXIT_DONE;
+    consuming->readings = esk_alloc_zeroed(asked->count, sizeof(*consuming->readings));
+    for (uint32_t i = 0; code == ESK_EXIT_DONE && i < asked->count; i++) {
+        struct eski_reading *reading = &consuming->readings[consuming->reading_count++];
+        uint64_t number = 0;
+        (void)esk_number_read(asked->texts[i], ESK_TOOL_INTEGER, &number);
+        reading->partition = (uint32_t)number;
+        code = find_by_time(consuming, INT64_MAX, reading);
+        reading->offset = 0;
+    }
+    return code;
+}
+
+/* All partitions of the topic, or at least those asked for, with their ends. */
+static int find_partitions(struct eski_consuming *consuming, const struct esk_tool_value *asked) {
+    struct esk_session *session = consuming->session;
     struct esk_json_value root;
     struct esk_json_value partitions;
     struct esk_json_value partition;
     char *path = esk_path("/topics/", consuming->topic, "");
-    int code = esk_session_get(consuming->session, path, &root);
+    int code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0));
     free(path);
+    if (code == ESK_EXIT_DONE && session->client.answer.status == 503 && asked->count > 0) {
+        return find_one_by_one(consuming, asked);
+    }
+    code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -148,29 +191,6 @@ static bool read_start(const char *text, struct start *start) {
            start->number <= INT64_MAX;
 }
 
-/* The offset of the first record that is no older, or the end. */
-static int find_by_time(const struct eski_consuming *consuming, uint64_t ms,
-                        struct eski_reading *reading) {
-    struct esk_json_value root;
-    struct esk_json_value record;
-    char query[128];
-    snprintf(query, sizeof(query),
-             "/consume?partition=%" PRIu32 "&timestamp_ms=%" PRIu64
-             "&max_records=1&encoding=base64",
-             reading->partition, ms);
-    char *path = esk_path("/topics/", consuming->topic, query);
-    int code = esk_session_get(consuming->session, path, &root);
-    free(path);
-    if (code == ESK_EXIT_DONE) {
-        struct esk_json_iterator each = esk_json_field_elements(&root, "records");
-        reading->offset = esk_json_next_element(&each, &record)
-                              ? esk_json_field_number(&record, "offset")
-                              : esk_json_field_number(&root, "next_offset");
-        reading->end = esk_json_field_number(&root, "high_watermark");
-    }
-    return code;
-}
-
 static int find_starts(struct eski_consuming *consuming) {
     const struct esk_arguments *arguments = consuming->session->arguments;
     const char *offset = esk_arguments_text(arguments, "offset");
@@ -184,9 +204,10 @@ static int find_starts(struct eski_consuming *consuming) {
                             "five; or a time, as @2026-12-24T08:00 or @-1h%s",
                             offset, esk_moment_hint(offset));
     }
-    int code = find_partitions(consuming);
+    const struct esk_tool_value *asked = esk_arguments_value(arguments, "partition");
+    int code = find_partitions(consuming, asked);
     if (code == ESK_EXIT_DONE) {
-        code = choose_partitions(consuming, esk_arguments_value(arguments, "partition"));
+        code = choose_partitions(consuming, asked);
     }
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consuming->reading_count; i++) {
         struct eski_reading *reading = &consuming->readings[i];
