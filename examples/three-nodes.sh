@@ -11,23 +11,35 @@ PATH=$PATH:$(dirname "$0")/../build/release
 mkdir -p "$folder"
 [ -s "$folder/key" ] || esk cluster key > "$folder/key"
 
-pids=
-trap 'kill $pids 2> /dev/null || true; wait' EXIT
+pids= waiter=
+trap 'kill $pids $waiter 2> /dev/null || true; wait' EXIT
 trap 'exit 0' INT TERM
 
+await() { # NODE PID
+    until grep -qs ' ready: ' "$folder/$1.log"; do
+        kill -0 "$2" 2> /dev/null || { cat "$folder/$1.log" >&2; exit 1; }
+        sleep 0.1
+    done
+}
+
+# Only the very first start is without --join: a node that lost its folder founds no second cluster.
+if [ -d "$folder/2" ] || [ -d "$folder/3" ]; then is_new=false; else is_new=true; fi
 for n in 1 2 3; do
-    if [ $n = 1 ]; then set --; else set -- --join "$net.1:9003"; fi
+    others=$(for other in 1 2 3; do [ $other = $n ] || printf %s, "$net.$other:9003"; done)
+    if $is_new && [ $n = 1 ]; then set --; else set -- --join "${others%,}"; fi
     : > "$folder/$n.log"
     setsid esker --data-dir "$folder/$n" --cluster-key "$folder/key" "$@" \
         --cluster-bind "$net.$n:9003" --bind "$net.$n:9000" \
         --bind-binary "$net.$n:9001" --bind-kafka "$net.$n:9092" 2>> "$folder/$n.log" &
     pids="$pids $!"
-    until grep -qs ' ready: ' "$folder/$n.log"; do
-        kill -0 $! 2> /dev/null || { cat "$folder/$n.log" >&2; exit 1; }
-        sleep 0.1
-    done
+    if $is_new; then await $n $!; fi # ids are given in the order of joining
 done
+n=0
+for pid in $pids; do await $((n += 1)) "$pid"; done
 
-esk --server "http://$net.1:9000" cluster nodes --wait
+esk --server "http://$net.1:9000" cluster nodes --wait &
+waiter=$!
+wait $waiter
+waiter=
 echo "processes:$pids"
 wait

@@ -88,6 +88,11 @@ static void print_summary(struct esk_buffer *out, const struct esk_json_value *r
     print_partitions(out, root);
 }
 
+static uint32_t count_nodes(const struct esk_json_value *root) {
+    struct esk_json_value nodes;
+    return esk_json_find(root, "nodes", &nodes) ? (uint32_t)esk_json_count(&nodes) : 0;
+}
+
 void esk_cluster_print_status(struct esk_session *session) {
     struct esk_json_value root;
     if (esk_session_exchange(session, "GET", "/cluster", esk_slice(NULL, 0)) != ESK_EXIT_DONE ||
@@ -95,11 +100,7 @@ void esk_cluster_print_status(struct esk_session *session) {
         esk_session_read(session, &session->client.answer, &root) != ESK_EXIT_DONE) {
         return;
     }
-    uint32_t count = 0;
-    struct esk_json_iterator nodes = esk_json_field_elements(&root, "nodes");
-    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
-        count++;
-    }
+    uint32_t count = count_nodes(&root);
     if (count > 1) {
         esk_buffer_format(&session->out, "cluster       %" PRIu32 " nodes; ", count);
         print_summary(&session->out, &root);
@@ -140,6 +141,10 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     esk_buffer_u8(out, '\n');
     print_partitions(out, root);
     esk_buffer_u8(out, '\n');
+    if (count_nodes(root) == 2) {
+        esk_buffer_append_text(out,
+                               "Neither node may fail: it takes three to go on without one.\n");
+    }
     if (partitions_that_are(root, "leaderless") + partitions_that_are(root, "without_majority") >
         0) {
         esk_buffer_u8(out, '\n');

@@ -8,6 +8,8 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from harness.broker import ROOT, TIMEOUT_S, esker_binary
 from harness.http import HttpClient
 
@@ -77,6 +79,43 @@ def test_nodes_come_drain_and_go(make_cluster):
     assert is_whole(client, "orders", 6)
     assert client.get("/groups/billing/offsets").json == offsets
     fill(client, "later", 2)
+
+
+def test_a_pin_cannot_name_a_draining_node(cluster):
+    fill(cluster[1].client(), "orders", 1)
+    cluster[1].esk("cluster", "drain", "3", "--wait")
+    refused = cluster[1].esk("cluster", "move", "orders", "0", "3", "1", "2", check=False)
+    assert refused.returncode == 1 and "not active" in refused.stderr
+
+
+def test_a_node_that_dies_as_the_future_voter_can_be_removed(cluster):
+    client = cluster[3].client()
+    fill(client, "orders", 6)
+    cluster.settle()
+    cluster[2].process.send_signal(signal.SIGSTOP)
+    if client.delete("/cluster/nodes/1").status == 409:
+        pytest.skip("the silence was noticed before the removal")
+    cluster.until(lambda: cluster.get(cluster[3], "/cluster")["partitions"]["moving"])
+    cluster[2].kill9()
+    cluster.until(lambda: members(cluster, "health")[2] == "dead")
+    cluster.until(lambda: client.delete("/cluster/nodes/2").status == 202)
+    cluster[1].wait_exit()
+    cluster.until(lambda: list(members(cluster, "state")) == [3])
+    assert is_whole(client, "orders", 6)
+
+
+def test_the_tool_serves_the_partitions_that_are_left(cluster):
+    fill(cluster[1].client(), "cheap", 3, replicas=1)
+    cluster.settle()
+    victim = cluster.leader("cheap", 2)
+    survivor = cluster.leader("cheap", 0)
+    victim.process.send_signal(signal.SIGSTOP)
+    lines = '{"value":"once","partition":0}\n{"value":"perhaps","partition":2}\n'
+    produced = survivor.esk("produce", "cheap", "--records", stdin=lines, check=False)
+    assert "some of the records were written" in produced.stderr
+    victim.kill9()
+    assert survivor.esk("consume", "cheap", "--partition", "0").stdout == "0\nonce\n"
+    assert survivor.esk("consume", "cheap", "--partition", "0", "--offset=-1").stdout == "once\n"
 
 
 def test_a_node_gets_its_leaders_back_also_at_another_address(cluster):
@@ -222,3 +261,11 @@ def test_the_example_makes_three_nodes_that_survive_one(data_root):
         finally:
             sh.terminate()
     assert sh.returncode == 0
+
+    shutil.rmtree(data_root / "1")
+    with subprocess.Popen([ROOT / "examples" / "three-nodes.sh", data_root], text=True,
+                          stderr=subprocess.PIPE, env=environment) as sh:
+        try:
+            assert "waiting: node 1 dead" in sh.stderr.readline()
+        finally:
+            sh.terminate()
