@@ -5,7 +5,7 @@ import re
 import time
 import tomllib
 
-from harness.broker import is_sanitized
+from harness.broker import turn_seconds_max
 
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "definitions" / "metrics.toml"
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z_]+="(?:[^"\\]|\\.)*",?)*)\})? (\S+)')
@@ -101,4 +101,4 @@ def test_ten_thousand_partitions(client):
     found = scrape(client)
     assert len(found["esker_partition_segments"]) == 10000
     longest_s = max(found["esker_loop_turn_recent_max_seconds"].values())
-    assert longest_s < (0.5 if is_sanitized() else 0.05)
+    assert longest_s < turn_seconds_max()

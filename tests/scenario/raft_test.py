@@ -2,6 +2,8 @@
 """GET /raft, and the list of segments in cold storage."""
 import time
 
+from harness.broker import turn_seconds_max
+
 
 def groups_of(client, topic):
     answer = client.get("/raft")
@@ -47,7 +49,7 @@ def test_ten_thousand_groups(broker, client):
     text = client.get("/metrics").body.decode()
     turns = [float(line.split()[1]) for line in text.splitlines()
              if line.startswith("esker_loop_turn_recent_max_seconds{")]
-    assert turns and max(turns) < 0.05  # sanitizers too; a millisecond on its own
+    assert turns and max(turns) < turn_seconds_max()
 
 
 def test_no_segment_is_in_cold_storage(client):
