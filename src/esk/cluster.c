@@ -48,6 +48,11 @@ static uint64_t partitions_that_are(const struct esk_json_value *root, const cha
     return esk_json_find(root, "partitions", &counts) ? esk_json_field_number(&counts, name) : 0;
 }
 
+static bool has_outage(const struct esk_json_value *root) {
+    return partitions_that_are(root, "leaderless") + partitions_that_are(root, "without_majority") >
+           0;
+}
+
 static bool has_state(const struct esk_json_value *node, const char *state) {
     return esk_slice_equal(esk_json_field_text(node, "state"), esk_slice_text(state));
 }
@@ -106,6 +111,13 @@ void esk_cluster_print_status(struct esk_session *session) {
         print_summary(&session->out, &root);
         esk_buffer_u8(&session->out, '\n');
     }
+    if (count > 1 && has_outage(&root)) {
+        esk_buffer_append_text(&session->out, "outage        ");
+        esk_session_colour(session, ESK_COLOUR_BAD);
+        esk_buffer_append_text(&session->out, "partitions refuse produces");
+        esk_session_colour(session, ESK_COLOUR_END);
+        esk_buffer_append_text(&session->out, "; esk cluster nodes lists them\n");
+    }
 }
 
 static void say_what_is_awaited(const struct esk_json_value *root) {
@@ -145,8 +157,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
         esk_buffer_append_text(out,
                                "Neither node may fail: it takes three to go on without one.\n");
     }
-    if (partitions_that_are(root, "leaderless") + partitions_that_are(root, "without_majority") >
-        0) {
+    if (has_outage(root)) {
         esk_buffer_u8(out, '\n');
         esk_listing_table(out, root, "unavailable", outages);
     }

@@ -2,6 +2,7 @@
 #include "esker/node.h"
 
 #include "model/names.h"
+#include "server/connection/endpoint.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,16 +11,20 @@ static bool is_any_address(const char *address) {
     return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
 }
 
+static bool is_data_folder(const char *folder) {
+    char *meta = esk_text_format("%s/esker.meta", folder);
+    bool is_there = access(meta, F_OK) == 0;
+    free(meta);
+    return is_there;
+}
+
 static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {
     const char *folder = values[ESK_OPTION_NEW_CLUSTER_FROM].text;
     if (values[ESK_OPTION_RESTORE].text != NULL) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--new-cluster-from is given with --restore, which does that by itself");
     }
-    char *meta = esk_text_format("%s/esker.meta", folder);
-    bool is_there = access(meta, F_OK) == 0;
-    free(meta);
-    return is_there
+    return is_data_folder(folder)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
                           "--new-cluster-from %.300s: no data folder can be read there", folder);
@@ -52,6 +57,43 @@ enum esk_err esk_node_options_check(const struct esk_options *options, struct es
                         advertised != NULL ? advertised : bind);
     }
     return rack != NULL ? esk_id_check(esk_slice_text(rack), "--rack", error) : ESK_OK;
+}
+
+/* All at once, since they may be in each other's way. */
+static enum esk_err try_doors(const struct esk_option_value *values, struct esk_error *error) {
+    static const enum esk_option doors[] = {ESK_OPTION_BIND_BINARY, ESK_OPTION_BIND_KAFKA,
+                                            ESK_OPTION_BIND};
+    enum { DOOR_COUNT = sizeof(doors) / sizeof(*doors) };
+    struct esk_sockets sockets[DOOR_COUNT] = {0};
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; i < DOOR_COUNT && err == ESK_OK; i++) {
+        const char *where = values[doors[i]].text;
+        if (where != NULL && strcmp(where, "none") != 0) {
+            err = esk_endpoint_listen(where, NULL, &sockets[i], error);
+        }
+        if (err != ESK_OK) {
+            esk_wrap(error, "--%s", esk_option_table[doors[i]].name);
+        }
+    }
+    for (size_t i = 0; i < DOOR_COUNT; i++) {
+        esk_sockets_close(&sockets[i]);
+    }
+    return err;
+}
+
+enum esk_err esk_node_join_check(const struct esk_options *options, const char *node_address,
+                                 struct esk_error *error) {
+    const char *join = options->values[ESK_OPTION_JOIN].text;
+    if (join == NULL || is_data_folder(options->values[ESK_OPTION_DATA_DIR].text)) {
+        return ESK_OK;
+    }
+    if (strcmp(join, node_address) == 0) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--join %s is this node's own address: name a member, or leave it out to "
+                        "found a cluster",
+                        join);
+    }
+    return try_doors(options->values, error);
 }
 
 static char *with_port_of(const char *address, const char *bound) {

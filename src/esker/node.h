@@ -8,6 +8,11 @@
 /* ESK_ERR_INVALID: they do not go together. */
 enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error);
 
+/* For a node that is about to join: what would end its start only when it is a member, which others
+ * then wait for. Errors as of esk_server_listen. */
+enum esk_err esk_node_join_check(const struct esk_options *options, const char *node_address,
+                                 struct esk_error *error);
+
 /* Where other nodes find this one, which listens at `bound`; owned. */
 char *esk_node_address(const struct esk_options *options, const char *bound);
 /* Where clients find a door that was asked for as `given` and listens at `bound`: by the name that

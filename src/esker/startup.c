@@ -212,6 +212,7 @@ static enum esk_err open_network(struct startup *startup, struct esk_error *erro
     if (err == ESK_OK && options.bind) {
         startup->node_address =
             esk_node_address(startup->options, esk_peers_address(startup->network));
+        err = esk_node_join_check(startup->options, startup->node_address, error);
     }
     return err;
 }

@@ -104,15 +104,30 @@ def test_options_that_do_not_go_together_are_named(data_root, options, cause):
     assert not list(data_root.iterdir())
 
 
+@pytest.mark.parametrize("option", ["--bind", "--bind-binary", "--bind-kafka", "--join"])
+def test_a_node_that_could_not_serve_does_not_join(make_cluster, make_broker, option):
+    cluster = make_cluster(1)
+    own = cluster.reserve_address()
+    wrong, cause = (own, "own address") if option == "--join" else (cluster[1].address, "in use")
+    options = {"--cluster-key": str(cluster.key_file), "--cluster-bind": own,
+               "--join": cluster[1].cluster_address, option: wrong}
+    second = make_broker(*(word for pair in options.items() for word in pair), start=False)
+    assert second.start(ready=False).wait_exit() == 1
+    assert cause in second.log_text() and option in second.log_text()
+    assert len(cluster.get(cluster[1], "/cluster")["nodes"]) == 1
+
+
 def test_an_outage_is_named_and_a_request_that_some_partitions_took_is_not_repeated(cluster):
     cluster[1].client().create_topic("cheap", 3, replicas=1)
     rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]
     lost = next(row["partition"] for row in rows if row["replicas"] == [3])
     assert rows[lost]["leader"] == 3 and not rows[lost]["pinned"]
     assert "topic 'x' does not exist" in cluster[1].client().get("/cluster/topics/x").error
+    assert "outage" not in cluster[1].esk("status").stdout
     cluster[3].kill9()
     cluster.until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["leaderless"] == 1
                   and cluster.get(cluster[1], "/cluster")["partitions"]["without_majority"] == 1)
+    assert "partitions refuse produces" in cluster[1].esk("status").stdout
     shown = cluster[1].esk("cluster", "nodes").stdout
     assert "1 without a majority" in shown and shown.split()[-3:] == ["cheap", str(lost), "3"]
     shown = cluster[1].esk("cluster", "topic", "cheap").stdout
