@@ -166,6 +166,42 @@ def test_a_dead_node_is_not_removed_while_consumer_groups_need_it(make_cluster):
     assert refused.status == 409 and "consumer groups has no majority" in refused.error
 
 
+def need_node_3(cluster):
+    """The partitions of "wide" that have two voters, node 3 among them."""
+    voters = {row["partition"]: {r["node"] for r in row["replicas"] if r["voter"]}
+              for row in cluster.get(cluster[1], "/raft")["partitions"]
+              if row["topic"] == "wide" and row["role"] == "leader"}
+    return {partition for partition, nodes in voters.items() if nodes == {1, 3}}
+
+
+def lose_one_of_two_voters(cluster):
+    """Three voters become one through two. Returns whether node 3 died at such a moment."""
+    client = cluster[1].client()
+    client.create_topic("wide", 60)
+    cluster.settle()
+    client.put("/topics/wide/config", {"replicas": 1})
+    while not need_node_3(cluster):
+        counts = cluster.get(cluster[1], "/cluster")["partitions"]
+        if counts["moving"] + counts["to_move"] == 0:
+            return False
+    cluster[3].kill9()
+    cluster.until(lambda: cluster.get(cluster[1], "/cluster")["nodes"][2]["health"] == "dead")
+    return bool(need_node_3(cluster))
+
+
+def test_a_dead_node_is_not_removed_while_a_move_needs_it(make_cluster):
+    cluster = next(filter(lose_one_of_two_voters, (make_cluster(3) for _ in range(10))))
+
+    def unavailable():
+        return {row["partition"] for row in cluster.get(cluster[1], "/cluster")["unavailable"]
+                if row["topic"] == "wide"}
+
+    cluster.until(lambda: need_node_3(cluster) <= unavailable(), unavailable)
+    assert "topic 'wide' has no majority" in cluster[1].client().delete("/cluster/nodes/3").error
+    cluster[3].start()
+    cluster.settle()
+
+
 def test_a_move_waits_for_the_leader_of_its_partition(cluster):
     cluster[1].client().create_topic("cheap", 3, replicas=1)
     rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]

@@ -15,6 +15,13 @@ static bool is_dead(const struct esk_broker_shard *zero, uint32_t node) {
 
 /* --- nodes --- */
 
+/* A leader may have changed the voters and died before it said so; only a successor shows that they
+ * still have a majority. */
+static bool has_unknown_voters(const struct esk_broker_shard *zero,
+                               const struct esk_placement *placement) {
+    return placement->is_moving && esk_broker_leader(zero, placement->group_id) == 0;
+}
+
 /* Only a group's own majority can take a replica out of it. */
 static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint32_t node,
                                       struct esk_error *error) {
@@ -22,7 +29,8 @@ static enum esk_err check_dispensable(const struct esk_broker_shard *zero, uint3
     for (uint64_t id = 0; id != ESK_NO_GROUP; id = esk_catalogue_next_group(catalogue, id)) {
         const struct esk_placement placement = esk_catalogue_placement(catalogue, id);
         const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, id);
-        if (esk_placement_on(&placement, node) == NULL || esk_broker_has_majority(zero, id)) {
+        if (esk_placement_on(&placement, node) == NULL ||
+            (esk_broker_has_majority(zero, id) && !has_unknown_voters(zero, &placement))) {
             continue;
         }
         if (topic == NULL) {

@@ -131,6 +131,9 @@ static struct standing standing_of(const struct esk_broker_shard *shard,
             esk_configuration_find(wanted, member->replica) >= 0 &&
             esk_configuration_has_voter(wanted, member->replica) == member->votes;
         standing.is_ahead |= member->replica > esk_replica_id(UINT32_MAX, placement->serial);
+        if (member->votes) {
+            esk_node_set_add(&standing.leadership.voters, member->node);
+        }
         if (member->is_in_sync || member->node == shard->broker->node) {
             esk_node_set_add(&standing.leadership.in_sync, member->node);
         } else if (esk_broker_status(shard, member->node).liveness == ESK_NODE_ALIVE) {
@@ -155,6 +158,7 @@ static bool is_news(const struct eski_leadership *known, const struct eski_leade
     uint64_t step = SIZE_STEP_BYTES + known->size_bytes / 8;
     return known->has_ended || known->behind_bytes != now->behind_bytes ||
            memcmp(&known->in_sync, &now->in_sync, sizeof(now->in_sync)) != 0 ||
+           memcmp(&known->voters, &now->voters, sizeof(now->voters)) != 0 ||
            now->size_bytes > known->size_bytes + step || now->size_bytes + step < known->size_bytes;
 }
 

@@ -71,6 +71,21 @@ void eski_leader_watches_call(struct esk_broker_shard *shard) {
 
 /* --- announcements --- */
 
+static void write_nodes(const struct esk_node_set *set, struct esk_buffer *out) {
+    esk_buffer_u8(out, (uint8_t)set->count);
+    for (uint32_t i = 0; i < set->count; i++) {
+        esk_buffer_uvarint(out, set->nodes[i]);
+    }
+}
+
+static struct esk_node_set read_nodes(struct esk_reader *reader) {
+    struct esk_node_set set = {0};
+    for (unsigned count = esk_read_u8(reader); count > 0; count--) {
+        esk_node_set_add(&set, esk_read_uvarint32(reader));
+    }
+    return set;
+}
+
 static void write_leadership(uint64_t group_id, const struct eski_leadership *leadership,
                              struct esk_buffer *out) {
     esk_buffer_uvarint(out, group_id);
@@ -78,10 +93,8 @@ static void write_leadership(uint64_t group_id, const struct eski_leadership *le
     esk_buffer_u8(out, leadership->has_ended);
     esk_buffer_uvarint(out, leadership->size_bytes);
     esk_buffer_uvarint(out, leadership->behind_bytes);
-    esk_buffer_u8(out, (uint8_t)leadership->in_sync.count);
-    for (uint32_t i = 0; i < leadership->in_sync.count; i++) {
-        esk_buffer_uvarint(out, leadership->in_sync.nodes[i]);
-    }
+    write_nodes(&leadership->in_sync, out);
+    write_nodes(&leadership->voters, out);
 }
 
 static bool read_leadership(struct esk_reader *reader, uint64_t *group_id,
@@ -91,10 +104,8 @@ static bool read_leadership(struct esk_reader *reader, uint64_t *group_id,
     leadership->has_ended = esk_read_u8(reader) != 0;
     leadership->size_bytes = esk_read_uvarint(reader);
     leadership->behind_bytes = esk_read_uvarint(reader);
-    leadership->in_sync = (struct esk_node_set){0};
-    for (unsigned count = esk_read_u8(reader); count > 0; count--) {
-        esk_node_set_add(&leadership->in_sync, esk_read_uvarint32(reader));
-    }
+    leadership->in_sync = read_nodes(reader);
+    leadership->voters = read_nodes(reader);
     return !reader->failed;
 }
 

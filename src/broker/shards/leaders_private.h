@@ -16,6 +16,7 @@ struct eski_leadership {
     int32_t epoch;
     bool has_ended;
     struct esk_node_set in_sync; /* learners too */
+    struct esk_node_set voters;  /* which a placement does not know while it moves */
 };
 
 void eski_leaders_init(struct esk_broker_shard *shard);

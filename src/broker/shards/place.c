@@ -78,19 +78,28 @@ struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t
     return place;
 }
 
-bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id) {
+static struct esk_node_set voters_of(const struct esk_broker_shard *shard, uint64_t group_id) {
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    int of_voters = 0, of_all = 0;
+    const struct eski_leadership *leadership = eski_leadership_of(shard, group_id);
+    if (placement.is_moving && leadership != NULL) {
+        return leadership->voters;
+    }
+    struct esk_node_set voters = {0};
     for (uint32_t i = 0; i < placement.count; i++) {
-        const struct esk_placed_replica *replica = &placement.replicas[i];
-        if (!replica->is_adding) {
-            int weight = esk_broker_status(shard, replica->node).liveness == ESK_NODE_DEAD ? -1 : 1;
-            of_voters += replica->votes ? weight : 0;
-            of_all += weight;
+        if (placement.replicas[i].votes && !placement.replicas[i].is_adding) {
+            esk_node_set_add(&voters, placement.replicas[i].node);
         }
     }
-    return of_voters > 0 ||
-           (placement.is_moving && of_all > 0 && esk_broker_leader(shard, group_id) != 0);
+    return voters;
+}
+
+bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct esk_node_set voters = voters_of(shard, group_id);
+    int margin = 0;
+    for (uint32_t i = 0; i < voters.count; i++) {
+        margin += esk_broker_status(shard, voters.nodes[i]).liveness == ESK_NODE_DEAD ? -1 : 1;
+    }
+    return margin > 0;
 }
 
 uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,

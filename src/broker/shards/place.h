@@ -34,8 +34,8 @@ uint32_t esk_broker_node(const struct esk_broker_shard *shard); /* this broker's
 struct esk_place esk_broker_place(const struct esk_broker_shard *shard, uint64_t group_id);
 /* Its `leader` alone, for each request. A broker without --cluster-bind leads everything. */
 uint32_t esk_broker_leader(const struct esk_broker_shard *shard, uint64_t group_id);
-/* Whether most of its voters are on nodes that are not dead; a move counts when it has ended.
- * Until then, any old replica of a group that has a leader may still vote. */
+/* Whether most of its voters are on nodes that are not dead. While it moves, they are those
+ * that a leader announced last. */
 bool esk_broker_has_majority(const struct esk_broker_shard *shard, uint64_t group_id);
 
 bool esk_broker_is_alone(const struct esk_broker_shard *shard); /* without --cluster-bind */
