@@ -9,6 +9,8 @@ net=${NET:-127.0.0}
 PATH=$PATH:$(dirname "$0")/../build/release
 
 mkdir -p "$folder"
+exec 9> "$folder/lock"
+flock -n 9 || { echo "$folder: its cluster runs already" >&2; exit 1; }
 [ -s "$folder/key" ] || esk cluster key > "$folder/key"
 
 pids= waiter=

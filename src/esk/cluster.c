@@ -124,6 +124,14 @@ static void say_what_is_awaited(const struct esk_json_value *root) {
     struct esk_buffer text;
     esk_buffer_init(&text);
     print_summary(&text, root);
+    struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
+    for (struct esk_json_value node; esk_json_next_element(&nodes, &node);) {
+        if (esk_slice_equal(esk_json_field_text(&node, "health"), esk_slice_text("dead")) &&
+            !has_state(&node, "removing")) {
+            esk_buffer_format(&text, "; start or remove node %" PRIu64,
+                              esk_json_field_number(&node, "node"));
+        }
+    }
     esk_complain(ESK_EXIT_DONE, "waiting: %.*s", (int)text.size, (const char *)text.data);
     esk_buffer_fini(&text);
 }
@@ -210,7 +218,11 @@ static int send_wish(struct esk_session *session, const char *method, const char
                      struct esk_slice body) {
     struct esk_json_value root;
     int code = esk_session_call(session, method, path, body, &root);
-    return code == ESK_EXIT_DONE ? esk_cluster_nodes(session) : code;
+    if (code == ESK_EXIT_DONE && (code = esk_cluster_nodes(session)) != ESK_EXIT_DONE) {
+        (void)esk_complain(
+            code, "the change was accepted; esk cluster nodes shows it, at a node that stays");
+    }
+    return code;
 }
 
 static int change_node(struct esk_session *session, const char *method, bool is_for_good) {

@@ -253,6 +253,8 @@ def test_the_example_makes_three_nodes_that_survive_one(data_root):
         try:
             pids = next(line for line in sh.stdout if line.startswith("processes:")).split()[1:]
             assert (data_root / "key").stat().st_mode & 0o077 == 0
+            again = subprocess.run(sh.args, env=environment, capture_output=True, check=False)
+            assert again.returncode == 1 and b"runs already" in again.stderr
             client = HttpClient(f"{net}.3:9000", TIMEOUT_S)
             fill(client, "orders", 3)
             os.kill(int(pids[0]), signal.SIGKILL)
@@ -266,6 +268,7 @@ def test_the_example_makes_three_nodes_that_survive_one(data_root):
     with subprocess.Popen([ROOT / "examples" / "three-nodes.sh", data_root], text=True,
                           stderr=subprocess.PIPE, env=environment) as sh:
         try:
-            assert "waiting: node 1 dead" in sh.stderr.readline()
+            line = sh.stderr.readline()
+            assert "waiting: node 1 dead" in line and "start or remove node 1" in line
         finally:
             sh.terminate()

@@ -117,6 +117,16 @@ def test_a_node_that_could_not_serve_does_not_join(make_cluster, make_broker, op
     assert len(cluster.get(cluster[1], "/cluster")["nodes"]) == 1
 
 
+def test_a_folder_that_founded_a_cluster_says_that_it_ignores_join(make_cluster):
+    cluster = make_cluster(1)
+    cluster[1].restart("--join", cluster.reserve_address()).wait_for_event("join-ignored")
+    second = cluster.add()
+    cluster.settle()
+    for broker in cluster:
+        broker.restart("--join", second.cluster_address).wait_for_event("ready")
+    assert sum(line.get("event") == "join-ignored" for b in cluster for line in b.log) == 1
+
+
 def test_an_outage_is_named_and_a_request_that_some_partitions_took_is_not_repeated(cluster):
     cluster[1].client().create_topic("cheap", 3, replicas=1)
     rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]

@@ -191,6 +191,13 @@ void eski_presence_start(struct esk_broker_shard *zero) {
     presence->zero = zero;
     presence->leader_seen_ns = esk_loop_now_ns(zero->loop);
     presence->timer.run = presence_tick;
+    if (zero->broker->options.join != NULL && zero->broker->node == ESK_FIRST_NODE &&
+        zero->catalogue.nodes.count <= 1) {
+        ESK_LOG(zero->broker->options.log, ESK_LOG_WARN, "join-ignored",
+                "this folder was started without --join and is a cluster of its own; only an "
+                "empty one can join another",
+                esk_field_text("data", zero->broker->data_folder));
+    }
     eski_presence_note(zero);
     eski_post(zero, &presence->space_mail, first_tick);
 }
