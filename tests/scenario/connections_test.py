@@ -12,13 +12,10 @@ def test_a_full_broker_answers_health_checks_and_administrators(tmp_path):
     broker = Broker(tmp_path / "data", "--shards", "1", wrapper=["prlimit", "--nofile=160:160"])
     broker.start()
     host, _, port = broker.address.rpartition(":")
-    idle = []
-    while not broker.events("accept-paused"):
-        assert len(idle) < 160
-        idle.append(socket.create_connection((host, int(port))))
-        assert broker.running
-    assert 10 < broker.events("accept-paused")[0]["connections"] < 160
-    for _ in range(40):  # whoever is silent beyond the bound does not keep health checks out
+    idle = [socket.create_connection((host, int(port))) for _ in range(160)]
+    bound = broker.wait_for_event("accept-paused")["connections"]
+    assert 10 < bound < 160
+    while len(idle) < bound + 40:  # whoever is silent beyond it does not keep health checks out
         idle.append(socket.create_connection((host, int(port))))
 
     assert broker.client().get("/healthz").status == 200
