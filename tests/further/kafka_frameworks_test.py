@@ -1,20 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kafka Connect, MirrorMaker 2 as docs/guides/moving-from-kafka.md sets it up, and Kafka
-Streams in a
-streams group."""
+Streams in a streams group. Each runs as a user who has no grants, and only the ACLs that
+docs/guides/acl-recipes.md lists."""
 import contextlib
 import re
+import shlex
 import socket
+import string
 import subprocess
 import time
 
 import pytest
 
 from compare.sides import Kafka
+from harness.access import ALLOW, ANY, OPERATIONS, RESOURCES, Admin, acl
 from harness.broker import ROOT
 from harness.http import HttpClient
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
+from harness.logins import set_password
 from harness.members import commit
 from harness.registries import required
 from harness.served import configure, describe
@@ -60,6 +64,47 @@ def start(data_root):
         program.kill()
 
 
+@pytest.fixture
+def broker(make_broker):
+    return make_broker("--auth", "required")
+
+
+@pytest.fixture
+def admin(broker):
+    admin = Admin(broker)
+    # A user with a password may claim a group or transactional id without any ACL, unless an ACL
+    # reserves the name for another user. Reserve all names, so that only the recipes permit work.
+    assert admin.create(*(acl("nobody", operation, resource, f"{letter}*")
+                          for operation, resource in (("Read", "group"),
+                                                      ("Write", "transactional_id"))
+                          for letter in string.ascii_letters)) == {Errors.NONE}
+    return admin
+
+
+@pytest.fixture
+def client(admin):
+    return admin.http
+
+
+def apply_recipe(admin, title, action="add"):
+    """Runs the commands under a heading of the manual's page, and gives their users passwords."""
+    page = (ROOT / "docs/guides/acl-recipes.md").read_text().replace("\\\n", "")
+    section = page.split(f"# {title}\n")[1].split("\n#")[0]
+    for options in re.findall(r"^esk acl add (.*)", section, re.MULTILINE):
+        admin.broker.esk("--key", admin.secret, "acl", action, *shlex.split(options))
+    for user in set(re.findall(r"User:(\w+)", section)):
+        set_password(admin.kafka, user, f"password-of-{user}")
+
+
+def login(user, *prefixes, password=None):
+    """A client's settings for logging in, under each of the prefixes."""
+    return {prefix + name: value for prefix in prefixes for name, value in {
+        "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+        "sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule required "
+                            f"username={user} password={password or f'password-of-{user}'};",
+    }.items()}
+
+
 def records(client, topic, partition=0):
     found, answer = [], {"next_offset": 0, "high_watermark": 1}
     while answer.get("next_offset", 0) < answer.get("high_watermark", 0):
@@ -80,19 +125,20 @@ def rest(address, method, path, body=None):
     return None
 
 
-def test_a_connect_worker_takes_the_file_connectors_over(broker, client, start, data_root):
+def test_a_connect_worker_takes_the_file_connectors_over(broker, admin, client, start, data_root):
     def start_worker():
         with socket.create_server(("127.0.0.1", 0)) as free:
             address = f"127.0.0.1:{free.getsockname()[1]}"
         return address, start(CONNECT + "cli.ConnectDistributed", {
             "bootstrap.servers": broker.door("kafka"), "group.id": "workers",
+            **login("worker", ""),
             "listeners": f"http://{address}", "plugin.discovery": "service_load",
             "key.converter": CONNECT + "storage.StringConverter",
             "value.converter": CONNECT + "storage.StringConverter",
             "exactly.once.source.support": "enabled", "offset.flush.interval.ms": 200,
             "consumer.isolation.level": "read_committed",
             "session.timeout.ms": 6000, "heartbeat.interval.ms": 500,
-            "scheduled.rebalance.max.delay.ms": 0, "consumer.group.protocol": "consumer",
+            "scheduled.rebalance.max.delay.ms": 0,
             **{f"{store}.storage.{name}": value for store in ("config", "offset", "status")
                for name, value in (("topic", store), ("replication.factor", -1))}})
 
@@ -107,11 +153,15 @@ def test_a_connect_worker_takes_the_file_connectors_over(broker, client, start, 
     source.touch()
     sink.touch()
     client.create_topic("lines")
-    configure(broker.kafka(), "connect-Sink", consumer_session_timeout_ms=6000)
+    apply_recipe(admin, "Kafka Connect")
+    configure(admin.kafka, "connect-Sink", consumer_session_timeout_ms=6000)
     address, first = start_worker()
     for name, file in ("Source", source), ("Sink", sink):
         config = {"connector.class": f"FileStream{name}", "file": str(file), "topic": "lines",
-                  "topics": "lines"}
+                  "topics": "lines",
+                  "consumer.override.group.protocol": "consumer" if name == "Sink" else "classic",
+                  **login(name.lower(), "producer.override.", "consumer.override.",
+                          "admin.override.")}
         wait_until(first, lambda n=name, c=config:
                    rest(address, "PUT", f"/connectors/{n}/config", c))
     _, second = start_worker()
@@ -129,9 +179,8 @@ def mirror_settings(title, kafka, broker):
     blocks = re.findall(rf"```properties\n# (?:both ways|{title})\n(.*?)```", page, re.DOTALL)
     return dict(line.split(" = ") for line in "".join(blocks).splitlines()) | {
         "kafka.bootstrap.servers": kafka.address, "esker.bootstrap.servers": broker.door("kafka"),
-        "kafka.security.protocol": "SASL_PLAINTEXT", "kafka.sasl.mechanism": "PLAIN",
-        "kafka.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule "
-                                  f"required username=admin password={kafka.passwords['admin']};",
+        **login("admin", "kafka.", password=kafka.passwords["admin"]), **login("mirror", "esker."),
+        "sync.topic.acls.enabled": "true",
         # only to be quick
         "tasks.max": 1, "emit.checkpoints.interval.seconds": 1,
         "sync.group.offsets.interval.seconds": 1,
@@ -145,6 +194,14 @@ def committed_in(kafka):
     return topics and topics[0]["Partitions"][0]["CommittedOffset"]
 
 
+def readers_of_orders(kafka):
+    resources = kafka.call("DescribeAcls", 3, ResourceTypeFilter=RESOURCES["topic"],
+                           ResourceNameFilter="orders", PatternTypeFilter=ANY, PrincipalFilter=None,
+                           HostFilter=None, Operation=OPERATIONS["Read"],
+                           PermissionType=ALLOW)["Resources"]
+    return {row["Principal"] for resource in resources for row in resource["Acls"]}
+
+
 @pytest.fixture
 def kafka(data_root):
     with contextlib.closing(Kafka(jars(), data_root)) as side:
@@ -152,8 +209,9 @@ def kafka(data_root):
         yield side
 
 
-def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, client, start):
-    there, here = kafka.connect(), broker.kafka()
+def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admin, client, start):
+    there, here = kafka.connect(), admin.kafka
+    there.call("CreateAcls", 3, Creations=[acl("ann", "Read", "topic", "orders")])
     there.call("CreateTopics", 7, timeoutMs=60000, Topics=[{
         "Name": "orders", "NumPartitions": 2, "ReplicationFactor": 1,
         "Configs": [{"Name": "retention.ms", "Value": "123456789"}]}])
@@ -165,15 +223,21 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, clie
     there.call("FindCoordinator", 3, Key="billing")
     wait_until(kafka, lambda: commit(there, "billing", {1: 300}) == [Errors.NONE])
 
+    apply_recipe(admin, "Esker as the target")
     mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("to Esker", kafka, broker))
     wait_until(mirror, lambda: committed_in(here) == 200)
     assert [{"key": r["key"], "value": r["value"], "timestamp": r["timestamp_ms"],
              "headers": list(r["headers"].items())}
             for r in records(client, "orders", 1)] == sent[100:]
     assert client.get("/topics/orders/config").json["retention_ms"] == 123456789
+    wait_until(mirror, lambda: records(client, "kafka.checkpoints.internal"))
+    wait_until(mirror, lambda: "User:ann" in readers_of_orders(here))
     mirror.process.terminate()
     mirror.process.wait(PATIENCE_S)
 
+    apply_recipe(admin, "Esker as the target", "remove")
+    apply_recipe(admin, "Esker as the source")
+    admin.allow("bob", "Read", "topic", "orders")
     mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("back", kafka, broker))
     wait_until(mirror, lambda: client.produce("orders", {"partition": 0, "value": "probe"})
                       and there.fetch("orders")["HighWatermark"] > 0)
@@ -183,15 +247,17 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, clie
     back = there.fetch("orders", 300, 1)["Records"]
     assert sum(head["count"] for head in batches(back)) == 50
     assert re.findall(rb"new\d+", back) == [b"new%d" % i for i in range(50)]
+    wait_until(mirror, lambda: "User:bob" in readers_of_orders(there))
 
 
 # Streams
 
 
-def test_a_standby_takes_over_in_a_streams_group(broker, client, start, data_root):
+def test_a_standby_takes_over_in_a_streams_group(broker, admin, client, start, data_root):
     def start_instance(number):
         return start("Tally", {
             "bootstrap.servers": broker.door("kafka"), "application.id": "tally",
+            **login("tally", ""),
             "group.protocol": "streams", "processing.guarantee": "exactly_once_v2",
             "state.dir": data_root / f"state-{number}",
             "application.server": f"localhost:{number}"})
@@ -208,7 +274,8 @@ def test_a_standby_takes_over_in_a_streams_group(broker, client, start, data_roo
 
     subprocess.run([required("javac"), "-proc:none", "-cp", f"{jars('word_count')}/*", "-d",
                     data_root, DRIVERS / "word_count" / "Tally.java"], check=True)
-    kafka = broker.kafka()
+    kafka = admin.kafka
+    apply_recipe(admin, "Kafka Streams")
     configure(kafka, "tally", streams_num_standby_replicas=1, streams_session_timeout_ms=4000)
     client.create_topic("votes", 4)
     client.create_topic("tallies")
@@ -219,3 +286,9 @@ def test_a_standby_takes_over_in_a_streams_group(broker, client, start, data_roo
     vote(second, 20)
     first.kill()
     vote(second, 30)
+
+    # The ACLs are what permits the work: the running application is refused without one of them.
+    assert broker.events("audit", name="tally", status=403) == []
+    assert admin.remove("tallies") == 1
+    client.produce("votes", "a")
+    broker.wait_for_event("audit", PATIENCE_S, name="tally", status=403, target="tallies")
