@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One authorizer decides for Kafka's protocol, HTTP and ES01, from ACLs, grants and ownership."""
+import json
 import struct
 import tomllib
 
@@ -208,6 +209,38 @@ def test_a_denied_topic_is_not_revealed_by_a_reference_or_by_the_cluster_routes(
     assert statuses() == (200, 200)
     admin.deny("eve", "All", "topic", "hr")
     assert statuses() == (403, 403)
+
+
+def test_a_denied_subject_is_not_revealed_by_indirect_or_stored_references(admin):
+    def record(name, field, kind, subject=None):
+        fields = [{"name": field, "type": kind}]
+        return {"schema": json.dumps({"type": "record", "name": name, "fields": fields}),
+                "references": [{"name": kind, "subject": subject}] if subject else []}
+
+    for subject, schema in {"hr-value": record("Pay", "salary", "int"),
+                            "staff": record("Person", "pay", "Pay", "hr-value"),
+                            "orders-value": record("Order", "by", "Person", "staff"),
+                            "orders-key": record("Order", "by", "int")}.items():
+        assert admin.http.post(f"/subjects/{subject}/versions", schema).status == 200
+    eve = admin.add_user("eve", "write:orders")
+    admin.allow("eve", "Alter")
+    indirect, plain = record("Order", "by", "Person", "staff"), record("Order", "by", "int")
+
+    def statuses():
+        return [eve.http.post(path, body).status for path, body in (
+            ("/compatibility/subjects/orders-key/versions/1", indirect),
+            ("/compatibility/subjects/orders-value/versions", plain),
+            ("/subjects/orders-value", indirect),
+            ("/subjects/orders-key/versions", indirect),
+            ("/subjects/orders-value/versions", plain),
+            ("/subjects/hr-value/versions", plain),
+            ("/schemas", {"subject": "orders-key", "type": "avro", **indirect}))]
+
+    assert statuses() == [200, 200, 200, 409, 409, 409, 400]
+    admin.deny("eve", "Read", "topic", "hr")
+    assert statuses() == [403] * 7
+    admin.broker.wait_for_event("audit", name="eve", operation="compatibility", status=403)
+    assert eve.http.post("/compatibility/subjects/orders-key/versions", plain).json["is_compatible"]
 
 
 def test_only_an_admin_creates_a_topic_that_hides_the_view_of_the_commits(admin):

@@ -198,6 +198,10 @@ static void compare_run(struct esk_mail *mail) {
 
 static void compare(struct esk_schema_operation *operation) {
     enum esk_err err = eski_schema_collect(operation);
+    const struct eski_schema_candidates *older = &operation->work->older;
+    for (size_t i = 0; i < older->count && err == ESK_OK; i++) {
+        err = eski_schema_check_denials(operation, older->list[i].schema->links);
+    }
     if (err != ESK_OK) {
         eski_schema_finish(operation, err);
         return;
@@ -254,7 +258,7 @@ static void read_run(struct esk_mail *mail) {
 }
 
 /* Rewrites references to version 0 (the newest) to actual version numbers, in place in
- * operation->links, and resolves all references. */
+ * operation->links, and resolves all references unless an ACL denies one of them. */
 static enum esk_err fix_links(struct esk_schema_operation *operation) {
     const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
     struct esk_slice links = operation->links;
@@ -265,6 +269,10 @@ static enum esk_err fix_links(struct esk_schema_operation *operation) {
         if (link.version == 0 && newest != NULL) {
             esk_store_u32((uint8_t *)links.data - sizeof(uint32_t), newest->version);
         }
+    }
+    enum esk_err err = eski_schema_check_denials(operation, operation->links);
+    if (err != ESK_OK) {
+        return err;
     }
     return esk_schemas_resolve(schemas, operation->type, operation->links,
                                &operation->work->references, &operation->work->reference_count,

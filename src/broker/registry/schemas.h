@@ -103,7 +103,8 @@ enum esk_schema_fault {
 };
 
 struct esk_schema_operation {
-    enum esk_schema_action act; /* Set by the functions below; leave it zero to register. */
+    enum esk_schema_action act;      /* Set by the functions below; leave it zero to register. */
+    const struct esk_caller *caller; /* Register, look up and check: borrowed until `done`. */
     struct esk_slice subject;
     enum esk_schema_type type;
     struct esk_slice text;
@@ -146,7 +147,8 @@ struct esk_schema_operation {
  * - ESK_ERR_INVALID: the text is not a valid schema, or a reference cannot be resolved.
  * - ESK_ERR_CONFLICT: the schema is incompatible with earlier versions.
  * - ESK_ERR_TOO_LARGE or ESK_ERR_NO_SPACE: a limit of the registry is exceeded.
- * - ESK_ERR_FORBIDDEN: the subject is read-only, or the requested id is not available.
+ * - ESK_ERR_FORBIDDEN: the subject is read-only, or the requested id is not available. Or an ACL
+ *   denies the caller a subject that the comparison uses; lookups and checks also fail this way.
  *
  * The function runs whichever action `act` selects; the inline functions below rely on that. */
 void esk_broker_schema_register(struct esk_broker_shard *shard,

@@ -21,6 +21,11 @@ enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
 /* Returns ESK_ERR_FORBIDDEN if the request specifies an id other than operation->id. */
 enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct esk_error *error);
 
+/* Returns ESK_ERR_FORBIDDEN if an ACL denies the caller the operation's subject, or a subject that
+ * `links` reference directly or indirectly (denials.c). Runs in the operation's loop. */
+enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
+                                       struct esk_slice links);
+
 /* Returns true if the operation may be retried now (retries.c). Otherwise its mail, whose `run` the
  * caller has set, is posted once the subject's earlier retries have ended. */
 bool eski_schema_queue_retry(struct esk_schema_operation *operation);

@@ -58,12 +58,6 @@ enum esk_err eski_schema_references_read(struct esk_request *request,
     while (err == ESK_OK && esk_json_next_element(&each, &value)) {
         struct esk_schema_link link;
         err = read_link(&value, &link, error);
-        /* A reference would reveal the schema, for example in a compatibility error. */
-        if (err == ESK_OK &&
-            esk_authorize_subject(&request->caller, link.subject) == ESK_RULE_DENY) {
-            err =
-                esk_fail(error, ESK_ERR_FORBIDDEN, "an ACL denies access to a referenced subject");
-        }
         if (err == ESK_OK) {
             esk_schema_link_append(&links, &link);
         }

@@ -17,6 +17,7 @@ bool eski_subject_take(struct esk_request *request) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_SUBJECT, "%s", error.text);
         return false;
     }
+    call->operation.caller = &request->caller;
     call->operation.subject = subject;
     return true;
 }

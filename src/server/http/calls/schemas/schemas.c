@@ -58,6 +58,7 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
 void eski_schema_create_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     request->target = call->operation.subject;
+    call->operation.caller = &request->caller;
     call->operation.done = registered;
     esk_broker_schema_register(request->broker, &call->operation);
 }

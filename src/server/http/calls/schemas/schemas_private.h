@@ -91,7 +91,7 @@ void eski_registry_unknown_subject(struct esk_request *request);
 
 /* path.c: these functions run in the loop. On invalid input, the _take functions respond with an
  * error and return false. */
-/* Reads the first path parameter as the operation's subject. */
+/* Reads the first path parameter as the operation's subject, and sets its caller. */
 bool eski_subject_take(struct esk_request *request);
 /* Like eski_subject_take, and checks that the caller may read the subject. */
 bool eski_subject_take_readable(struct esk_request *request);

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Refuses an operation that would use a subject which an ACL denies to the caller. The result of a
+ * comparison reveals the schemas that took part in it, for example their field names in a
+ * compatibility error. Only a DENY refuses: a key may reference a subject that its grants do not
+ * cover. */
+#include "broker/registry/schemas_private.h"
+
+#include "broker/access/authorizer.h"
+#include "security/acl_table.h"
+
+/* Visits the referenced versions breadth first, and each distinct list of references only once. */
+static bool reaches_denied_subject(const struct esk_schemas *schemas,
+                                   const struct esk_caller *caller, struct esk_slice links) {
+    struct esk_map seen;
+    struct esk_buffer queue; /* The slices of references that remain to be visited. */
+    bool is_denied = false;
+    esk_map_init(&seen);
+    esk_buffer_init(&queue);
+    esk_buffer_append(&queue, &links, sizeof links);
+    for (size_t at = 0; at < queue.size && !is_denied; at += sizeof links) {
+        struct esk_schema_link link;
+        memcpy(&links, queue.data + at, sizeof links);
+        while (!is_denied && esk_schema_link_next(&links, &link)) {
+            const struct esk_schema *schema =
+                esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true);
+            is_denied = esk_authorize_subject(caller, link.subject) == ESK_RULE_DENY;
+            if (schema != NULL && schema->links.size > 0 &&
+                esk_map_put(&seen, schema->links, &seen) == NULL) {
+                esk_buffer_append(&queue, &schema->links, sizeof schema->links);
+            }
+        }
+    }
+    esk_buffer_fini(&queue);
+    esk_map_fini(&seen);
+    return is_denied;
+}
+
+enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
+                                       struct esk_slice links) {
+    const struct esk_caller *caller = operation->caller;
+    if (caller->admin || esk_acl_table_count(caller->acls) == 0) {
+        return ESK_OK;
+    }
+    if (esk_authorize_subject(caller, operation->subject) == ESK_RULE_DENY) {
+        return esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
+                        "an ACL denies access to the subject");
+    }
+    if (reaches_denied_subject(&operation->shard->catalogue.schemas, caller, links)) {
+        return esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
+                        "an ACL denies access to a referenced subject");
+    }
+    return ESK_OK;
+}
