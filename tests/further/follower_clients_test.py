@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fetching from a follower (KIP-392) with librdkafka, during failures and before an upgrade."""
+"""Fetching from a follower (KIP-392) with librdkafka and the Java consumer, during failures and
+before an upgrade."""
 import json
 import shutil
 import subprocess
@@ -9,6 +10,7 @@ import pytest
 from harness.broker import TIMEOUT_S
 from harness.kafka_errors import Errors
 from harness.racks import NO_REPLICA, RackClient, await_outcome, outcome, start_racks
+from interop.clients import DRIVERS, JAVA, jars
 
 
 @pytest.fixture
@@ -46,6 +48,20 @@ def test_kcat_reads_from_the_follower_in_its_rack_while_there_is_one(racks):
     racks[2].stop()
     racks.settle()
     assert consume(racks, 1) == (1, "two")
+
+
+def test_the_java_consumer_reads_from_the_follower_and_returns_to_the_leader(racks):
+    await_outcome(racks, 1, "b", (Errors.NONE, 2, []))
+    command = ["timeout", "120", *JAVA, "-cp", f"{jars()}/*", DRIVERS / "java" / "RackReader.java",
+               racks[1].door("kafka"), "b", "4"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as reader:
+        assert [reader.stdout.readline() for _ in range(2)] == ["one 2\n", "two 2\n"]
+        racks[1].client().produce("t", "three")
+        assert reader.stdout.readline() == "three 2\n"
+        racks[2].stop()
+        racks[1].client().produce("t", "four")
+        assert reader.stdout.read() == "four -1\n"
+    assert reader.returncode == 0
 
 
 def test_only_the_leader_serves_below_the_feature_level(make_cluster):
