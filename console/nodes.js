@@ -52,8 +52,9 @@ export function nodesPanel(page) {
     columns: [
       { title: 'Node', kind: 'main', width: 6, cell: row => `node ${row.node}` },
       { title: 'Health', kind: 'bare', width: 7, cell: row => badge(toneOf(row), row.health) },
-      text('State', 'state', 7), text('Rack', 'rack'), text('Address', 'address'),
-      text('HTTP', 'http'), figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
+      text('State', 'state', 7), text('Name', 'name'), text('Rack', 'rack'),
+      text('Address', 'address'), text('HTTP', 'http'),
+      figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
     ],
   });
 

@@ -303,6 +303,10 @@ def test_a_dead_node_is_shown(cluster, visit):
     assert "Healthy" not in tab.text
 
 
+def test_a_node_is_shown_with_its_name(make_cluster, visit):
+    visit(make_cluster(0).add("--node-name", "pod-7"), "/cluster", hurry=True).see("pod-7")
+
+
 def test_cold_storage_is_shown_with_its_objects(make_broker, data_root, visit):
     broker = make_broker("--tier", f"file://{data_root}/<b>store", *QUICK)
     broker.client().create_topic("t", **COLD)

@@ -36,6 +36,8 @@ def test_one_list_founds_a_cluster_and_an_emptied_first_node_replaces_itself(mak
     cluster.settle()
     assert cluster.get(first, "/cluster")["cluster_id"] == view["cluster_id"]
     assert cluster.replicas("orders").keys() == expected.keys()
+    rows = [line.split() for line in first.esk("cluster", "nodes").stdout.splitlines()]
+    assert {int(row[0]): row[rows[0].index("NAME")] for row in rows[1:4]} == expected
     assert first.client().values("orders") == ["checkout"]
 
 

@@ -138,15 +138,12 @@ static void print_pending(const struct esk_json_value *root) {
 }
 
 static void print_overview(struct esk_buffer *out, const struct esk_json_value *root) {
-    static const struct esk_column nodes[] = {{">NODE", "node", false},
-                                              {"STATE", "state", false},
-                                              {"HEALTH", "health", false},
-                                              {"RACK", "rack", false},
-                                              {"ADDRESS", "address", false},
-                                              {"HTTP", "http", false},
-                                              {">REPLICAS", "replicas", false},
-                                              {">LEADERS", "leaders", false},
-                                              {0}};
+    static const struct esk_column nodes[] = {
+        {">NODE", "node", false},         {"STATE", "state", false},
+        {"HEALTH", "health", false},      {"RACK", "rack", false},
+        {"ADDRESS", "address", false},    {"HTTP", "http", false},
+        {">REPLICAS", "replicas", false}, {">LEADERS", "leaders", false},
+        {"NAME", "name", false},          {0}};
     static const struct esk_column moves[] = {{"MOVING", "topic", false},
                                               {">PARTITION", "partition", false},
                                               {"TO", "adding", false},
