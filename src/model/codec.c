@@ -4,6 +4,7 @@
 #include "model/codec.h"
 
 #include "base/assert.h"
+#include "model/codec_private.h"
 
 #include <lz4frame.h>
 #include <snappy-c.h>
@@ -16,6 +17,7 @@
 #define XERIAL_MAGIC_BYTES 8
 #define XERIAL_HEADER_BYTES 16
 #define STEP_BYTES_MIN 4096 /* The smallest step by which the output grows. */
+#define ZSTD_GROWTH 4 /* The factor by which the room grows for a zstd frame of unknown size. */
 
 static enum esk_err too_large(size_t limit_bytes, struct esk_error *error) {
     return esk_fail(error, ESK_ERR_TOO_LARGE, "records inflate to more than %zu bytes",
@@ -131,6 +133,9 @@ static enum esk_err inflate_snappy(struct esk_slice input, size_t limit_bytes,
 
 static enum esk_err inflate_lz4(struct esk_slice input, size_t limit_bytes,
                                 struct esk_buffer *output, struct esk_error *error) {
+    if (eski_lz4_inflate_blocks(input, limit_bytes, output)) {
+        return ESK_OK;
+    }
     LZ4F_dctx *context;
     if (LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION))) {
         return esk_fail(error, ESK_ERR_INTERNAL, "cannot start lz4");
@@ -166,12 +171,13 @@ static enum esk_err inflate_lz4(struct esk_slice input, size_t limit_bytes,
     return err;
 }
 
-/* Decompresses zstd in a single call. The output buffer has the size that the frames declare, or
- * the size of the limit if a frame declares none (untouched pages cost nothing). No separate window
- * is allocated, whatever window size a frame requests. */
+/* Decompresses zstd in a single call, so no separate window is allocated, whatever window size a
+ * frame requests. The output buffer has the size that the frames declare. If a frame declares none,
+ * the call is repeated with a larger buffer until the output fits or the limit is reached. */
 static enum esk_err inflate_zstd(struct esk_slice input, size_t limit_bytes,
                                  struct esk_buffer *output, struct esk_error *error) {
     unsigned long long bound = 0;
+    bool is_declared = true;
     for (struct esk_slice rest = input; rest.size > 0;) {
         size_t frame = ZSTD_findFrameCompressedSize(rest.data, rest.size);
         if (ZSTD_isError(frame)) {
@@ -183,14 +189,29 @@ static enum esk_err inflate_zstd(struct esk_slice input, size_t limit_bytes,
         }
         if (size == ZSTD_CONTENTSIZE_UNKNOWN) {
             size = limit_bytes;
+            is_declared = false;
         } else if (size > limit_bytes - bound) {
             return too_large(limit_bytes, error);
         }
         bound = size > limit_bytes - bound ? limit_bytes : bound + size;
         rest = esk_slice(rest.data + frame, rest.size - frame);
     }
-    uint8_t *room = esk_buffer_grow(output, (size_t)bound);
-    size_t made = ZSTD_decompress(room, (size_t)bound, input.data, input.size);
+    ZSTD_DCtx *context = eski_inflater_zstd_context();
+    if (context == NULL) {
+        return esk_fail(error, ESK_ERR_INTERNAL, "cannot start zstd");
+    }
+    size_t room = (size_t)bound;
+    room = is_declared ? room : eski_inflater_first_room(output, input.size, room);
+    size_t made;
+    for (;;) {
+        made = ZSTD_decompressDCtx(context, esk_buffer_grow(output, room), room, input.data,
+                                   input.size);
+        if (!ZSTD_isError(made) || room == bound) {
+            break;
+        }
+        bool lacks_room = ZSTD_getErrorCode(made) == ZSTD_error_dstSize_tooSmall;
+        room = lacks_room && room < bound / ZSTD_GROWTH ? room * ZSTD_GROWTH : (size_t)bound;
+    }
     if (ZSTD_isError(made)) {
         if (ZSTD_getErrorCode(made) == ZSTD_error_dstSize_tooSmall && bound == limit_bytes) {
             return too_large(limit_bytes, error);

@@ -2,7 +2,7 @@
 /* Recognises the variants of each codec's framing that all Kafka clients can read. A batch in any
  * other variant would block some consumers at its offset permanently. The input has already been
  * decompressed successfully, so these checks only classify it. */
-#include "model/codec.h"
+#include "model/codec_private.h"
 
 #include <zlib.h>
 #include <zstd.h>
@@ -12,23 +12,9 @@
 #define XERIAL_MAGIC_BYTES 8
 #define XERIAL_HEADER_BYTES 16
 
-/* LZ4 frame format 1.6: the magic, the bits of the FLG byte, and a block's size field. */
-#define LZ4_MAGIC 0x184D2204U
-#define LZ4_INDEPENDENT_BLOCKS 0x20
-#define LZ4_BLOCK_CHECKSUMS 0x10
-#define LZ4_CONTENT_SIZE 0x08
-#define LZ4_CONTENT_CHECKSUM 0x04
-#define LZ4_DICTIONARY_ID 0x01
-#define LZ4_UNCOMPRESSED_BLOCK 0x80000000U
-
-#define ZSTD_SINGLE_SEGMENT 0x20 /* RFC 8878, 3.1.1.1.1 */
 /* The default window limit of streaming decoders. */
 #define ZSTD_WINDOW_BYTES_MAX (UINT64_C(1) << 27)
 #define COMPARED_BYTES 16384
-
-static uint32_t read_little_u32(struct esk_reader *reader) {
-    return __builtin_bswap32(esk_read_u32(reader));
-}
 
 /* Accepts a single gzip member, because librdkafka stops after the first member. The trailer gives
  * the size of the last member, so if that is the whole size, any earlier member is empty. */
@@ -74,21 +60,22 @@ static bool is_portable_snappy(struct esk_slice input) {
  * byte is empty. */
 static bool is_portable_lz4(struct esk_slice input) {
     struct esk_reader reader = esk_reader(input);
-    uint32_t magic = read_little_u32(&reader);
+    uint64_t magic = eski_read_little(&reader, 4);
     uint8_t flags = esk_read_u8(&reader);
-    if (magic != LZ4_MAGIC || !(flags & LZ4_INDEPENDENT_BLOCKS) || (flags & LZ4_DICTIONARY_ID)) {
+    if (magic != ESKI_LZ4_MAGIC || !(flags & ESKI_LZ4_INDEPENDENT_BLOCKS) ||
+        (flags & ESKI_LZ4_DICTIONARY_ID)) {
         return false;
     }
     /* Skip the BD byte, the content size if present, and the header checksum. */
-    esk_read_bytes(&reader, flags & LZ4_CONTENT_SIZE ? 10 : 2);
-    for (uint32_t field; (field = read_little_u32(&reader)) != 0 && !reader.failed;) {
-        if (field == LZ4_UNCOMPRESSED_BLOCK || field == 1) {
+    esk_read_bytes(&reader, flags & ESKI_LZ4_CONTENT_SIZE ? 10 : 2);
+    for (uint64_t field; (field = eski_read_little(&reader, 4)) != 0 && !reader.failed;) {
+        if (field == ESKI_LZ4_UNCOMPRESSED_BLOCK || field == 1) {
             return false;
         }
-        esk_read_bytes(&reader, field & ~LZ4_UNCOMPRESSED_BLOCK);
-        esk_read_bytes(&reader, flags & LZ4_BLOCK_CHECKSUMS ? 4 : 0);
+        esk_read_bytes(&reader, field & ~ESKI_LZ4_UNCOMPRESSED_BLOCK);
+        esk_read_bytes(&reader, flags & ESKI_LZ4_BLOCK_CHECKSUMS ? 4 : 0);
     }
-    esk_read_bytes(&reader, flags & LZ4_CONTENT_CHECKSUM ? 4 : 0);
+    esk_read_bytes(&reader, flags & ESKI_LZ4_CONTENT_CHECKSUM ? 4 : 0);
     return !reader.failed && esk_reader_left(&reader) == 0;
 }
 
@@ -117,16 +104,14 @@ static bool streams_to(struct esk_slice input, struct esk_slice inflated) {
  * that window. */
 static bool is_portable_zstd(struct esk_slice input, struct esk_slice inflated) {
     struct esk_reader reader = esk_reader(input);
-    if (read_little_u32(&reader) != ZSTD_MAGICNUMBER ||
+    if (eski_read_little(&reader, 4) != ZSTD_MAGICNUMBER ||
         ZSTD_findFrameCompressedSize(input.data, input.size) != input.size) {
         return false;
     }
-    if (esk_read_u8(&reader) & ZSTD_SINGLE_SEGMENT) {
+    if (esk_read_u8(&reader) & ESKI_ZSTD_SINGLE_SEGMENT) {
         return true; /* The window covers the whole content. */
     }
-    uint8_t descriptor = esk_read_u8(&reader);
-    uint64_t base = UINT64_C(1024) << (descriptor >> 3);
-    uint64_t window = base + base / 8 * (descriptor & 7U);
+    uint64_t window = eski_zstd_window_bytes(esk_read_u8(&reader));
     return window <= ZSTD_WINDOW_BYTES_MAX &&
            (inflated.size <= window || streams_to(input, inflated));
 }

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "broker/produce/append.h"
+#include "model/inflater.h"
 #include "model/names.h"
 #include "wire/kafka/message_set.h"
 
@@ -226,6 +227,34 @@ static void pack_and_store(struct eski_batch_validation *validation,
     esk_buffer_fini(&packed);
 }
 
+/* Sets batch->records and batch->needs_compressing. The records of a compressed batch are in
+ * `inflated`, which must be empty. */
+static enum esk_err inflate_records(struct eski_batch_validation *validation,
+                                    struct candidate *batch, size_t limit_bytes,
+                                    struct esk_buffer *inflated, struct esk_error *error) {
+    enum esk_codec codec = esk_batch_codec(&batch->header);
+    batch->records = body_of(batch);
+    batch->needs_compressing = batch->codec != codec;
+    if (codec == ESK_CODEC_NONE) {
+        return ESK_OK;
+    }
+    *inflated = esk_inflater_take_buffer();
+    bool is_portable = false;
+    enum esk_err err = batch->needs_compressing
+                           ? esk_inflate(codec, body_of(batch), limit_bytes, inflated, error)
+                           : esk_inflate_and_classify(codec, body_of(batch), limit_bytes, inflated,
+                                                      &is_portable, error);
+    /* After an error, any part of the buffer may have been filled. The buffer is not kept then, so
+     * that the next damaged batch is charged only for its own. */
+    validation->costs->inflated_bytes += err == ESK_OK ? inflated->size : inflated->capacity;
+    if (err != ESK_OK) {
+        esk_buffer_fini(inflated);
+    }
+    batch->records = esk_buffer_slice(inflated);
+    batch->needs_compressing = !is_portable;
+    return err;
+}
+
 /* Validates the records of a batch whose header is valid, and builds validation->batch from them.
  * Nothing is appended yet. The return value is as for eski_batch_validate. */
 static bool take_records(struct eski_batch_validation *validation, struct candidate *batch,
@@ -247,12 +276,7 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     };
     struct esk_buffer inflated = {0};
     struct esk_error error;
-    enum esk_err err = esk_batch_records(batch->bytes, &batch->header, inflatable, &inflated,
-                                         &batch->records, &error);
-    validation->costs->inflated_bytes += err == ESK_OK ? inflated.size : inflated.capacity;
-    batch->needs_compressing =
-        err == ESK_OK && (batch->codec != esk_batch_codec(&batch->header) ||
-                          !esk_codec_is_portable(batch->codec, body_of(batch), batch->records));
+    enum esk_err err = inflate_records(validation, batch, inflatable, &inflated, &error);
     bool is_decided = effort == NULL || (err == ESK_OK && !batch->needs_compressing);
     if (effort != NULL) {
         *effort -= inflated.size * INFLATING_EFFORT;
@@ -269,7 +293,7 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
                                               : ESK_KAFKA_ERR_INVALID_RECORD,
                      error.text);
     }
-    esk_buffer_fini(&inflated);
+    esk_inflater_keep_buffer(&inflated);
     return is_decided;
 }
 

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that the shortcuts for LZ4 and zstd apply to the frames that clients write and change no
+ * result, and that a thread keeps only a bounded buffer. */
+#include "model/inflater.h"
+#include "support/model/compressors.h"
+#include "support/model/inflate_oracle.h"
+
+#include <pthread.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define LIMIT_BYTES (1 << 20)
+#define AT_ZSTD_WINDOW 5 /* The position of the window descriptor in a zstd frame. */
+
+/* Appends JSON-like text. After `period` bytes, the text repeats itself. */
+static struct esk_slice make_text(size_t size, size_t period, struct esk_buffer *text) {
+    for (uint32_t random = 1; text->size < period;) {
+        random = random * 1664525u + 1013904223u;
+        esk_buffer_format(text, "{\"sku\":\"%06x\",\"quantity\":%u},", random >> 8, random % 7);
+    }
+    for (text->size = period; text->size < size;) {
+        esk_buffer_u8(text, text->data[text->size - period]);
+    }
+    return esk_slice(text->data, size);
+}
+
+static struct esk_slice pack_lz4(struct esk_slice plain, LZ4F_frameInfo_t frame,
+                                 struct esk_buffer *packed) {
+    frame.blockMode = LZ4F_blockIndependent;
+    LZ4F_preferences_t preferences = {.frameInfo = frame};
+    size_t bound = LZ4F_compressFrameBound(plain.size, &preferences);
+    packed->size = 0;
+    packed->size = LZ4F_compressFrame(esk_buffer_grow(packed, bound), bound, plain.data, plain.size,
+                                      &preferences);
+    assert_false(LZ4F_isError(packed->size));
+    return esk_buffer_slice(packed);
+}
+
+/* Returns the blocks of a frame that declares its size and is larger than its window. */
+static struct esk_slice pack_zstd(struct esk_slice plain, int window_log, int level,
+                                  struct esk_buffer *packed) {
+    ZSTD_CCtx *context = ZSTD_createCCtx();
+    ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, window_log);
+    ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, level);
+    size_t bound = ZSTD_compressBound(plain.size);
+    packed->size = 0;
+    packed->size =
+        ZSTD_compress2(context, esk_buffer_grow(packed, bound), bound, plain.data, plain.size);
+    assert_false(ZSTD_isError(packed->size));
+    ZSTD_freeCCtx(context);
+    assert_false(packed->data[4] & ESKI_ZSTD_SINGLE_SEGMENT);
+    size_t header_bytes = AT_ZSTD_WINDOW + 1 + ((size_t)1 << (packed->data[4] >> 6));
+    return esk_slice(packed->data + header_bytes, packed->size - header_bytes);
+}
+
+static void lz4_frames_of_independent_blocks_are_decoded_in_place(void **state) {
+    (void)state;
+    const size_t periods[] = {300000, 10}; /* The second text outgrows the first room. */
+    for (unsigned variant = 0; variant < 32; variant++) {
+        struct esk_buffer text = {0}, packed = {0};
+        struct esk_slice plain = make_text(300000, periods[variant >> 4], &text);
+        const LZ4F_frameInfo_t frame = {
+            .blockSizeID = variant & 1 ? LZ4F_max4MB : LZ4F_max64KB,
+            .contentChecksumFlag = variant & 2 ? LZ4F_contentChecksumEnabled : 0,
+            .blockChecksumFlag = variant & 4 ? LZ4F_blockChecksumEnabled : 0,
+            .contentSize = variant & 8 ? plain.size : 0,
+        };
+        assert_true(check_lz4_against_library(pack_lz4(plain, frame, &packed), plain.size));
+        assert_false(check_lz4_against_library(esk_buffer_slice(&packed), plain.size - 1));
+        esk_buffer_fini(&text);
+        esk_buffer_fini(&packed);
+    }
+}
+
+static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, packed = {0};
+    const LZ4F_frameInfo_t frames[] = {
+        {.contentSize = 300},
+        {.contentChecksumFlag = LZ4F_contentChecksumEnabled},
+        {.blockChecksumFlag = LZ4F_blockChecksumEnabled},
+    };
+    const struct esk_slice plain = make_text(300, 300, &text);
+    for (size_t i = 0; i < 2 * sizeof frames / sizeof *frames; i++) {
+        LZ4F_frameInfo_t frame = frames[i / 2];
+        /* Ten bytes are stored as an uncompressed block. */
+        pack_lz4(esk_slice(plain.data, i % 2 ? 10 : plain.size), frame, &packed);
+        assert_true(check_lz4_against_library(esk_buffer_slice(&packed), 4096));
+        for (size_t bit = 0; bit < packed.size * 8; bit++) {
+            assert_false(check_lz4_against_library(esk_slice(packed.data, bit / 8), 4096));
+            packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+            (void)check_lz4_against_library(esk_buffer_slice(&packed), 4096);
+            packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        }
+    }
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+}
+
+static void the_offset_tables_bound_the_furthest_zstd_match(void **state) {
+    (void)state;
+    /* The first block has a match at the distance `period`. Noise makes the frame larger than its
+     * window. */
+    for (unsigned log = 13; log <= 15; log++) {
+        for (int level = 1; level <= 9; level += 4) {
+            struct esk_buffer text = {0}, packed = {0};
+            size_t period = (size_t)3 << (log - 2);
+            make_text(2 * period, period, &text);
+            for (uint32_t random = 1; text.size <= 1 << 17;) {
+                random = random * 1664525u + 1013904223u;
+                esk_buffer_u8(&text, (uint8_t)(random >> 24));
+            }
+            struct esk_slice blocks = pack_zstd(esk_buffer_slice(&text), 17, level, &packed);
+            assert_true(eski_zstd_offsets_fit(blocks, 1 << 17));
+            assert_false(eski_zstd_offsets_fit(blocks, period - 1));
+            check_zstd_against_two_passes(esk_buffer_slice(&packed), text.size);
+            check_zstd_against_two_passes(esk_buffer_slice(&packed), text.size - 1);
+            esk_buffer_fini(&text);
+            esk_buffer_fini(&packed);
+        }
+    }
+}
+
+static bool is_portable_zstd(const struct esk_buffer *packed) {
+    struct esk_buffer output = {0};
+    bool is_portable;
+    assert_int_equal(esk_inflate_and_classify(ESK_CODEC_ZSTD, esk_buffer_slice(packed), LIMIT_BYTES,
+                                              &output, &is_portable, NULL),
+                     ESK_OK);
+    esk_buffer_fini(&output);
+    return is_portable;
+}
+
+static void a_zstd_frame_with_a_match_beyond_its_window_is_not_portable(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, packed = {0};
+    pack_zstd(make_text(700000, 450000, &text), 19, 9, &packed);
+    assert_true(is_portable_zstd(&packed));
+    packed.data[AT_ZSTD_WINDOW] = (17 - 10) << 3;
+    assert_false(is_portable_zstd(&packed));
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+}
+
+static void a_damaged_zstd_frame_has_the_same_result_in_one_pass(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, packed = {0};
+    assert_true(
+        eski_zstd_offsets_fit(pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed), 2048));
+    for (size_t bit = 0; bit < packed.size * 8; bit++) {
+        packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        check_zstd_against_two_passes(esk_buffer_slice(&packed), 8192);
+        packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
+    for (size_t size = 0; size <= packed.size; size++) {
+        check_zstd_against_two_passes(esk_slice(packed.data, size), 8192);
+    }
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+}
+
+static void a_zstd_frame_of_unknown_size_does_not_allocate_the_limit(void **state) {
+    (void)state;
+    struct esk_buffer text = {0}, packed = {0}, output = {0};
+    deflate_zstd(make_text(500000, 100, &text), false, &packed);
+    assert_int_equal(
+        esk_inflate(ESK_CODEC_ZSTD, esk_buffer_slice(&packed), 64 << 20, &output, NULL), ESK_OK);
+    assert_int_equal(output.size, text.size);
+    assert_memory_equal(output.data, text.data, text.size);
+    assert_true(output.capacity <= ESK_INFLATER_KEPT_BYTES_MAX);
+    esk_buffer_fini(&text);
+    esk_buffer_fini(&packed);
+    esk_buffer_fini(&output);
+}
+
+/* Replaces *size with the capacity that the thread has after it used a buffer of that size. */
+static void *use_buffer(void *context) {
+    size_t *size = context;
+    struct esk_buffer buffer = esk_inflater_take_buffer();
+    esk_buffer_grow(&buffer, *size);
+    buffer.size = *size;
+    esk_inflater_keep_buffer(&buffer);
+    buffer = esk_inflater_take_buffer();
+    *size = buffer.size == 0 ? buffer.capacity : SIZE_MAX;
+    esk_inflater_keep_buffer(&buffer);
+    (void)eski_inflater_zstd_context(); /* A sanitizer checks that the thread's exit frees it. */
+    return NULL;
+}
+
+static void a_thread_keeps_a_buffer_up_to_the_limit(void **state) {
+    (void)state;
+    for (size_t excess = 0; excess <= 1; excess++) {
+        size_t size = ESK_INFLATER_KEPT_BYTES_MAX + excess;
+        pthread_t thread;
+        assert_int_equal(pthread_create(&thread, NULL, use_buffer, &size), 0);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+        assert_int_equal(size, excess ? 0 : ESK_INFLATER_KEPT_BYTES_MAX);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lz4_frames_of_independent_blocks_are_decoded_in_place),
+        cmocka_unit_test(a_damaged_lz4_frame_is_never_accepted_against_the_library),
+        cmocka_unit_test(the_offset_tables_bound_the_furthest_zstd_match),
+        cmocka_unit_test(a_zstd_frame_with_a_match_beyond_its_window_is_not_portable),
+        cmocka_unit_test(a_damaged_zstd_frame_has_the_same_result_in_one_pass),
+        cmocka_unit_test(a_zstd_frame_of_unknown_size_does_not_allocate_the_limit),
+        cmocka_unit_test(a_thread_keeps_a_buffer_up_to_the_limit),
+    };
+    return cmocka_run_group_tests_name("model.inflater", tests, NULL, NULL);
+}
