@@ -150,6 +150,7 @@ struct esk_shard_metrics {
     struct esk_counter lost_replicas;
     struct esk_counter contradicted_replicas;
     struct esk_counter tail_bytes;
+    struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;
     struct esk_counter received_bytes; /* The bytes of all batches received. */
     /* The bytes of batches for which the journal has only a reference. */

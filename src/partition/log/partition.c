@@ -46,6 +46,7 @@ static void segment_destroy(struct esk_shard *shard, struct eski_segment *segmen
 }
 
 void eski_segments_forget(struct esk_partition *partition, size_t from) {
+    eski_batch_cache_clear(partition);
     for (size_t i = from; i < partition->segment_count; i++) {
         segment_destroy(partition->shard, partition->segments[i]);
     }
@@ -129,8 +130,7 @@ void eski_tail_drop_direct_writes(struct esk_partition *partition) {
         eski_batch_mark_written(partition, segment, batch, batch->block->size);
     }
     if (count > 0) {
-        eski_tail_bytes_release(partition->shard,
-                                esk_tail_drop(&partition->tail, partition->flushed_offset));
+        eski_tail_drop_flushed(partition, true);
     }
 }
 
@@ -246,6 +246,7 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
                                            size_t count) {
     ESK_ASSERT(count > 0 && first + count < partition->segment_count);
     struct eski_segment *segment = partition->segments[first];
+    eski_batch_cache_clear(partition);
     eski_segment_forget_file(partition->shard, segment);
     esk_index_fini(&segment->index);
     segment->index_ready = false;

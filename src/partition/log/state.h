@@ -9,6 +9,7 @@
 #include "partition/log/flush/segment_writer.h"
 #include "partition/log/raft/pending_entry.h"
 #include "partition/log/raft/replica.h"
+#include "partition/log/read/batch_cache.h"
 #include "partition/log/read/reads.h"
 #include "partition/log/repairer.h"
 #include "partition/log/segment_state.h"
@@ -67,6 +68,7 @@ struct esk_partition {
     struct eski_segment **segments; /* In ascending order. The last segment is the active one. */
     size_t segment_count, segment_capacity;
     struct esk_tail tail;
+    struct eski_cached_batches cached;
     bool machine_changed; /* The state machine has changed since its last snapshot. */
 
     struct eski_producers producers;
@@ -163,6 +165,7 @@ struct esk_shard {
     struct eski_segment_writer segment_writer;
     struct eski_direct_writer direct_writer;
     struct eski_reads reads;
+    struct eski_batch_cache batch_cache;
     struct eski_replication replicas;
     struct eski_kept_files files;
 

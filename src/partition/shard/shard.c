@@ -47,6 +47,7 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
                              &made->metrics.producer_bytes);
     esk_list_init(&made->admission.waiting);
     eski_reads_init(&made->reads);
+    eski_batch_cache_init(&made->batch_cache);
     esk_list_init(&made->direct_writer.queue);
     esk_list_init(&made->files.recent);
     eski_segment_writer_init(made);
@@ -92,6 +93,7 @@ void esk_shard_destroy(struct esk_shard *shard) {
     esk_u64_map_fini(&shard->partitions);
     eski_producer_index_fini(&shard->producers);
     esk_deadlines_fini(&shard->segment_writer.oldest);
+    esk_deadlines_fini(&shard->batch_cache.expiries);
     free(shard);
 }
 

@@ -52,6 +52,7 @@ static void step_stop(struct esk_shard *shard) {
     esk_timer_stop(shard->loop, &shard->admission.room_timer);
     esk_timer_stop(shard->loop, &shard->admission.full_timer);
     esk_timer_stop(shard->loop, &shard->segment_writer.timer);
+    esk_timer_stop(shard->loop, &shard->batch_cache.timer);
     esk_timer_stop(shard->loop, &shard->stop_timer);
     esk_journal_close(shard->journal, stopped, shard);
 }

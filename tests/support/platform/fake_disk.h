@@ -32,7 +32,8 @@ struct fake_node {
     bool folder;
     bool dirty; /* The node has changes that were not synced. */
     unsigned opens;
-    uint8_t *bytes; /* The contents in the page cache. */
+    uint64_t direct_writes; /* The writes that bypassed the page cache. */
+    uint8_t *bytes;         /* The contents in the page cache. */
     uint64_t size;
     struct esk_buffer device; /* The contents that survive a power cut, if `tracks_device`. */
 };

@@ -105,6 +105,7 @@ static enum esk_err fake_write(struct esk_file *file, const struct esk_slice *sl
         }
         *written += (size_t)size;
     }
+    f->node->direct_writes += f->direct;
     if (f->direct && disk->tracks_device && *written > 0) {
         store(f->node, position, *written);
     }

@@ -129,6 +129,7 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
     struct esk_error error = {0};
     bool checkpoint;
     enum esk_err err = eski_tail_flush_finish(flush, &checkpoint, &state, &error);
+    eski_stage_return(&shard->direct_writer, flush->stage);
     eski_tail_flush_destroy(flush);
     if (err == ESK_ERR_NO_SPACE || err == ESK_ERR_LIMIT) {
         ESK_REACHED(APPLY_NO_SPACE);
@@ -389,6 +390,21 @@ static bool try_begin_checkpoint(struct esk_shard *shard) {
     return false;
 }
 
+/* Lets a large flush bypass the page cache if the partition's consumers are served from memory.
+ * Without consumers, the page cache keeps the batches for one that starts later. */
+static void choose_cache(struct eski_tail_flush *flush) {
+    struct esk_partition *partition = flush->partition;
+    uint64_t least = partition->shard->options.range_bytes_min;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < flush->run_count; i++) {
+        bytes += flush->runs[i].bytes;
+    }
+    flush->is_large = least > 0 && bytes >= least;
+    if (flush->is_large && eski_partition_is_read(partition)) {
+        flush->stage = eski_stage_take(partition);
+    }
+}
+
 void eski_segment_writer_kick(struct esk_shard *shard) {
     if (shard->segment_writer.flushing || shard->failed || shard->segment_writer.stuck ||
         shard->journal == NULL || shard->closing || shard->flushes_end) {
@@ -413,6 +429,7 @@ void eski_segment_writer_kick(struct esk_shard *shard) {
                          shard->admission.tail_bytes * 2 > shard->options.tail_bytes_max;
         eski_tail_flush_pace(flush,
                              is_urgent ? 0 : (uint64_t)(slack(shard) * (double)SLICE_PAUSE_NS));
+        choose_cache(flush);
         shard->segment_writer.flushing = true;
         eski_tail_flush_start(flush, shard->writer, flush_done);
     }

@@ -56,6 +56,9 @@ struct eski_tail_flush {
     size_t ahead_count;
     /* The Raft index of the last unapplied batch in a direct write; 0 if none. */
     uint64_t reference_index;
+    /* The flush is a direct write or holds enough bytes for one. Its batches go to the batch cache.
+     */
+    bool is_large;
     /* The staging buffer for esk_segment_write_range, owned by the direct writer. */
     uint8_t *stage;
     /* The offset after the last tail batch in the flush; 0 if there are no slices. */

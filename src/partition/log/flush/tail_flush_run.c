@@ -33,8 +33,12 @@ static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segme
             run->slice_count + run->ahead_count, flush->stage, &flush->error);
     }
     if (err == ESK_OK && run->slice_count > 0) {
-        err = esk_segment_append(run->file, run->position, flush->slices + run->first_slice,
-                                 run->slice_count, flush->pause_ns, &flush->error);
+        const struct esk_slice *slices = flush->slices + run->first_slice;
+        err = flush->stage != NULL
+                  ? esk_segment_write_range(run->file, run->position, slices, run->slice_count,
+                                            flush->stage, &flush->error)
+                  : esk_segment_append(run->file, run->position, slices, run->slice_count,
+                                       flush->pause_ns, &flush->error);
     }
     bool sync = run->seal || flush->sync;
     if (err == ESK_OK && sync && !ESK_MUTATED(CHECKPOINT_TAKES_UNDURABLE)) {
@@ -185,9 +189,8 @@ static void finish_run(struct eski_tail_flush *flush, struct eski_segment_run *r
 static void finish_tail(struct eski_tail_flush *flush) {
     struct esk_partition *partition = flush->partition;
     if (flush->slice_count > 0) {
-        uint64_t bytes = esk_tail_drop(&partition->tail, flush->end_offset);
         partition->flushed_offset = flush->end_offset;
-        eski_tail_bytes_release(partition->shard, bytes);
+        eski_tail_drop_flushed(partition, flush->is_large);
     }
 }
 

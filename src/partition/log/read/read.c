@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads whole batches from a partition: by reference from the memory tail, or from segment files
- * through read_file.c. A read at the log end waits in the partition's list of reads. */
+/* Reads whole batches from a partition: by reference from the memory tail or the batch cache, or
+ * from segment files through read_file.c. A read at the log end waits in the partition's list of
+ * reads. */
 #include "partition/log/read/segment_read_private.h"
 
 #include "base/time_units.h"
@@ -11,10 +12,9 @@
 
 #define STEPS_PER_ITERATION 16 /* The most segments that one read visits in a loop iteration. */
 
-/* --- Reading from the memory tail --- */
+/* --- Reading from the memory tail or the batch cache --- */
 
-static void read_tail(struct esk_read *read) {
-    const struct esk_tail *tail = &read->partition->tail;
+static void read_memory(struct esk_read *read, const struct esk_tail *tail) {
     for (size_t i = esk_tail_find(tail, read->next_offset);
          i < tail->count && !eski_read_is_complete(read); i++) {
         const struct esk_tail_batch *batch = esk_tail_at(tail, i);
@@ -71,9 +71,12 @@ static bool step(struct esk_read *read) {
         }
         return false;
     }
-    const struct esk_tail *tail = &partition->tail;
-    if (tail->count > 0 && read->next_offset >= esk_tail_at(tail, 0)->base_offset) {
-        read_tail(read);
+    const struct esk_tail *batches = eski_batches_in_memory(partition, read->next_offset);
+    if (batches != NULL) {
+        read_memory(read, batches);
+        if (batches != &partition->tail) {
+            return true; /* The tail continues after the cached batches. */
+        }
         if (read->part_count == 0) {
             return true; /* All batches were filtered out. */
         }
@@ -137,6 +140,7 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
         eski_read_finish(read, ESK_ERR_UNAVAILABLE);
         return;
     }
+    eski_batch_cache_note_read(partition);
     read_on(read);
 }
 

@@ -240,6 +240,7 @@ bool eski_read_from_segment(struct esk_read *read) {
     struct esk_shard *shard = read->partition->shard;
     struct eski_segment *segment = eski_segment_at(read->partition, read->next_offset);
     struct eski_segment_read *io = io_create(read, segment);
+    eski_batch_cache_note_miss(read->partition);
     if (io->file == NULL || io->load_index) {
         to_helper(io);
         return false;

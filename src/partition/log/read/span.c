@@ -30,6 +30,7 @@ uint64_t esk_partition_end_offset(const struct esk_partition *partition) {
 
 bool esk_partition_watch(struct esk_partition *partition, struct esk_watch *watch) {
     eski_assert_in_loop(partition->shard);
+    eski_batch_cache_note_read(partition);
     if (!partition->shard->no_waits) {
         esk_list_append(&partition->watches, &watch->link);
     }
@@ -113,7 +114,8 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     ESK_ASSERT(offset < partition->next_offset);
     struct eski_segment *segment = eski_segment_at(partition, offset);
     if (offset < segment->base_offset || segment->file == NULL || !segment->index_ready ||
-        segment->revision > 0 || bytes_max < SPAN_BYTES_MIN) {
+        segment->revision > 0 || bytes_max < SPAN_BYTES_MIN ||
+        eski_batches_in_memory(partition, offset) != NULL) {
         return false;
     }
     struct esk_index_entry first = esk_index_find(&segment->index, offset - segment->base_offset);
@@ -134,6 +136,7 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     span->size = (uint32_t)(end - start);
     esk_list_remove(&segment->recent);
     esk_list_append(&partition->shard->files.recent, &segment->recent);
+    eski_batch_cache_note_miss(partition);
     partition->records_out += span->next_offset - offset;
     partition->bytes_out += span->size;
     return true;

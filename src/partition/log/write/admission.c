@@ -56,6 +56,7 @@ static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool fr
         shard->admission.reserved_bytes += size;
         shard->admission.admitted++;
         esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
+        eski_batch_cache_trim(shard);
         uint64_t ahead = esk_ballast_wanted(shard->options.storage->ballast);
         if (ahead > 0) {
             eski_ballast_change(shard, false, ahead);

@@ -22,9 +22,6 @@
 #include "partition/log/write/batch_reference.h"
 #include "platform/huge_page.h"
 
-/* Direct writes go through the page cache for this long after the partition was read, because a
- * consumer may pause for ten minutes. */
-#define CACHED_NS UINT64_C(600000000000)
 /* The most bytes in one direct write, because its first batch is acknowledged only after its last
  * is written. */
 #define RANGE_BYTES_MAX (4u << 20)
@@ -94,22 +91,20 @@ static void make_reference(struct eski_pending_entry *pending, const struct eski
 
 /* --- Choosing between cached and uncached writes --- */
 
-/* Returns a staging buffer for an uncached write, or NULL to write through the page cache. New
- * cache pages cost several times the CPU of an uncached write, which pays off only if the partition
- * is being read. */
-static uint8_t *take_stage(struct esk_partition *partition) {
+uint8_t *eski_stage_take(struct esk_partition *partition) {
     struct eski_direct_writer *direct_writer = &partition->shard->direct_writer;
-    struct eski_direct_write_state *direct_write = &partition->direct_write;
-    uint64_t now_ns = esk_loop_now_ns(partition->shard->loop);
-    if (direct_write->read_bytes != partition->bytes_out) {
-        direct_write->read_bytes = partition->bytes_out;
-        direct_write->cached_until_ns = now_ns + CACHED_NS;
-    }
-    if (now_ns < direct_write->cached_until_ns) {
+    if (eski_partition_has_lagging_reader(partition)) {
         return NULL;
     }
     return direct_writer->stage_count > 0 ? direct_writer->stages[--direct_writer->stage_count]
                                           : esk_huge_page_create();
+}
+
+void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage) {
+    if (stage != NULL) {
+        ESK_ASSERT(direct_writer->stage_count < ESKI_STAGES_MAX);
+        direct_writer->stages[direct_writer->stage_count++] = stage;
+    }
 }
 
 void eski_direct_writer_trim(struct eski_direct_writer *direct_writer) {
@@ -145,10 +140,6 @@ static void range_done(struct esk_mail *mail) {
     struct esk_shard *shard = partition->shard;
     uint64_t reference_index = flush->reference_index;
     ESK_ASSERT(partition->direct_write.out);
-    if (flush->stage != NULL) {
-        ESK_ASSERT(shard->direct_writer.stage_count < ESKI_RANGES_OUT_MAX);
-        shard->direct_writer.stages[shard->direct_writer.stage_count++] = flush->stage;
-    }
     partition->direct_write.out = false;
     partition->direct_write.ended_ns = esk_loop_now_ns(shard->loop);
     shard->direct_writer.out--;
@@ -186,7 +177,8 @@ static void start_range(struct esk_partition *partition, const struct eski_pendi
     partition->direct_write.out = true;
     shard->direct_writer.out++;
     struct eski_tail_flush *flush = eski_tail_flush_create_range(partition, last);
-    flush->stage = take_stage(partition);
+    flush->is_large = true;
+    flush->stage = eski_stage_take(partition);
     eski_tail_flush_start(flush, shard->direct_writer.workers, range_done);
 }
 

@@ -10,6 +10,8 @@
 
 /* The most concurrent direct writes of a shard. Each has its own thread, so their syncs overlap. */
 #define ESKI_RANGES_OUT_MAX 8
+/* Each direct write may use a staging buffer, and so may the segment writer. */
+#define ESKI_STAGES_MAX (ESKI_RANGES_OUT_MAX + 1)
 
 struct esk_partition;
 struct esk_shard;
@@ -24,10 +26,8 @@ struct eski_direct_write_state {
     /* The first index that the last Raft log truncation removed. No direct write begins until the
      * new entry at this index is durable. */
     uint64_t cut_index;
-    uint64_t ended_ns;        /* When the last direct write ended. */
-    uint64_t read_bytes;      /* The partition's bytes_out at the last direct write. */
-    uint64_t cached_until_ns; /* Until this time, direct writes go through the page cache. */
-    bool out;                 /* A direct write is in progress. */
+    uint64_t ended_ns; /* When the last direct write ended. */
+    bool out;          /* A direct write is in progress. */
     /* When the direct writer last examined the partition, it had enough bytes for a direct
      * write. */
     bool streaming;
@@ -43,7 +43,7 @@ struct eski_direct_writer {
     unsigned out;              /* The number of direct writes in progress. */
     unsigned out_removed;      /* How many of those belong to partitions that were removed since. */
     struct esk_mail *removals; /* File removals, posted to the loop when out_removed reaches 0. */
-    uint8_t *stages[ESKI_RANGES_OUT_MAX]; /* The staging buffers that are not in use. */
+    uint8_t *stages[ESKI_STAGES_MAX]; /* The staging buffers that are not in use. */
     unsigned stage_count;
     struct esk_mail mail;
     bool posted;
@@ -59,6 +59,12 @@ void eski_direct_writer_cut(struct esk_partition *partition, uint64_t index);
 /* Passes all entries that were held for a direct write to the journal with their batches, as needed
  * before a stop or the removal of the partition. */
 void eski_direct_writer_drain(struct esk_partition *partition);
+/* Returns a staging buffer for a write that bypasses the page cache, or NULL if the partition's
+ * next write should use the page cache. New cache pages cost several times the CPU of an uncached
+ * write, which pays off only for a reader that is behind the batch cache. */
+uint8_t *eski_stage_take(struct esk_partition *partition);
+/* Keeps a buffer from eski_stage_take for reuse. `stage` may be NULL. */
+void eski_stage_return(struct eski_direct_writer *direct_writer, uint8_t *stage);
 /* Frees the unused staging buffers. */
 void eski_direct_writer_trim(struct eski_direct_writer *direct_writer);
 
