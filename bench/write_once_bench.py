@@ -224,6 +224,13 @@ def lone(bench: Bench) -> None:
                   {**LARGE, "connections": 1, "in_flight": 1})
 
 
+def synchronous(bench: Bench) -> None:
+    """Producers that wait for each batch cause the smallest direct writes."""
+    found = bench.in_turn("eight synchronous producers of 64 KB batches, partitions: 4",
+                          [ONCE, TWICE], bench.produce, 4, {**LARGE, "in_flight": 1})
+    bench.run.goal("bytes written a byte received", found[ONCE][WRITTEN], 1.1)
+
+
 def restart(bench: Bench) -> None:
     gigabytes = bench.run.arguments.gigabytes
 
@@ -242,7 +249,8 @@ def restart(bench: Bench) -> None:
 
 CASES: dict[str, Callable[[Bench], None]] = {
     "es01": large, "kafka": lambda bench: large(bench, kafka=True), "frames": frames,
-    "beside": beside, "behind": behind, "small": small, "lone": lone, "restart": restart}
+    "beside": beside, "behind": behind, "small": small, "lone": lone,
+    "synchronous": synchronous, "restart": restart}
 NEEDS = {"kafka": "peerload", "frames": "kafka/done"}
 
 
