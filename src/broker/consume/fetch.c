@@ -20,6 +20,9 @@
 #define SCARCE_WAIT_MS_MAX 500
 
 void esk_fetch_item_release(struct esk_fetch_item *item) {
+    if (item->parts.data == NULL && item->aborted.data == NULL) {
+        return; /* Most partitions of a fetch have no new batches. */
+    }
     size_t count;
     const struct esk_fetch_part *parts = esk_fetch_parts(item, &count);
     for (size_t i = 0; i < count; i++) {

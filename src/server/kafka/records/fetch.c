@@ -7,6 +7,7 @@
 #include "broker/access/client_quotas.h"
 #include "broker/access/quotas.h"
 #include "broker/consume/fetch.h"
+#include "broker/metadata/replica_set.h"
 #include "server/connection/connection.h"
 #include "server/kafka/protocol/isolation.h"
 #include "server/kafka/protocol/nodes.h"
@@ -43,7 +44,8 @@ struct fetch {
 };
 
 static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fetch_entry *b) {
-    bool is_one_name = a->name.data == b->name.data && a->name.size == b->name.size;
+    bool is_one_name =
+        a->name.size == b->name.size && (a->name.size == 0 || a->name.data == b->name.data);
     return (is_one_name || esk_slice_equal(a->name, b->name)) &&
            memcmp(&a->id, &b->id, sizeof a->id) == 0;
 }
@@ -127,9 +129,6 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
         .preferred_read_replica = item->preferred_node != 0 ? (int32_t)item->preferred_node : -1,
         .records = esk_slice(item, item->bytes),
     };
-    if (row->code == ESK_KAFKA_ERR_NONE) {
-        (void)esk_kafka_check_isolation(fetch->call, item->group_id);
-    }
     if (item->aborted.size > 0) {
         list_aborted(fetch->call, item, &data);
     }
@@ -144,12 +143,27 @@ static struct esk_kafka_fetch_response_partition_data describe_item(const struct
     return data;
 }
 
-static bool has_changed(const struct eski_fetch_entry *entry,
-                        const struct esk_kafka_fetch_response_partition_data *data) {
-    return data->records.size > 0 || data->error_code != ESK_KAFKA_ERR_NONE ||
-           data->preferred_read_replica >= 0 ||
-           data->high_watermark != entry->sent_high_watermark ||
-           data->log_start_offset != entry->sent_start_offset;
+/* Returns whether the response lists a partition. An incremental response lists only those that
+ * have something new to tell. */
+static bool is_listed(const struct fetch *fetch, size_t index) {
+    const struct esk_fetch_item *item = &fetch->broker_fetch.items[index];
+    const struct eski_fetch_entry *entry = fetch->rows[index].entry;
+    return !fetch->list.is_incremental || item->bytes > 0 || item->err != ESK_OK ||
+           item->preferred_node != 0 ||
+           (int64_t)item->high_watermark != entry->sent_high_watermark ||
+           (int64_t)item->start_offset != entry->sent_start_offset;
+}
+
+static void check_isolation(const struct fetch *fetch) {
+    bool is_isolated = esk_broker_is_isolated(fetch->call->broker);
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        if (fetch->rows[i].code == ESK_KAFKA_ERR_NONE) {
+            (void)esk_kafka_check_isolation(fetch->call, fetch->broker_fetch.items[i].group_id);
+            if (!is_isolated) {
+                return; /* The other partitions would give the same result. */
+            }
+        }
+    }
 }
 
 static void answer_fetch(struct esk_kafka_call *call) {
@@ -157,17 +171,22 @@ static void answer_fetch(struct esk_kafka_call *call) {
     struct esk_kafka_fetch_response response = {.session_id = fetch->list.session_id};
     struct esk_kafka_fetch_response_fetchable_topic_response *topics;
     struct esk_kafka_fetch_response_partition_data *data;
-    response.responses.items = ESK_KAFKA_NEW(call, topics, fetch->list.count);
-    ESK_KAFKA_NEW(call, data, fetch->list.count);
+    size_t listed_count = 0;
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        listed_count += is_listed(fetch, i);
+    }
+    response.responses.items = ESK_KAFKA_NEW(call, topics, listed_count);
+    ESK_KAFKA_NEW(call, data, listed_count);
+    check_isolation(fetch);
     const struct eski_fetch_entry *last = NULL;
     uint64_t held_bytes = 0;
     uint64_t sent_bytes = 0;
     for (size_t i = 0; i < fetch->list.count; i++) {
-        struct eski_fetch_entry *entry = fetch->rows[i].entry;
-        *data = describe_item(fetch, i);
-        if (fetch->list.is_incremental && !has_changed(entry, data)) {
+        if (!is_listed(fetch, i)) {
             continue;
         }
+        struct eski_fetch_entry *entry = fetch->rows[i].entry;
+        *data = describe_item(fetch, i);
         entry->sent_high_watermark = data->high_watermark;
         entry->sent_start_offset = data->log_start_offset;
         if (data->records.size > 0) { /* Serve the other partitions first in the next Fetch. */
