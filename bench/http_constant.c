@@ -99,8 +99,8 @@ int main(int count, char **arguments) {
     struct esk_server_addresses addresses;
     struct esk_error error;
     const struct esk_listener listener = {.name = "http", .protocol = &protocol, .bind = where};
-    if (esk_server_create(&options, &server, &error) ||
-        esk_server_listen(server, &listener, NULL, &addresses, &error)) {
+    server = esk_server_create(&options);
+    if (esk_server_listen(server, &listener, NULL, &addresses, &error)) {
         fprintf(stderr, "%s\n", error.text);
         return 1;
     }

@@ -45,7 +45,7 @@ for group in "$@"; do
     case $group in
     build)
         # The headers of cjose need those of OpenSSL, which Debian 12 does not install with them.
-        wanted="$wanted gcc g++ libc6-dev cmake ninja-build pkg-config python3 $llhttp libuv1-dev
+        wanted="$wanted gcc g++ libc6-dev cmake ninja-build pkg-config python3 $llhttp
             libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev libzstd-dev
             libsnappy-dev zlib1g-dev libunistring-dev libpcre2-dev libcjose-dev libssl-dev
             ca-certificates $rust"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-/* Descriptors that are excluded from the shares. An idle broker uses 9, plus 9 per shard. Full
+/* Descriptors that are excluded from the shares. An idle broker uses 7, plus 6 per shard. Full
  * journals use 16, plus 4 per shard. Each of a shard's five workers opens one or two at a time. */
 #define KEPT 40
 #define KEPT_PER_SHARD 20

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The interface through which all code from the journal to the broker accesses time, random
- * numbers, disk and threads. It has two implementations: src/runtime (libuv, real files and
+ * numbers, disk and threads. It has two implementations: src/runtime (epoll, real files and
  * threads) and tests/sim (a virtual clock and a faulty disk, driven by one seed). */
 #ifndef ESK_PLATFORM_PLATFORM_H
 #define ESK_PLATFORM_PLATFORM_H

@@ -10,7 +10,7 @@
 
 struct eski_aio {
     unsigned long context; /* The kernel's AIO context; 0 if none is available. */
-    int event_fd;          /* The loop's eventfd, which is signalled on each completion. */
+    int event_fd;          /* An eventfd of the loop, signalled on each completion. */
     unsigned out;
     bool is_refused; /* The file system or device does not support these writes. */
 };

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The event loop, built on libuv. The phases of a libuv iteration are used as follows:
- * - The timer phase runs the due timers.
- * - The prepare phase measures the previous iteration, arms the libuv timer, and prevents sleeping
- *   if work is pending.
- * - The poll phase runs the I/O callbacks.
- * - The check phase runs the mails.
+/* The event loop, built directly on epoll. Small requests wake a loop once or twice each, so an
+ * iteration normally makes only one system call of its own, epoll_wait.
  *
  * A sender that pushes onto an empty mailbox wakes the loop if `sleeping` is set. The loop sets
  * `sleeping` before its last check of the mailbox, and the sender reads `sleeping` after its push,
- * so at least one of them sees the other's write. The wake-up uses a dedicated eventfd. uv_async
- * makes the receiver spin while a sender is in the middle of sending, which cost 5 % of the CPU
- * time on two busy cores. */
+ * so at least one of them sees the other's write. The wake-up is a write to an eventfd. The loop's
+ * eventfds are edge-triggered, so each write raises an event and the loop never has to read them.
+ */
 #include "runtime/loop.h"
 
 #include "base/assert.h"
@@ -19,22 +15,31 @@
 #include "base/time_units.h"
 #include "runtime/aio.h"
 #include "runtime/mailbox_private.h"
+#include "runtime/poll.h"
 #include "runtime/runtime_private.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 /* The most mails and timers per iteration. At 4 µs each, either limit amounts to half of the 2 ms
  * that an iteration may take. */
 #define MAILS_PER_ITERATION 256
 #define TIMERS_PER_ITERATION 256
 #define CLOCK_EVERY 16 /* The number of mails or timers between two reads of the clock. */
+/* The most events per iteration. This is more than an iteration can serve, so a backlog of clients
+ * waits in the connection layer and does not delay the events of peers and of the disk. */
+#define EVENTS_PER_ITERATION 512
+/* An iteration runs this many rounds of mails, and further rounds only in its first nanoseconds. */
+#define ROUNDS_MIN 2
+#define FURTHER_ROUNDS_NS 100000
+/* Reading the thread's CPU time is a system call, so the loop works this long between two reads. */
+#define CPU_CLOCK_EVERY_NS 250000
 
 /* A FIFO queue of mails. `last` points to the link at which the next mail is appended. */
 struct queue {
@@ -45,25 +50,25 @@ struct queue {
 
 struct runtime_loop {
     struct esk_loop loop;
-    uv_loop_t uv;
-    uv_poll_t wake;
-    int wake_fd;
-    struct eski_aio aio; /* AIO completions signal wake_fd, as mails do. */
-    uv_timer_t timer;
-    uv_prepare_t prepare;
-    uv_check_t check;
-    uv_idle_t idle;     /* While this handle is active, the poll does not sleep. */
+    int epoll_fd;
+    struct esk_poll wake;      /* The eventfd that senders of mails signal. */
+    struct esk_poll completed; /* The eventfd that AIO completions signal. */
+    struct eski_aio aio;
+    struct epoll_event events[EVENTS_PER_ITERATION];
+    int event_count; /* The size of `events` while the I/O callbacks run, and otherwise 0. */
+    struct queue after_polls;
     struct queue ready; /* Mails that have arrived, in the order in which they will run. */
     /* Mails that the loop posted to itself. They run after the mails found at the next check of the
      * mailbox. */
     struct queue own;
     struct esk_deadlines deadlines;
-    uint64_t armed_ms; /* The due time of the libuv timer, on libuv's clock; 0 if not armed. */
-    uint64_t now_ns;   /* The cached time of this iteration; 0 if not read yet. */
-    uint64_t iteration_started_cpu_ns;
+    uint64_t now_ns;        /* The cached time of this iteration; 0 if not read yet. */
+    uint64_t cpu_ns;        /* The thread's CPU time when it was last read. */
+    uint64_t unmeasured_ns; /* The elapsed time of all iterations since then. */
     struct esk_counter iteration_max_ns;
     struct esk_counter iteration_recent_max_ns;
     struct esk_mail stop;
+    bool is_stopping;
     pthread_t thread;
     char name[16];
     /* Senders access these members, so they have their own cache line. */
@@ -122,8 +127,7 @@ static void post(struct esk_executor *to, struct esk_mail *mail) {
         return;
     }
     if (eski_mailbox_push(&l->mailbox, mail) && atomic_load(&l->sleeping)) {
-        /* If the write fails because the counter is full, the loop wakes anyway. */
-        (void)eventfd_write(l->wake_fd, 1);
+        (void)eventfd_write(l->wake.fd, 1);
     }
 }
 
@@ -153,42 +157,37 @@ static bool over_budget(struct runtime_loop *l, unsigned done, unsigned most) {
     return done >= most || (done % CLOCK_EVERY == 0 && esk_loop_should_yield(&l->loop));
 }
 
-/* Runs the due timers. If some are left over, the libuv timer is next armed to fire immediately. */
-static void on_timer(uv_timer_t *handle) {
-    struct runtime_loop *l = handle->data;
-    l->armed_ms = 0;
-    /* Refresh the time, because the value cached during I/O may be older than libuv's. */
-    l->now_ns = eski_monotonic_ns();
-    uint64_t now = l->now_ns;
+/* Returns the time in whole milliseconds until the first timer is due, or -1 if there is no timer.
+ * Due times are rounded up to the millisecond, so that timers share iterations. */
+static int timeout_ms(struct runtime_loop *l, uint64_t now) {
+    const struct esk_deadline *first = esk_deadlines_min(&l->deadlines);
+    if (!first) {
+        return -1;
+    }
+    uint64_t due_ms = first->due_ns / ESK_NS_PER_MS + (first->due_ns % ESK_NS_PER_MS != 0);
+    uint64_t now_ms = now / ESK_NS_PER_MS;
+    uint64_t left_ms = due_ms > now_ms ? due_ms - now_ms : 0;
+    return left_ms < INT_MAX ? (int)left_ms : INT_MAX;
+}
+
+/* Runs the due timers, and returns the time after them. Timers that are left over run in the next
+ * iteration. */
+static uint64_t run_timers(struct runtime_loop *l) {
+    uint64_t now = eski_monotonic_ns();
+    if (timeout_ms(l, now) != 0) {
+        return now;
+    }
+    l->now_ns = now;
     unsigned done = 0;
     struct esk_deadline *due;
     while ((due = esk_deadlines_pop(&l->deadlines, now))) {
         struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
         timer->run(timer);
         if (over_budget(l, ++done, TIMERS_PER_ITERATION)) {
-            return;
+            break;
         }
     }
-}
-
-static void arm_timer(struct runtime_loop *l) {
-    struct esk_deadline *first = esk_deadlines_min(&l->deadlines);
-    if (!first) {
-        if (l->armed_ms != 0) {
-            uv_timer_stop(&l->timer);
-            l->armed_ms = 0;
-        }
-        return;
-    }
-    /* libuv uses the same clock in milliseconds, so rounding up ensures that it never fires
-     * early. */
-    uint64_t due_ms = first->due_ns / ESK_NS_PER_MS + (first->due_ns % ESK_NS_PER_MS != 0);
-    if (due_ms == l->armed_ms && due_ms != 0) {
-        return;
-    }
-    uint64_t loop_ms = uv_now(&l->uv);
-    uv_timer_start(&l->timer, on_timer, due_ms > loop_ms ? due_ms - loop_ms : 0, 0);
-    l->armed_ms = due_ms ? due_ms : 1;
+    return eski_monotonic_ns();
 }
 
 static uint64_t cpu_ns(void) {
@@ -197,48 +196,96 @@ static uint64_t cpu_ns(void) {
     return (uint64_t)now.tv_sec * ESK_NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
-/* Records the CPU time of the iteration, from one prepare phase to the next. Sleeping in the poll
- * uses no CPU time, so it does not count. */
-static void end_iteration(struct runtime_loop *l) {
-    uint64_t now = cpu_ns();
-    uint64_t iteration = now - l->iteration_started_cpu_ns;
-    l->iteration_started_cpu_ns = now;
+/* Records the CPU time of an iteration. The elapsed time is an upper bound for it, and so is the
+ * CPU time since the last read of that clock. The lower bound is too high only if the thread was
+ * preempted, and then by no more than the short iterations since that read. */
+static void measure_iteration(struct runtime_loop *l, uint64_t elapsed_ns) {
+    uint64_t iteration = elapsed_ns;
+    l->unmeasured_ns += elapsed_ns;
+    if (l->unmeasured_ns >= CPU_CLOCK_EVERY_NS) {
+        uint64_t now = cpu_ns();
+        iteration = now - l->cpu_ns < iteration ? now - l->cpu_ns : iteration;
+        l->cpu_ns = now;
+        l->unmeasured_ns = 0;
+    }
     if (iteration > esk_counter_get(&l->iteration_max_ns)) {
         esk_counter_set(&l->iteration_max_ns, iteration);
     }
     if (iteration > esk_counter_get(&l->iteration_recent_max_ns)) {
         esk_counter_set(&l->iteration_recent_max_ns, iteration);
     }
-    l->now_ns = 0;
 }
 
-static void on_idle(uv_idle_t *handle) {
-    (void)handle;
-}
-
-static void on_wake(uv_poll_t *handle, int status, int events) {
-    struct runtime_loop *l = handle->data;
-    eventfd_t ignored;
-    (void)status;
-    (void)events;
-    /* Reset the eventfd. For mails, it was only needed to end the poll. */
-    (void)eventfd_read(l->wake_fd, &ignored);
-    eski_aio_reap(&l->aio);
-}
-
-static void on_prepare(uv_prepare_t *handle) {
-    struct runtime_loop *l = handle->data;
-    end_iteration(l);
-    arm_timer(l);
-    bool busy = l->ready.first || l->own.first;
-    if (!busy) {
-        atomic_store(&l->sleeping, true);
-        busy = !eski_mailbox_empty(&l->mailbox);
+int esk_poll_start(struct esk_loop *loop, struct esk_poll *poll, int fd, uint32_t events) {
+    ESK_ASSERT(events != 0);
+    ESK_ASSERT(poll->events == 0 || poll->fd == fd);
+    struct epoll_event event = {.events = events, .data.ptr = poll};
+    int operation = poll->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+    if (events != poll->events &&
+        epoll_ctl(runtime_loop(loop)->epoll_fd, operation, fd, &event) != 0) {
+        return errno;
     }
-    if (busy) {
-        uv_idle_start(&l->idle, on_idle);
-    } else {
-        uv_idle_stop(&l->idle);
+    poll->fd = fd;
+    poll->events = events;
+    return 0;
+}
+
+void esk_poll_stop(struct esk_loop *loop, struct esk_poll *poll) {
+    struct runtime_loop *l = runtime_loop(loop);
+    if (poll->events == 0) {
+        return;
+    }
+    (void)epoll_ctl(l->epoll_fd, EPOLL_CTL_DEL, poll->fd, NULL);
+    poll->events = 0;
+    for (int i = 0; i < l->event_count; i++) {
+        if (l->events[i].data.ptr == poll) {
+            l->events[i].data.ptr = NULL;
+        }
+    }
+}
+
+void esk_loop_post_after_polls(struct esk_loop *loop, struct esk_mail *mail) {
+    struct runtime_loop *l = runtime_loop(loop);
+    ESK_ASSERT(l->event_count > 0);
+    mail->next = NULL;
+    queue_append(&l->after_polls, mail, mail);
+}
+
+/* A wake-up only has to end the wait, because every iteration checks the mailbox. */
+static void on_wake(struct esk_poll *poll, uint32_t events) {
+    (void)poll;
+    (void)events;
+}
+
+static void on_completed(struct esk_poll *poll, uint32_t events) {
+    (void)events;
+    eski_aio_reap(&ESK_CONTAINER(poll, struct runtime_loop, completed)->aio);
+}
+
+/* Collects the events. If there is no other work, sleeps until an event, a mail or a timer. */
+static void await_events(struct runtime_loop *l, uint64_t now) {
+    int wait_ms = l->ready.first || l->own.first ? 0 : timeout_ms(l, now);
+    if (wait_ms != 0) {
+        atomic_store(&l->sleeping, true);
+        wait_ms = eski_mailbox_empty(&l->mailbox) ? wait_ms : 0;
+    }
+    int count = epoll_wait(l->epoll_fd, l->events, EVENTS_PER_ITERATION, wait_ms);
+    ESK_ASSERT(count >= 0 || errno == EINTR);
+    atomic_store_explicit(&l->sleeping, false, memory_order_relaxed);
+    l->event_count = count > 0 ? count : 0;
+}
+
+static void run_polls(struct runtime_loop *l) {
+    for (int i = 0; i < l->event_count; i++) {
+        struct esk_poll *poll = l->events[i].data.ptr;
+        if (poll) {
+            poll->ready(poll, l->events[i].events);
+        }
+    }
+    l->event_count = 0;
+    while (l->after_polls.first) {
+        struct esk_mail *mail = queue_take(&l->after_polls);
+        mail->run(mail);
     }
 }
 
@@ -249,13 +296,14 @@ static void collect(struct runtime_loop *l) {
     queue_move(&l->ready, &l->own);
 }
 
-/* Runs the mails that have arrived, and then the mails that those posted to this loop. Mails posted
- * in the second round wait for the next iteration, so that I/O is not starved. */
-static void on_check(uv_check_t *handle) {
-    struct runtime_loop *l = handle->data;
-    atomic_store_explicit(&l->sleeping, false, memory_order_relaxed);
+/* Runs the mails in rounds: first those that have arrived, then those that they posted, and so on.
+ * The short chain from a disk write to its responses thus needs only one iteration. Later mails
+ * wait for the next iteration, so that I/O is not starved. */
+static void run_mails(struct runtime_loop *l) {
     unsigned done = 0;
-    for (int round = 0; round < 2; round++) {
+    for (int round = 0; round < ROUNDS_MIN || (l->own.first && !l->is_stopping &&
+                                               eski_monotonic_ns() - l->now_ns < FURTHER_ROUNDS_NS);
+         round++) {
         collect(l);
         while (l->ready.first) {
             struct esk_mail *mail = queue_take(&l->ready);
@@ -271,25 +319,31 @@ static const struct esk_loop_ops loop_ops = {now_ns, timer_start, timer_stop};
 static const struct esk_executor_ops executor_ops = {post, is_current};
 
 static void on_stop(struct esk_mail *mail) {
-    uv_stop(&ESK_CONTAINER(mail, struct runtime_loop, stop)->uv);
+    ESK_CONTAINER(mail, struct runtime_loop, stop)->is_stopping = true;
 }
 
-/* Creates the loop's eventfd and libuv loop. Returns 0 or an errno value. */
-static int open_handles(struct runtime_loop *l) {
-    l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (l->wake_fd < 0) {
-        return errno;
-    }
-    int failed = uv_loop_init(&l->uv);
-    if (failed == 0) {
-        failed = uv_poll_init(&l->uv, &l->wake, l->wake_fd);
-        if (failed == 0) {
-            return 0;
+/* Creates an eventfd for `poll` to watch. Returns 0 or an errno value. */
+static int open_eventfd(struct runtime_loop *l, struct esk_poll *poll) {
+    poll->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    return poll->fd < 0 ? errno : esk_poll_start(&l->loop, poll, poll->fd, EPOLLIN | EPOLLET);
+}
+
+/* Returns 0 or an errno value. Call close_descriptors in either case. */
+static int open_descriptors(struct runtime_loop *l) {
+    l->wake = (struct esk_poll){.ready = on_wake, .fd = -1};
+    l->completed = (struct esk_poll){.ready = on_completed, .fd = -1};
+    l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    int failed = l->epoll_fd < 0 ? errno : open_eventfd(l, &l->wake);
+    return failed ? failed : open_eventfd(l, &l->completed);
+}
+
+static void close_descriptors(const struct runtime_loop *l) {
+    const int fds[] = {l->epoll_fd, l->wake.fd, l->completed.fd};
+    for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) {
+        if (fds[i] >= 0) {
+            close(fds[i]);
         }
-        (void)uv_loop_close(&l->uv);
     }
-    close(l->wake_fd);
-    return -failed; /* libuv's errors are negated errno values. */
 }
 
 static struct esk_loop *create(const char *name, struct esk_error *error) {
@@ -297,8 +351,9 @@ static struct esk_loop *create(const char *name, struct esk_error *error) {
     struct runtime_loop *l = aligned_alloc(64, size);
     ESK_ASSERT(l);
     memset(l, 0, size);
-    int failed = open_handles(l);
+    int failed = open_descriptors(l);
     if (failed) {
+        close_descriptors(l);
         free(l);
         esk_fail_errno(error, esk_err_from_errno(failed), failed, "open the loop '%s'", name);
         return NULL;
@@ -307,18 +362,11 @@ static struct esk_loop *create(const char *name, struct esk_error *error) {
     l->loop.ops = &loop_ops;
     l->ready.last = &l->ready.first;
     l->own.last = &l->own.first;
+    l->after_polls.last = &l->after_polls.first;
     l->stop.run = on_stop;
     strncpy(l->name, name, sizeof(l->name) - 1);
     esk_deadlines_init(&l->deadlines);
-    uv_timer_init(&l->uv, &l->timer);
-    uv_prepare_init(&l->uv, &l->prepare);
-    uv_check_init(&l->uv, &l->check);
-    uv_idle_init(&l->uv, &l->idle);
-    eski_aio_init(&l->aio, l->wake_fd);
-    l->wake.data = l->timer.data = l->prepare.data = l->check.data = l;
-    uv_poll_start(&l->wake, UV_READABLE, on_wake);
-    uv_prepare_start(&l->prepare, on_prepare);
-    uv_check_start(&l->check, on_check);
+    eski_aio_init(&l->aio, l->completed.fd);
     return &l->loop;
 }
 
@@ -333,16 +381,8 @@ struct esk_loop *esk_loop_create(const char *name) {
 
 void esk_loop_destroy(struct esk_loop *loop) {
     struct runtime_loop *l = runtime_loop(loop);
-    uv_close((uv_handle_t *)&l->wake, NULL);
-    uv_close((uv_handle_t *)&l->timer, NULL);
-    uv_close((uv_handle_t *)&l->prepare, NULL);
-    uv_close((uv_handle_t *)&l->check, NULL);
-    uv_close((uv_handle_t *)&l->idle, NULL);
-    uv_run(&l->uv, UV_RUN_NOWAIT);
-    int failed = uv_loop_close(&l->uv);
-    ESK_ASSERT(!failed); /* Closing fails if other code left a handle open. */
     eski_aio_fini(&l->aio);
-    close(l->wake_fd);
+    close_descriptors(l);
     esk_deadlines_fini(&l->deadlines);
     free(l);
 }
@@ -351,8 +391,17 @@ void esk_loop_run(struct esk_loop *loop) {
     struct runtime_loop *l = runtime_loop(loop);
     const struct esk_executor *before = eski_current_executor;
     eski_current_executor = &loop->executor;
-    l->iteration_started_cpu_ns = cpu_ns();
-    uv_run(&l->uv, UV_RUN_DEFAULT);
+    l->cpu_ns = cpu_ns();
+    l->is_stopping = false;
+    uint64_t started_ns = eski_monotonic_ns();
+    while (!l->is_stopping) {
+        uint64_t now = run_timers(l);
+        measure_iteration(l, now - started_ns);
+        await_events(l, now);
+        l->now_ns = started_ns = eski_monotonic_ns();
+        run_polls(l);
+        run_mails(l);
+    }
     eski_current_executor = before;
 }
 
@@ -393,10 +442,6 @@ void esk_loop_stop(struct esk_loop *loop) {
 
 struct eski_aio *eski_loop_aio(struct esk_loop *loop) {
     return &runtime_loop(loop)->aio;
-}
-
-struct uv_loop_s *esk_loop_uv(struct esk_loop *loop) {
-    return &runtime_loop(loop)->uv;
 }
 
 const struct esk_counter *esk_loop_iteration_max_ns(const struct esk_loop *loop) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A shard's event loop: one thread with a libuv loop, a mailbox and timers.
+/* A shard's event loop: one thread with an epoll set (poll.h), a mailbox and timers.
  *
  * An iteration runs the due timers, then the I/O callbacks, then the mails. A mail that the loop
  * posts to itself runs after all mails that arrived earlier and after the iteration's I/O
@@ -9,16 +9,13 @@
  * callback posts a mail to its loop and continues when that mail runs.
  *
  * The life cycle is create, start (or run on the caller's thread), stop, join, destroy. Before the
- * stop, all handles that other code added to the libuv loop must be closed, and their close
- * callbacks must have run. */
+ * loop is destroyed, other code must have stopped its polls. */
 #ifndef ESK_RUNTIME_LOOP_H
 #define ESK_RUNTIME_LOOP_H
 
 #include "base/error.h"
 #include "observe/metrics.h"
 #include "platform/executor.h"
-
-struct uv_loop_s;
 
 /* After this many nanoseconds of an iteration, callbacks should defer work to the next iteration.
  * The value is a quarter of the 2 ms that an iteration may take. */
@@ -41,16 +38,12 @@ void esk_loop_run(struct esk_loop *loop);
  * calling thread posted earlier. Any thread may call this, but only once per loop. */
 void esk_loop_stop(struct esk_loop *loop);
 
-/* Returns the libuv loop, for code that owns sockets. Use it only on the loop's thread, or before
- * the loop runs. */
-struct uv_loop_s *esk_loop_uv(struct esk_loop *loop);
-
 /* Returns whether this iteration has taken ESK_LOOP_ITERATION_NS of elapsed time. Only the loop's
  * thread may call it. */
 bool esk_loop_should_yield(struct esk_loop *loop);
 
 /* Returns the gauge of the longest iteration so far, in nanoseconds of the thread's CPU time, for
- * observe/exposition.h. */
+ * observe/exposition.h. On a busy machine, it may be too high by a fraction of a millisecond. */
 const struct esk_counter *esk_loop_iteration_max_ns(const struct esk_loop *loop);
 /* Returns the gauge of the longest iteration since the last esk_loop_iteration_reset. Any thread
  * may reset the gauge after reading it. */

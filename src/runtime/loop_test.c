@@ -7,15 +7,16 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "runtime/platform.h"
+#include "runtime/poll.h"
 #include "runtime/runtime_private.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include <cmocka.h>
 
@@ -69,9 +70,20 @@ static void mails_to_self_run_after_mails_that_have_arrived(void **state) {
     esk_loop_destroy(loop);
 }
 
+/* Starts the poll on a new descriptor that stays readable. */
+static void start_readable(struct esk_loop *loop, struct esk_poll *poll) {
+    assert_int_equal(esk_poll_start(loop, poll, eventfd(1, 0), EPOLLIN), 0);
+}
+
+static void stop_readable(struct esk_loop *loop, struct esk_poll *poll) {
+    esk_poll_stop(loop, poll);
+    close(poll->fd);
+}
+
 struct io {
-    uv_async_t async;
+    struct esk_poll poll;
     struct step *steps; /* An array of two steps. */
+    struct esk_mail *after_polls;
     struct esk_mail *foreign;
     struct esk_loop *loop;
 };
@@ -84,15 +96,17 @@ static void *post_foreign(void *context) {
 
 /* An I/O callback during which a mail from another thread arrives, after the callback has posted a
  * mail to its own loop. */
-static void on_io(uv_async_t *handle) {
-    struct io *io = handle->data;
+static void on_io(struct esk_poll *poll, uint32_t events) {
+    struct io *io = ESK_CONTAINER(poll, struct io, poll);
+    assert_int_equal(events, EPOLLIN);
     note('i');
     esk_post(&io->loop->executor, &io->steps[0].mail);
     pthread_t thread;
     assert_int_equal(eski_thread_start(&thread, "foreign", post_foreign, io, NULL), ESK_OK);
     pthread_join(thread, NULL);
+    esk_loop_post_after_polls(io->loop, io->after_polls);
     note('o');
-    uv_close((uv_handle_t *)handle, NULL);
+    stop_readable(io->loop, poll);
 }
 
 static void mails_run_after_the_io_callbacks_of_the_iteration(void **state) {
@@ -101,12 +115,39 @@ static void mails_run_after_the_io_callbacks_of_the_iteration(void **state) {
     struct esk_loop *loop = esk_loop_create("test");
     struct step steps[] = {make_step(loop, 's', &steps[1]), make_step(loop, '!', NULL)};
     struct step foreign = make_step(loop, 'f', NULL);
-    struct io io = {.steps = steps, .foreign = &foreign.mail, .loop = loop};
-    uv_async_init(esk_loop_uv(loop), &io.async, on_io);
-    io.async.data = &io;
-    uv_async_send(&io.async);
+    struct step after = make_step(loop, 'a', NULL);
+    struct io io = {{.ready = on_io}, steps, &after.mail, &foreign.mail, loop};
+    start_readable(loop, &io.poll);
     esk_loop_run(loop);
-    assert_string_equal(trace, "iofs!");
+    assert_string_equal(trace, "ioafs!");
+    esk_loop_destroy(loop);
+}
+
+struct rival {
+    struct esk_poll poll;
+    struct esk_loop *loop;
+    struct rival *other;
+};
+
+static void stop_both_rivals(struct esk_poll *poll, uint32_t events) {
+    (void)events;
+    struct rival *rival = ESK_CONTAINER(poll, struct rival, poll);
+    note('r');
+    stop_readable(rival->loop, &rival->poll);
+    stop_readable(rival->loop, &rival->other->poll);
+    esk_loop_stop(rival->loop);
+}
+
+static void a_stopped_poll_gets_no_event_that_was_already_collected(void **state) {
+    (void)state;
+    traced = 0;
+    struct esk_loop *loop = esk_loop_create("test");
+    struct rival rivals[] = {{{.ready = stop_both_rivals}, loop, &rivals[1]},
+                             {{.ready = stop_both_rivals}, loop, &rivals[0]}};
+    start_readable(loop, &rivals[0].poll);
+    start_readable(loop, &rivals[1].poll);
+    esk_loop_run(loop);
+    assert_string_equal(trace, "r");
     esk_loop_destroy(loop);
 }
 
@@ -144,8 +185,9 @@ static void a_mail_that_posts_itself_for_ever_starves_nothing(void **state) {
 }
 
 static unsigned iterations;
-static void count_iteration(uv_check_t *handle) {
-    (void)handle;
+static void count_iteration(struct esk_poll *poll, uint32_t events) {
+    (void)poll;
+    (void)events;
     iterations++;
 }
 
@@ -155,9 +197,8 @@ static void an_iteration_runs_a_bounded_number_of_mails(void **state) {
     traced = 0;
     iterations = 0;
     struct esk_loop *loop = esk_loop_create("test");
-    uv_check_t check;
-    uv_check_init(esk_loop_uv(loop), &check);
-    uv_check_start(&check, count_iteration);
+    struct esk_poll counter = {.ready = count_iteration};
+    start_readable(loop, &counter);
     struct endless *mails = esk_alloc_zeroed(COUNT, sizeof(*mails));
     for (size_t i = 0; i < COUNT; i++) {
         mails[i] = (struct endless){.mail = {NULL, run_endless}, .done = true};
@@ -170,8 +211,7 @@ static void an_iteration_runs_a_bounded_number_of_mails(void **state) {
     for (size_t i = 0; i < COUNT; i++) {
         assert_int_equal(mails[i].runs, 1);
     }
-    uv_close((uv_handle_t *)&check, NULL);
-    uv_run(esk_loop_uv(loop), UV_RUN_NOWAIT);
+    stop_readable(loop, &counter);
     free(mails);
     esk_loop_destroy(loop);
 }
@@ -454,6 +494,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(mails_to_self_run_after_mails_that_have_arrived),
         cmocka_unit_test(mails_run_after_the_io_callbacks_of_the_iteration),
+        cmocka_unit_test(a_stopped_poll_gets_no_event_that_was_already_collected),
         cmocka_unit_test(a_mail_that_posts_itself_for_ever_starves_nothing),
         cmocka_unit_test(an_iteration_runs_a_bounded_number_of_mails),
         cmocka_unit_test(timers_run_in_order_and_never_early),

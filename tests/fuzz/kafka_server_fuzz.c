@@ -54,7 +54,7 @@ static void open_listener(void) {
     options.loops = &world.loop;
     options.shard_count = 1;
     options.broker = world.broker;
-    ESK_ASSERT(esk_server_create(&options, &world.server, &error) == ESK_OK);
+    world.server = esk_server_create(&options);
     world.telemetry = esk_telemetry_create(1 << 16);
     world.trace = esk_trace_create();
     world.filter = (struct esk_trace_filter){.api_key = -1, .topic = "t", .rate = 100000};

@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -29,9 +28,7 @@ static void free_connection(struct esk_connection *connection) {
 
 static void close_now(struct esk_connection *connection) {
     connection->is_closed = true;
-    /* Closing is not enough to leave the epoll set: a child process (credential_process) holds a
-     * copy of the socket between its start and its exec. */
-    (void)epoll_ctl(connection->shard->epoll_fd, EPOLL_CTL_DEL, connection->fd, NULL);
+    esk_poll_stop(connection->shard->loop, &connection->poll);
     close(connection->fd);
     connection->fd = -1;
     eski_tls_destroy(connection->tls);
@@ -76,10 +73,9 @@ static void on_arrival(struct esk_mail *mail) {
             shard->tls_window ? shard->tls_window : esk_alloc(ESKI_TLS_WINDOW_BYTES);
         set_stall_deadline(connection, shard->server->options.handshake_ms);
     }
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
-                                .data.ptr = connection};
     connection->protocol->ops->opened(connection);
-    if (epoll_ctl(shard->epoll_fd, EPOLL_CTL_ADD, connection->fd, &event) < 0) {
+    if (esk_poll_start(shard->loop, &connection->poll, connection->fd,
+                       EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET) != 0) {
         esk_connection_abort(connection); /* The kernel has no memory for another watch. */
     }
     eski_shard_ready(shard, connection); /* Input may have arrived already. */
@@ -98,6 +94,7 @@ struct esk_connection *eski_connection_create(struct eski_shard *shard,
         connection->tls = eski_tls_create(connection, listener->certificates);
     }
     connection->fd = fd;
+    connection->poll.ready = eski_shard_record_events;
     connection->peer = eski_peer_of(address);
     connection->peer_port = eski_port_of(address);
     connection->is_overflow = is_overflow;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Internals of the connection layer. Each shard has one epoll set for all its sockets, which one
- * uv_poll watches. Sockets are registered once, edge-triggered, and a loop iteration takes a
- * bounded number of events. An event or a call by a protocol server puts the connection on the
- * shard's ready list. The list is processed until the iteration's time is used up; the shard then
- * mails itself to continue. */
+/* Internals of the connection layer. Sockets are added to their loop's epoll set once,
+ * edge-triggered. An event or a call by a protocol server puts the connection on the shard's ready
+ * list. The list is processed until the iteration's time is used up; the shard then mails itself to
+ * continue. */
 #ifndef ESK_SERVER_CONNECTION_PRIVATE_H
 #define ESK_SERVER_CONNECTION_PRIVATE_H
 
@@ -12,11 +11,12 @@
 /* shard.c */
 void eski_shard_init(struct eski_shard *shard, struct esk_server *server, uint32_t number);
 void eski_shard_free(struct eski_shard *shard);
-/* Creates the epoll set, in the shard's loop. Returns 0 or an errno value. */
-int eski_shard_open(struct eski_shard *shard);
+void eski_shard_open(struct eski_shard *shard);
 void eski_shard_stop(struct eski_shard *shard);
 void eski_shard_abort(struct eski_shard *shard); /* Aborts all of the shard's connections. */
-void eski_shard_close(struct eski_shard *shard, uv_close_cb closed);
+void eski_shard_close(struct eski_shard *shard);
+/* The I/O callback of a connection. */
+void eski_shard_record_events(struct esk_poll *poll, uint32_t events);
 void eski_shard_ready(struct eski_shard *shard, struct esk_connection *connection);
 
 /* deadlines.c */

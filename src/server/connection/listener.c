@@ -17,27 +17,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #define ACCEPTS_PER_ITERATION 64
 
-static int watch(struct eski_listener *listener, int operation) {
-    struct epoll_event event = {.events = EPOLLIN,
-                                .data.u64 = (uintptr_t)listener + ESKI_LISTENER_TAG};
-    int epoll_fd = listener->server->shards[0].epoll_fd;
-    return epoll_ctl(epoll_fd, operation, listener->fd, &event) < 0 ? errno : 0;
+static void accept_clients(struct eski_listener *listener);
+
+static void on_readable(struct esk_poll *poll, uint32_t events) {
+    (void)events;
+    accept_clients(ESK_CONTAINER(poll, struct eski_listener, poll));
 }
 
 int eski_listener_watch(struct eski_listener *listener) {
-    return watch(listener, EPOLL_CTL_ADD);
+    listener->poll.ready = on_readable;
+    return esk_poll_start(listener->server->shards[0].loop, &listener->poll, listener->fd, EPOLLIN);
 }
 
 static void pause_listener(struct eski_listener *listener) {
     listener->is_paused = true;
     atomic_store(&listener->server->is_paused, true);
-    (void)watch(listener, EPOLL_CTL_DEL);
+    esk_poll_stop(listener->server->shards[0].loop, &listener->poll);
     eski_deadlines_start(&listener->server->shards[0]);
 }
 
@@ -72,7 +72,7 @@ static void hand_over(struct eski_listener *listener, int fd,
     (void)eski_connection_create(shard, listener, fd, address, is_overflow);
 }
 
-void eski_listener_accept(struct eski_listener *listener) {
+static void accept_clients(struct eski_listener *listener) {
     struct esk_server *server = listener->server;
     for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
         uint32_t open = atomic_load(&server->sockets);
@@ -111,9 +111,9 @@ void eski_listener_resume_all(struct esk_server *server) {
     for (struct eski_listener *listener = server->listeners; listener; listener = listener->next) {
         if (listener->is_paused && listener->fd >= 0) {
             listener->is_paused = false;
-            eski_listener_accept(listener);
+            accept_clients(listener);
             if (!listener->is_paused) {
-                (void)watch(listener, EPOLL_CTL_ADD);
+                (void)eski_listener_watch(listener);
             }
         }
     }
@@ -129,6 +129,7 @@ void eski_listener_descriptor_freed(struct esk_server *server) {
 
 void eski_listener_close_all(struct esk_server *server) {
     for (struct eski_listener *listener = server->listeners; listener; listener = listener->next) {
+        esk_poll_stop(server->shards[0].loop, &listener->poll);
         close(listener->fd);
         listener->fd = -1;
     }

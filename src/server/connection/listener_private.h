@@ -13,15 +13,15 @@ struct eski_listener {
     struct esk_listener settings;
     struct esk_certificates *certificates; /* A reference, for new connections; NULL without TLS. */
     int fd;
+    struct esk_poll poll;
     /* Removed from the epoll set, because descriptors ran out or the connection limit was
      * reached. */
     bool is_paused;
 };
 
-/* The next four functions run in shard 0's loop. */
+/* The next three functions run in shard 0's loop. */
 /* Adds the listener to the epoll set. Returns 0 or an errno value. */
 int eski_listener_watch(struct eski_listener *listener);
-void eski_listener_accept(struct eski_listener *listener);
 void eski_listener_resume_all(struct esk_server *server);
 void eski_listener_close_all(struct esk_server *server);
 /* Records that a client socket was closed, and resumes paused listeners. Any loop may call it. */

@@ -62,7 +62,8 @@ static struct eski_shard *shard_of_command(struct esk_mail *mail) {
 }
 
 static void run_open(struct esk_mail *mail) {
-    complete_command(shard_of_command(mail)->server, eski_shard_open(shard_of_command(mail)));
+    eski_shard_open(shard_of_command(mail));
+    complete_command(shard_of_command(mail)->server, 0);
 }
 
 /* Shard 0 links the new listener itself, because it may be walking the list to resume an earlier
@@ -101,18 +102,15 @@ static void run_abort(struct esk_mail *mail) {
     complete_command(shard_of_command(mail)->server, 0);
 }
 
-static void on_closed(uv_handle_t *handle) {
-    struct eski_shard *shard = handle->data;
-    complete_command(shard->server, 0);
+static void run_closed(struct esk_mail *mail) {
+    complete_command(shard_of_command(mail)->server, 0);
 }
 
+/* The shard may be freed only after the mails that it has already posted to itself. */
 static void run_close(struct esk_mail *mail) {
-    struct eski_shard *shard = shard_of_command(mail);
-    if (shard->epoll_fd >= 0) {
-        eski_shard_close(shard, on_closed);
-    } else {
-        complete_command(shard->server, 0);
-    }
+    eski_shard_close(shard_of_command(mail));
+    mail->run = run_closed;
+    esk_post(&shard_of_command(mail)->loop->executor, mail);
 }
 
 static void run_resume(struct esk_mail *mail) {
@@ -148,8 +146,7 @@ static unsigned helper_threads(uint32_t shard_count) {
     return shard_count < 4 * HELPER_THREADS_MAX ? 1 + shard_count / 4 : HELPER_THREADS_MAX;
 }
 
-enum esk_err esk_server_create(const struct esk_server_options *options, struct esk_server **server,
-                               struct esk_error *error) {
+struct esk_server *esk_server_create(const struct esk_server_options *options) {
     struct esk_server *made = esk_alloc_zeroed(1, sizeof *made);
     made->options = *options;
     struct esk_descriptors share =
@@ -168,14 +165,8 @@ enum esk_err esk_server_create(const struct esk_server_options *options, struct 
     for (uint32_t i = 0; i < options->shard_count; i++) {
         eski_shard_init(&made->shards[i], made, i);
     }
-    int failed = command(made, options->shard_count, run_open);
-    if (failed) {
-        command(made, options->shard_count, run_close);
-        destroy(made);
-        return esk_fail_errno(error, ESK_ERR_IO, failed, "start the connection layer");
-    }
-    *server = made;
-    return ESK_OK;
+    command(made, options->shard_count, run_open);
+    return made;
 }
 
 bool esk_server_address_is_loopback(const char *address) {

@@ -31,10 +31,8 @@ struct esk_server_options {
 };
 void esk_server_options_init(struct esk_server_options *options);
 
-/* Creates the server, and raises the process's descriptor limit as far as permitted. Returns
- * ESK_ERR_IO if no descriptors are left. */
-enum esk_err esk_server_create(const struct esk_server_options *options, struct esk_server **server,
-                               struct esk_error *error);
+/* Creates the server, and raises the process's descriptor limit as far as permitted. */
+struct esk_server *esk_server_create(const struct esk_server_options *options);
 
 #define ESK_SERVER_ADDRESS_BYTES 80
 #define ESK_SERVER_ADDRESSES_MAX 16

@@ -5,12 +5,14 @@
 #define ESK_SERVER_CONNECTION_STATE_PRIVATE_H
 
 #include "base/list.h"
+#include "runtime/poll.h"
 #include "server/connection/connection.h"
 #include "server/connection/meter_private.h"
 #include "server/connection/server.h"
 
 #include <pthread.h>
-#include <uv.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
 
 #define ESKI_TICK_MS 250
 /* The number of slots in the timing wheel of deadlines, one for each tick; a power of two. A
@@ -23,9 +25,6 @@
 struct eski_listener;
 struct eski_tls;
 struct esk_certificates;
-
-/* Set in the low bit of an epoll event's pointer to mark a listener. */
-#define ESKI_LISTENER_TAG 1
 
 struct eski_block_pool {
     struct esk_block *blocks[ESKI_POOL_SMALL_MAX];
@@ -43,12 +42,13 @@ struct eski_shard {
     struct esk_loop *loop;
     struct esk_broker_shard *broker;     /* NULL if there is no memory budget. */
     struct esk_connection_source source; /* Lists the open connections for the broker. */
-    int epoll_fd;
-    uv_poll_t poll;
+    /* Processes the ready list after an iteration's events. It is queued while is_polled_posted. */
+    struct esk_mail polled;
     /* Continues processing the ready list. It is in the mailbox while is_continuation_posted. */
     struct esk_mail continuation;
     /* Carries the main thread's commands (start, stop, close), one at a time. */
     struct esk_mail command;
+    bool is_polled_posted;
     bool is_continuation_posted;
     bool is_stopping;
     struct esk_link connections; /* The open connections. */
@@ -110,6 +110,7 @@ struct esk_connection {
     const struct esk_listener *listener;
     struct esk_protocol_server *protocol;
     void *data;
+    struct esk_poll poll;
     int fd; /* -1 once closed. */
     struct esk_peer peer;
     uint16_t peer_port;

@@ -33,7 +33,7 @@ static void send_handoff(struct eski_peer_connection *connection, struct esk_exe
 
 /* --- Dialling another node --- */
 
-static void on_connected(uv_poll_t *poll, int status, int events);
+static void on_connected(struct esk_poll *poll, uint32_t events);
 
 /* Dials the next address, or ends the connection if none is left. `number` is the errno of the
  * previous attempt, or 0. */
@@ -41,28 +41,28 @@ static void dial_next(struct eski_peer_connection *connection, int number) {
     while (connection->tried < connection->found.count) {
         const struct eski_address *to = &connection->found.items[connection->tried++];
         int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        if (fd >= 0 && !eski_peer_connection_attach(connection, fd)) {
-            return;
+        if (fd >= 0) {
+            eski_peer_connection_attach(connection, fd);
         }
-        if (fd >= 0 && (connect(fd, &to->any, to->size) == 0 || errno == EINPROGRESS)) {
-            (void)uv_poll_start(connection->poll, UV_WRITABLE, on_connected);
+        if (fd >= 0 && (connect(fd, &to->any, to->size) == 0 || errno == EINPROGRESS) &&
+            eski_peer_connection_watch(connection, EPOLLOUT, on_connected) == 0) {
             return;
         }
         number = number == ECONNREFUSED ? number : errno;
     }
     eski_peer_connection_end(connection,
                              number == ECONNREFUSED ? ESK_CHANNEL_REFUSED : ESK_CHANNEL_BROKEN,
-                             number == 0 ? "no such name or address" : uv_strerror(-number));
+                             number == 0 ? "no such name or address" : strerror(number));
 }
 
-static void on_connected(uv_poll_t *poll, int status, int events) {
-    (void)events;
-    struct eski_peer_connection *connection = poll->data;
+static void on_connected(struct esk_poll *poll, uint32_t events) {
+    struct eski_peer_connection *connection =
+        ESK_CONTAINER(poll, struct eski_peer_connection, poll);
     int number = 0;
     socklen_t size = sizeof number;
     (void)getsockopt(connection->fd, SOL_SOCKET, SO_ERROR, &number, &size);
-    if (number != 0 || status < 0) {
-        dial_next(connection, number != 0 ? number : -status);
+    if (number != 0 || (events & EPOLLERR)) {
+        dial_next(connection, number != 0 ? number : EIO);
         return;
     }
     esk_buffer_append_text(&connection->cipher.sealed, MAGIC);
@@ -111,7 +111,8 @@ static struct eski_peer_connection *admit_socket(struct eski_peer_port *port, in
         }
     }
     struct eski_peer_connection *connection = eski_peer_connection_create(port);
-    return eski_peer_connection_attach(connection, fd) ? connection : NULL;
+    eski_peer_connection_attach(connection, fd);
+    return connection;
 }
 
 static struct eski_peer_port *port_meant(const struct eski_peer_connection *connection) {
@@ -130,21 +131,19 @@ static void adopt_socket(struct esk_mail *mail) {
     if (port_meant(first)->is_open) {
         struct eski_peer_connection *connection = admit_socket(port_meant(first), first->fd);
         first->fd = -1;
-        if (connection != NULL) {
-            eski_peer_connection_run(connection, false);
-        }
+        eski_peer_connection_run(connection, false);
     }
     send_handoff(first, &first->port->loop->executor, on_handoff_returned);
 }
 
-static void on_preamble(uv_poll_t *poll, int status, int events) {
-    (void)events;
-    struct eski_peer_connection *connection = poll->data;
+static void on_preamble(struct esk_poll *poll, uint32_t events) {
+    struct eski_peer_connection *connection =
+        ESK_CONTAINER(poll, struct eski_peer_connection, poll);
     ssize_t size = recv(connection->fd, connection->preamble + connection->preamble_size,
                         ESKI_PREAMBLE_BYTES - connection->preamble_size, 0);
     connection->preamble_size += size > 0 ? (size_t)size : 0;
     bool is_whole = connection->preamble_size == ESKI_PREAMBLE_BYTES;
-    if (!is_whole && status == 0 && (size > 0 || (size < 0 && errno == EAGAIN))) {
+    if (!is_whole && !(events & EPOLLERR) && (size > 0 || (size < 0 && errno == EAGAIN))) {
         return;
     }
     eski_peer_connection_close(connection);
@@ -167,42 +166,39 @@ static void pause_accepting(struct eski_peer_network *peers) {
     esk_timer_start(loop, &peers->accept_pause, esk_loop_now_ns(loop) + ACCEPT_PAUSE_NS);
 }
 
-static void on_listener(uv_poll_t *poll, int status, int events) {
-    (void)events;
-    struct eski_peer_network *peers = poll->data;
-    int listener = -1;
-    (void)uv_fileno((uv_handle_t *)poll, &listener);
+static void on_listener(struct esk_poll *poll, uint32_t events) {
+    struct eski_peer_network *peers = ESK_CONTAINER(poll, struct eski_peer_listener, poll)->peers;
     for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
-        int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(poll->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) {
-            status = errno == EAGAIN || errno == ECONNABORTED ? status : -errno;
-            break;
+            if ((events & EPOLLERR) || (errno != EAGAIN && errno != ECONNABORTED)) {
+                pause_accepting(peers);
+            }
+            return;
         }
         struct eski_peer_connection *connection = admit_socket(&peers->ports[0], fd);
-        if (connection != NULL) {
-            (void)uv_poll_start(connection->poll, UV_READABLE, on_preamble);
+        if (eski_peer_connection_watch(connection, EPOLLIN, on_preamble) != 0) {
+            eski_peer_connection_close(connection);
         }
-    }
-    if (status < 0) {
-        pause_accepting(peers);
     }
 }
 
 void eski_peers_start_accepting(struct eski_peer_network *peers) {
     for (uint32_t i = 0; i < peers->listeners.count; i++) {
-        peers->listener_polls[i] =
-            eski_poll_create(&peers->ports[0], peers->listeners.fds[i], peers);
-        if (peers->listener_polls[i] == NULL) {
+        struct eski_peer_listener *listener = &peers->listener_polls[i];
+        listener->poll.ready = on_listener;
+        listener->peers = peers;
+        if (esk_poll_start(peers->ports[0].loop, &listener->poll, peers->listeners.fds[i],
+                           EPOLLIN) != 0) {
             pause_accepting(peers);
             return;
         }
-        (void)uv_poll_start(peers->listener_polls[i], UV_READABLE, on_listener);
     }
 }
 
 void eski_peers_stop_accepting(struct eski_peer_network *peers) {
     esk_timer_stop(peers->ports[0].loop, &peers->accept_pause);
     for (uint32_t i = 0; i < peers->listeners.count; i++) {
-        eski_poll_destroy(&peers->listener_polls[i]);
+        esk_poll_stop(peers->ports[0].loop, &peers->listener_polls[i].poll);
     }
 }

@@ -7,18 +7,15 @@
 #include "runtime/loop.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define OPENING_NS UINT64_C(5000000000)
 #define TRANSFERS_PER_ITERATION 4
 
 /* --- Reference counting of a loop's port --- */
-
-struct held_poll {
-    uv_poll_t poll;
-    struct eski_peer_port *port;
-};
 
 static void notify_closed(struct esk_mail *mail) {
     struct esk_port *user = ESK_CONTAINER(mail, struct eski_peer_port, closed)->user;
@@ -30,31 +27,6 @@ void eski_peer_port_release(struct eski_peer_port *port) {
     if (--port->holds == 0) {
         port->closed.run = notify_closed;
         esk_post(&port->loop->executor, &port->closed);
-    }
-}
-
-uv_poll_t *eski_poll_create(struct eski_peer_port *port, int fd, void *data) {
-    struct held_poll *held = esk_alloc(sizeof *held);
-    if (uv_poll_init(esk_loop_uv(port->loop), &held->poll, fd) != 0) {
-        free(held);
-        return NULL;
-    }
-    held->port = port;
-    held->poll.data = data;
-    port->holds++;
-    return &held->poll;
-}
-
-static void free_poll(uv_handle_t *handle) {
-    struct held_poll *held = (struct held_poll *)handle;
-    eski_peer_port_release(held->port);
-    free(held);
-}
-
-void eski_poll_destroy(uv_poll_t **poll) {
-    if (*poll != NULL) {
-        uv_close((uv_handle_t *)*poll, free_poll);
-        *poll = NULL;
     }
 }
 
@@ -80,7 +52,7 @@ void eski_peer_connection_close(struct eski_peer_connection *connection) {
     end_opening(connection);
     esk_timer_stop(connection->port->loop, &connection->lookup);
     esk_list_remove(&connection->link);
-    eski_poll_destroy(&connection->poll);
+    esk_poll_stop(connection->port->loop, &connection->poll);
     eski_peer_connection_post(connection);
 }
 
@@ -103,7 +75,7 @@ static void free_connection(struct eski_peer_connection *connection) {
 
 /* --- Reading and writing the socket --- */
 
-static void on_socket(uv_poll_t *poll, int status, int events);
+static void on_socket(struct esk_poll *poll, uint32_t events);
 
 static void write_queued(struct eski_peer_connection *connection) {
     struct esk_buffer *sealed = &connection->cipher.sealed;
@@ -119,7 +91,7 @@ static void write_queued(struct eski_peer_connection *connection) {
         ssize_t size = send(connection->fd, sealed->data + connection->sent,
                             sealed->size - connection->sent, MSG_NOSIGNAL);
         if (size < 0 && errno != EAGAIN && errno != EINTR) {
-            eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN, uv_strerror(-errno));
+            eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN, strerror(errno));
             return;
         }
         connection->sent += size > 0 ? (size_t)size : 0;
@@ -128,10 +100,9 @@ static void write_queued(struct eski_peer_connection *connection) {
         }
         connection->sent = sealed->size = 0;
     }
-    int events = UV_READABLE | (sealed->size > 0 ? UV_WRITABLE : 0);
-    if (events != connection->events) {
-        connection->events = events;
-        (void)uv_poll_start(connection->poll, events, on_socket);
+    if (eski_peer_connection_watch(connection, EPOLLIN | (sealed->size > 0 ? EPOLLOUT : 0),
+                                   on_socket) != 0) {
+        eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN, "its socket cannot be watched");
     }
 }
 
@@ -165,20 +136,18 @@ static void read_arrived(struct eski_peer_connection *connection) {
             deliver_frames(connection);
         } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
             eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN,
-                                     size == 0 ? "closed by the other end" : uv_strerror(-errno));
+                                     size == 0 ? "closed by the other end" : strerror(errno));
         }
     }
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events) {
-    struct eski_peer_connection *connection = poll->data;
-    if (status < 0) {
-        connection->events = 0; /* libuv has stopped the poll; the read below finds the cause. */
-    }
-    if (status < 0 || (events & UV_READABLE)) {
+static void on_socket(struct esk_poll *poll, uint32_t events) {
+    struct eski_peer_connection *connection =
+        ESK_CONTAINER(poll, struct eski_peer_connection, poll);
+    if (events & (EPOLLIN | EPOLLERR | EPOLLHUP)) { /* After an error, the read finds the cause. */
         read_arrived(connection);
     }
-    if (status < 0 || connection->cipher.sealed.size + connection->cipher.piece_bytes > 0) {
+    if (connection->cipher.sealed.size + connection->cipher.piece_bytes > 0) {
         eski_peer_connection_post(connection);
     }
 }
@@ -216,17 +185,18 @@ struct eski_peer_connection *eski_peer_connection_create(struct eski_peer_port *
     return connection;
 }
 
-bool eski_peer_connection_attach(struct eski_peer_connection *connection, int fd) {
-    eski_poll_destroy(&connection->poll);
+void eski_peer_connection_attach(struct eski_peer_connection *connection, int fd) {
+    esk_poll_stop(connection->port->loop, &connection->poll);
     if (connection->fd >= 0) {
         close(connection->fd);
     }
     connection->fd = fd;
-    connection->poll = eski_poll_create(connection->port, fd, connection);
-    if (connection->poll == NULL) {
-        eski_peer_connection_end(connection, ESK_CHANNEL_BROKEN, "its socket cannot be watched");
-    }
-    return !connection->is_closed;
+}
+
+int eski_peer_connection_watch(struct eski_peer_connection *connection, uint32_t events,
+                               void (*ready)(struct esk_poll *poll, uint32_t events)) {
+    connection->poll.ready = ready;
+    return esk_poll_start(connection->port->loop, &connection->poll, connection->fd, events);
 }
 
 void eski_peer_connection_run(struct eski_peer_connection *connection, bool is_client) {

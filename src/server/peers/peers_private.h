@@ -6,16 +6,21 @@
 #define ESK_SERVER_PEERS_PEERS_PRIVATE_H
 
 #include "base/list.h"
+#include "runtime/poll.h"
 #include "server/connection/endpoint.h"
 #include "server/peers/keys.h"
 #include "server/peers/peers.h"
 #include "server/peers/resolver.h"
 
 #include <gnutls/gnutls.h>
-#include <uv.h>
 
 #define ESKI_PEER_IO_BYTES (256u << 10) /* The size of one read or write. */
 #define ESKI_PREAMBLE_BYTES 8
+
+struct eski_peer_listener {
+    struct esk_poll poll;
+    struct eski_peer_network *peers;
+};
 
 struct eski_peer_network {
     struct esk_network network;
@@ -28,7 +33,7 @@ struct eski_peer_network {
     struct esk_server_addresses addresses;
     struct esk_sockets listeners;
     /* Owned by shard 0's port, as is accept_pause. */
-    uv_poll_t *listener_polls[ESK_SERVER_ADDRESSES_MAX];
+    struct eski_peer_listener listener_polls[ESK_SERVER_ADDRESSES_MAX];
     struct esk_timer accept_pause;
     struct eski_peer_port *ports;
     uint32_t port_count;
@@ -69,8 +74,7 @@ struct eski_peer_connection {
     struct eski_peer_port *port;
     struct esk_link link;
     int fd;
-    uv_poll_t *poll;
-    int events;
+    struct esk_poll poll;
     struct eski_cipher cipher;
     size_t sent; /* The bytes of cipher.sealed that were already sent. */
     struct esk_mail process_mail;
@@ -109,13 +113,12 @@ int eski_cipher_next(struct eski_cipher *cipher, struct esk_slice *frame);
 /* --- connection.c --- */
 
 void eski_peer_port_release(struct eski_peer_port *port);
-/* Returns NULL if libuv refuses the descriptor. */
-uv_poll_t *eski_poll_create(struct eski_peer_port *port, int fd, void *data);
-void eski_poll_destroy(uv_poll_t **poll);
 struct eski_peer_connection *eski_peer_connection_create(struct eski_peer_port *port);
-/* Gives the connection ownership of the socket. Returns false if that failed and ended the
- * connection. */
-bool eski_peer_connection_attach(struct eski_peer_connection *connection, int fd);
+/* Gives the connection ownership of the socket, and closes its previous socket. */
+void eski_peer_connection_attach(struct eski_peer_connection *connection, int fd);
+/* Calls `ready` while the socket has one of epoll's `events`. Returns 0 or an errno value. */
+int eski_peer_connection_watch(struct eski_peer_connection *connection, uint32_t events,
+                               void (*ready)(struct esk_poll *poll, uint32_t events));
 void eski_peer_connection_run(struct eski_peer_connection *connection, bool is_client);
 /* Schedules a mail that sends the queued frames, or frees a closed connection, after the loop's
  * current work. */

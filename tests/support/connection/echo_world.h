@@ -96,7 +96,7 @@ static inline void start(struct esk_protocol_server *protocol, const char *where
     options.loops = world.loops;
     options.shard_count = SHARDS;
     struct esk_error error;
-    assert_int_equal(esk_server_create(&options, &world.server, &error), ESK_OK);
+    world.server = esk_server_create(&options);
     const struct esk_listener listener = {.name = "echo", .protocol = protocol, .bind = where};
     assert_int_equal(
         esk_server_listen(world.server, &listener, world.certificates, &world.addresses, &error),

@@ -90,8 +90,7 @@ static inline void start(uint32_t deadline_ms) {
     if (adjust) {
         adjust(&http);
     }
-    struct esk_error error;
-    assert_int_equal(esk_server_create(&options, &world.server, &error), ESK_OK);
+    world.server = esk_server_create(&options);
     world.http = esk_http_create(&http);
     listen_at("127.0.0.1:0");
 }
