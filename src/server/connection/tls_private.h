@@ -46,6 +46,7 @@ struct eski_tls {
     /* The number of output queue bytes that are encrypted in the backlog. They count as sent once
      * the backlog is empty. */
     size_t backlog_plain_bytes;
+    bool has_more_records; /* The current write has more records after the one being sent. */
     bool has_sent_close_notify;
 };
 

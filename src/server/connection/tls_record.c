@@ -7,7 +7,8 @@
  * application data (such as a key update), which buffered records may follow. So GNUTLS_E_AGAIN
  * ends a read only if the transport callback would have blocked.
  *
- * A write passes whole records of up to 16 KiB to GnuTLS, and coalesces small slices. Bytes that
+ * A write passes whole records of up to 16 KiB to GnuTLS, and coalesces small slices. All but its
+ * last record are sent with MSG_MORE, so that TCP builds full segments from them. Bytes that
  * the socket does not accept go into a backlog and are reported to GnuTLS as sent. If GnuTLS kept
  * the partial record instead, a key update request that is read meanwhile would interleave with
  * it. */
@@ -76,7 +77,8 @@ static ssize_t push(gnutls_transport_ptr_t context, const giovec_t *pieces, int 
     bool is_established = tls->reads_ahead;
     ssize_t result = 0;
     if (tls->backlog.size == 0) {
-        result = sendmsg(tls->connection->fd, &message, MSG_NOSIGNAL);
+        result = sendmsg(tls->connection->fd, &message,
+                         MSG_NOSIGNAL | (tls->has_more_records ? MSG_MORE : 0));
         if (result < 0 && !(is_established && (errno == EAGAIN || errno == EINTR))) {
             return fail_with(tls, errno);
         }
@@ -234,7 +236,11 @@ ssize_t eski_tls_write(struct esk_connection *connection, const struct iovec *pi
     while (cursor.count > 0) {
         if (tls->backlog_plain_bytes == 0) {
             struct esk_slice record = next_record(&cursor, connection->shard->tls_window);
+            struct cursor after = cursor;
+            skip(&after, record.size);
+            tls->has_more_records = after.count > 0;
             ssize_t result = gnutls_record_send(tls->session, record.data, record.size);
+            tls->has_more_records = false;
             if (result <= 0) {
                 errno = EPROTO;
                 return -1;
