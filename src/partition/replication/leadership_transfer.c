@@ -72,9 +72,12 @@ bool eski_leadership_transfer_is_pending(const struct esk_partition *partition) 
 void eski_leadership_transfer_advance(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
+    /* A configuration that was in flight when the transferee was chosen may since have demoted or
+     * removed the transferee. Submits would then wait for the whole timeout. */
+    const struct eski_replica_peer *peer = eski_replica_peer_find(replica, replica->transferee);
     if ((leader != 0 && leader != replica->id) ||
-        eski_now_ns(partition) >= replica->transfer_deadline_ns ||
-        !eski_replica_health(partition->shard, replica->transferee).can_lead) {
+        eski_now_ns(partition) >= replica->transfer_deadline_ns || peer == NULL ||
+        !can_be_transferee(partition, peer)) {
         replica->transferee = 0;
         esk_raft_group_transfer_leadership(partition->group, replica->id);
         eski_partition_mark_ready(partition);

@@ -433,6 +433,34 @@ static void three_voters_become_one_whenever_another_dies(void **state) {
     }
 }
 
+/* Requests a transfer to node 3 after `events` steps of a change that removes that node. Returns
+ * false if node 3 was no voter by then. Counts the transfers that the leader cancelled. */
+static bool transfer_to_leaving_voter(unsigned events, unsigned *cancelled) {
+    const struct esk_configuration alone = esk_configuration_of_one(1);
+    struct write write;
+    start_nodes(true);
+    esk_partition_change_membership(records_at(1), &alone);
+    while (events-- > 0 && happen()) {
+    }
+    bool has_begun = esk_partition_transfer_leadership(records_at(1), 3);
+    write_begin(on_node(1), RECORDS, &write, 0, 10);
+    pass_ms(500); /* A transfer times out only after 2 s. */
+    assert_int_equal(write.done, 1);
+    assert_int_equal(write.err, leader_of(RECORDS) == 1 ? ESK_OK : ESK_ERR_NOT_LEADER);
+    *cancelled += has_begun && leader_of(RECORDS) == 1;
+    stop_nodes(NULL);
+    return has_begun;
+}
+
+static void a_transfer_ends_when_the_transferee_loses_its_vote(void **state) {
+    (void)state;
+    unsigned cancelled = 0;
+    for (unsigned events = 0; transfer_to_leaving_voter(events, &cancelled); events += 3) {
+        assert_true(events < 1000);
+    }
+    assert_true(cancelled > 0);
+}
+
 static void no_vote_is_given_up_in_favour_of_a_silent_one(void **state) {
     (void)state;
     static atomic_uint without_joint_consensus = ESK_LEVEL_CLUSTER;
@@ -490,6 +518,7 @@ int main(void) {
         cmocka_unit_test(an_install_bears_a_crash_at_each_step),
         ON_THREE(followers_drop_segments_behind_the_log_start),
         cmocka_unit_test(three_voters_become_one_whenever_another_dies),
+        cmocka_unit_test(a_transfer_ends_when_the_transferee_loses_its_vote),
         cmocka_unit_test(a_group_grows_from_one_voter_and_shrinks_to_another),
         ON_THREE(a_machine_that_others_act_on_never_goes_back),
     };
