@@ -153,9 +153,10 @@ void eski_files_prepare(struct esk_journal *journal) {
     struct eski_file *current = journal->current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
     bool rushed = is_rushed(journal);
-    bool wanted = current->prepared_bytes == 0
-                      ? journal->durable_position > 0
-                      : rushed || current->position > current->prepared_bytes / 2 || current->stale;
+    bool wanted =
+        current->stale ||
+        (current->prepared_bytes == 0 ? journal->durable_position > 0
+                                      : rushed || current->position > current->prepared_bytes / 2);
     atomic_store_explicit(&journal->is_urgent, rushed, memory_order_relaxed);
     if (!wanted || journal->next || journal->preparing || journal->closing || journal->failed ||
         (journal->prepare_no_space && journal->retry_at_ns != 0)) {
@@ -384,6 +385,13 @@ static void mark_stale(struct esk_link *files) {
     }
 }
 
+static void withdraw_next(struct esk_journal *journal) {
+    struct eski_file *next = journal->next;
+    journal->next = NULL;
+    eski_evidence_withdraw(journal);
+    drop_next(next);
+}
+
 void eski_files_erase(struct esk_journal *journal) {
     ESK_REACHED(JOURNAL_ERASE);
     mark_stale(&journal->files);
@@ -398,11 +406,15 @@ void eski_files_erase(struct esk_journal *journal) {
         journal->prepare.file->stale = true;
     }
     if (journal->next && journal->next->reused) {
-        struct eski_file *next = journal->next;
-        journal->next = NULL;
-        eski_evidence_withdraw(journal);
-        drop_next(next);
+        withdraw_next(journal);
     }
+}
+
+void eski_files_replace(struct esk_journal *journal) {
+    if (journal->next) {
+        withdraw_next(journal);
+    }
+    eski_files_erase(journal);
 }
 
 bool eski_files_should_leave(const struct esk_journal *journal) {

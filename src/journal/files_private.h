@@ -104,6 +104,8 @@ void eski_files_make_room(struct esk_journal *journal);
 /* Starts erasing the data of deleted Raft groups from the journal: marks all existing files as
  * `stale`, so that the journal rolls to a new file and removes them. */
 void eski_files_erase(struct esk_journal *journal);
+/* Works like eski_files_erase, but replaces the prepared next file in any case. */
+void eski_files_replace(struct esk_journal *journal);
 /* Returns true if the current file may hold a deleted Raft group's data (`stale`) and the journal
  * can roll to the next file now. */
 bool eski_files_should_leave(const struct esk_journal *journal);

@@ -157,6 +157,10 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
     if (*gone) {
         return remove_instead(journal, number, error);
     }
+    if (err == ESK_ERR_NOT_FOUND) { /* Somebody else has deleted the file, which no group needs. */
+        *gone = true;
+        return final_error(sync_names(journal, error));
+    }
     if (err == ESK_OK) {
         err = final_error(sync_names(journal, error));
     }

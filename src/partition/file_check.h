@@ -4,6 +4,7 @@
 #ifndef ESK_PARTITION_FILE_CHECK_H
 #define ESK_PARTITION_FILE_CHECK_H
 
+#include "base/error.h"
 #include "base/list.h"
 #include "base/memory.h"
 
@@ -17,14 +18,17 @@ struct esk_damaged_replica {
     bool is_loadable; /* Only batches are damaged, which does not prevent a start. */
 };
 
-/* A check reads snapshots, indexes, and the header and last byte of each segment. It then waits for
- * the repair of the files that failed, and of all files already known to be damaged. */
+/* A check reads the journal, snapshots, indexes, and the header and last byte of each segment. It
+ * then waits for the repair of the files that failed, and of all files already known to be
+ * damaged. */
 struct esk_file_check {
     /* Never called from within esk_shard_check_files. */
     void (*done)(struct esk_file_check *check);
     /* Output, owned by the caller: a struct esk_damaged_replica for each file that is still
      * damaged. */
     struct esk_buffer damaged;
+    /* Output: the code is not ESK_OK if a journal file stays damaged or could not be verified. */
+    struct esk_error journal_error;
     bool is_complete;     /* Output: false if the shard stopped first. */
     struct esk_link link; /* Internal. */
 };

@@ -48,6 +48,10 @@ static void on_node_checked(struct eski_visits *visits) {
         if (!check->is_complete) {
             err = esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
                            "node %" PRIu32 " is shutting down", broker->node);
+        } else if (check->journal_error.code != ESK_OK) {
+            err = esk_fail(&call->rpc.error, ESK_ERR_UNAVAILABLE,
+                           "a journal failed its check, so a backup might not be restorable: %s",
+                           check->journal_error.text);
         }
     }
     call->damaged_count = all.size / sizeof(*call->damaged);

@@ -5,6 +5,7 @@
 #include "partition/file_check.h"
 
 #include "base/time_units.h"
+#include "journal/check.h"
 #include "partition/repair/repair_private.h"
 #include "storage/repair/patch.h"
 
@@ -26,6 +27,8 @@ struct check {
     struct esk_buffer failures; /* A struct eski_file_name for each file that failed the check. */
     uint64_t deadline_ns;
     struct esk_buffer damaged;
+    struct esk_journal_check journal;
+    struct esk_error journal_error;
 };
 
 /* --- Checking files on a helper thread --- */
@@ -143,11 +146,16 @@ static void poll_repairs(struct esk_timer *timer) {
     struct esk_link *damages = &shard->repairs->damages;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     bool may_wait = now_ns < check->deadline_ns && !eski_cleaning_is_stopping(shard);
-    for (struct esk_link *link = damages->next; may_wait && link != damages; link = link->next) {
-        if (may_be_repaired_soon(ESK_CONTAINER(link, struct eski_damage, link))) {
-            esk_timer_start(shard->loop, timer, now_ns + POLL_NS);
-            return;
-        }
+    check->journal_error.code = ESK_OK;
+    bool awaits_repair = !eski_cleaning_is_stopping(shard) &&
+                         esk_journal_check_result(&check->journal, shard->journal,
+                                                  &check->journal_error) == ESK_ERR_CORRUPT;
+    for (struct esk_link *link = damages->next; link != damages; link = link->next) {
+        awaits_repair |= may_be_repaired_soon(ESK_CONTAINER(link, struct eski_damage, link));
+    }
+    if (may_wait && awaits_repair) {
+        esk_timer_start(shard->loop, timer, now_ns + POLL_NS);
+        return;
     }
     for (struct esk_link *link = damages->next; link != damages; link = link->next) {
         const struct eski_damage *damage = ESK_CONTAINER(link, struct eski_damage, link);
@@ -159,6 +167,7 @@ static void poll_repairs(struct esk_timer *timer) {
     struct esk_buffer damaged = check->damaged;
     esk_buffer_fini(&check->files);
     esk_buffer_fini(&check->failures);
+    esk_journal_check_fini(&check->journal);
     eski_pass_finish(&check->pass);
     esk_buffer_fini(&damaged);
 }
@@ -172,6 +181,33 @@ static void await_repairs(struct eski_pass *pass) {
     ((struct check *)pass)->deadline_ns =
         esk_loop_now_ns(shard->loop) + ESK_FILE_CHECK_REPAIR_MS * ESK_NS_PER_MS;
     poll_repairs(&pass->timer);
+}
+
+/* --- Checking the journal, after the partitions --- */
+
+static void repair_journal(struct esk_mail *mail) {
+    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+    if (!eski_cleaning_is_stopping(check->pass.shard)) {
+        esk_journal_check_repair(&check->journal, check->pass.shard->journal);
+    }
+    await_repairs(&check->pass);
+}
+
+static void read_journal(struct esk_mail *mail) {
+    struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
+    esk_journal_check_run(&check->journal);
+    mail->run = repair_journal;
+    esk_post(&check->pass.shard->loop->executor, mail);
+}
+
+static void check_journal(struct eski_pass *pass) {
+    if (eski_cleaning_is_stopping(pass->shard)) {
+        await_repairs(pass);
+        return;
+    }
+    esk_journal_check_init(&((struct check *)pass)->journal, pass->shard->journal);
+    pass->mail.run = read_journal;
+    esk_post(pass->shard->options.helpers, &pass->mail);
 }
 
 /* --- The file check as a pass over the shard --- */
@@ -189,6 +225,7 @@ static void answer(const struct eski_pass *pass, struct esk_link *asked) {
     const struct esk_buffer *damaged = &((const struct check *)pass)->damaged;
     struct esk_file_check *waiter = ESK_CONTAINER(asked, struct esk_file_check, link);
     esk_buffer_append(&waiter->damaged, damaged->data, damaged->size);
+    waiter->journal_error = ((const struct check *)pass)->journal_error;
     waiter->is_complete = !eski_cleaning_is_stopping(pass->shard);
     waiter->done(waiter);
 }
@@ -198,7 +235,7 @@ static const struct eski_pass_kind check_kind = {
     .wants_everything = is_requested,
     .begin = begin_check,
     .visit = visit,
-    .walked = await_repairs,
+    .walked = check_journal,
     .answer = answer,
 };
 
