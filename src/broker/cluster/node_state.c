@@ -124,7 +124,12 @@ enum esk_err eski_node_state_load(struct esk_platform *platform, const char *fol
                                   struct eski_node_state *state, bool *is_from_copy,
                                   struct esk_error *error) {
     enum esk_err err = load_file(platform, folder, ESKI_NODE_STATE_NAME, state, error);
-    *is_from_copy = err == ESK_ERR_NOT_FOUND;
+    *is_from_copy = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_IO;
+    if (err == ESK_ERR_IO) { /* The error may be temporary, so it stands unless the copy loads. */
+        struct esk_error ignored;
+        bool has_copy = load_file(platform, folder, ESKI_NODE_COPY_NAME, state, &ignored) == ESK_OK;
+        return has_copy ? ESK_OK : err;
+    }
     return *is_from_copy ? load_file(platform, folder, ESKI_NODE_COPY_NAME, state, error) : err;
 }
 

@@ -80,16 +80,19 @@ static bool is_meta_damaged(const struct esk_broker *broker, enum esk_err err) {
 enum esk_err eski_layout_load_or_restore(struct esk_broker *broker, struct eski_layout *layout,
                                          struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
-    enum esk_err err = eski_layout_load(platform, broker->data_folder, layout, error);
     struct eski_node_state state;
     struct esk_error why;
     bool is_from_copy;
     enum esk_err loaded =
         eski_node_state_load(platform, broker->data_folder, &state, &is_from_copy, &why);
+    if (loaded == ESK_OK && has_journals(broker, &state)) {
+        loaded = eski_unopenable_node_files_set_aside(broker, &why);
+    }
     if (loaded != ESK_OK && loaded != ESK_ERR_NOT_FOUND) {
         *error = why;
         return loaded;
     }
+    enum esk_err err = eski_layout_load(platform, broker->data_folder, layout, error);
     if (loaded == ESK_OK && is_meta_damaged(broker, err) &&
         (has_journals(broker, &state) ||
          (err != ESK_ERR_NOT_FOUND && has_lost_all_journals(broker)))) {

@@ -385,7 +385,10 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
     bool salvages = founded && eski_damage_is_tolerated(broker, &salvage);
     esk_u64_map_init(&salvage.failures);
     broker->storage.keeps_io_errors = !salvages;
-    enum esk_err err = recover_once(broker, founded, carried, salvages ? &salvage : NULL, error);
+    enum esk_err err = salvages ? eski_unopenable_journal_files_set_aside(broker, error) : ESK_OK;
+    if (err == ESK_OK) {
+        err = recover_once(broker, founded, carried, salvages ? &salvage : NULL, error);
+    }
     while (err == ESK_OK && salvage.needs_another_pass) {
         uint32_t shard_count = broker->shard_count;
         salvage.needs_another_pass = false;

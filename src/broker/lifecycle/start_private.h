@@ -65,6 +65,14 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
 /* Copies into lost/ each journal from which this start drops entries. */
 enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error *error);
 
+/* --- Moving files that cannot be opened to lost/ (unopenable.c) --- */
+/* Covers esker.node, node.copy and esker.meta. Call it only if the node's state was loaded. */
+enum esk_err eski_unopenable_node_files_set_aside(const struct esk_broker *broker,
+                                                  struct esk_error *error);
+/* Covers the journals of all shards. Call it only if damage is tolerated. */
+enum esk_err eski_unopenable_journal_files_set_aside(const struct esk_broker *broker,
+                                                     struct esk_error *error);
+
 /* Creates the broker's shards, still empty (shards.c). */
 void eski_shards_create(struct esk_broker *broker, uint32_t count);
 void eski_shards_destroy(struct esk_broker *broker);

@@ -18,13 +18,11 @@ enum esk_err eski_io_error_as_damage(const struct esk_storage *storage, enum esk
     return ESK_ERR_CORRUPT;
 }
 
-static enum esk_err move_to_lost(const struct esk_storage *storage, uint64_t group_id,
-                                 const char *path, struct esk_error *error) {
+static enum esk_err move_to_lost(const struct esk_storage *storage, const char *data,
+                                 const char *label, const char *path, struct esk_error *error) {
     struct esk_platform *platform = storage->platform;
-    char *data = esk_folder_of(storage->folder);
     char *lost = esk_text_format("%s/lost", data);
-    char *folder =
-        esk_text_format("%s/%016" PRIx64 "-%" PRId64, lost, group_id, esk_wall_ms(platform));
+    char *folder = esk_text_format("%s/%s-%" PRId64, lost, label, esk_wall_ms(platform));
     char *target = esk_text_format("%s%s", folder, strrchr(path, '/'));
     enum esk_err err = esk_folder_make(platform, lost, error);
     err = err == ESK_OK ? esk_folder_make(platform, folder, error) : err;
@@ -43,7 +41,6 @@ static enum esk_err move_to_lost(const struct esk_storage *storage, uint64_t gro
     free(target);
     free(folder);
     free(lost);
-    free(data);
     return err;
 }
 
@@ -57,19 +54,41 @@ bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
     return err == ESK_ERR_IO;
 }
 
-enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64_t group_id,
-                                       const char *path, struct esk_error *error) {
+static enum esk_err set_aside(const struct esk_storage *storage, const char *data,
+                              const char *label, const char *path, bool *was_moved,
+                              struct esk_error *error) {
     struct esk_error cause = {0};
+    *was_moved = false;
     if (!eski_is_unopenable(storage, path, &cause)) {
         return ESK_OK;
     }
-    enum esk_err err = move_to_lost(storage, group_id, path, error);
+    enum esk_err err = move_to_lost(storage, data, label, path, error);
     if (err == ESK_OK) {
+        *was_moved = true;
         ESK_LOG(storage->log, ESK_LOG_ERROR, "file-set-aside",
                 "a file cannot be opened, and is moved to lost/",
                 esk_field_text("detail", cause.text));
     }
     return err;
+}
+
+enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64_t group_id,
+                                       const char *path, struct esk_error *error) {
+    char *data = esk_folder_of(storage->folder);
+    char *label = esk_text_format("%016" PRIx64, group_id);
+    bool was_moved;
+    enum esk_err err = set_aside(storage, data, label, path, &was_moved, error);
+    free(label);
+    free(data);
+    return err;
+}
+
+enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const struct esk_log *log,
+                                           const char *data_folder, const char *label,
+                                           const char *path, bool *was_moved,
+                                           struct esk_error *error) {
+    const struct esk_storage storage = {.platform = platform, .log = log, .keeps_io_errors = true};
+    return set_aside(&storage, data_folder, label, path, was_moved, error);
 }
 
 static enum esk_err set_numbered_aside(const struct esk_storage *storage, uint64_t group_id,

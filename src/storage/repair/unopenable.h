@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Treats a Raft group's file that cannot be opened as damaged. This applies to ESK_ERR_IO, which
+/* Treats a file that cannot be opened as damaged. This applies to ESK_ERR_IO, which
  * stands for EISDIR, ELOOP, EIO, EUCLEAN and the like. A lack of descriptors, memory or permission
  * has another error code, and says nothing about the file. */
 #ifndef ESK_STORAGE_REPAIR_UNOPENABLE_H
@@ -21,6 +21,13 @@ bool eski_is_unopenable(const struct esk_storage *storage, const char *path,
  * ESK_ERR_IO only for a failed sync. Blocks. */
 enum esk_err eski_unopenable_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                        const char *path, struct esk_error *error);
+
+/* Works like eski_unopenable_set_aside for a file that belongs to no Raft group, and moves it to
+ * <data-dir>/lost/<label>-<time>. Returns the file system's error if the file cannot be moved. */
+enum esk_err esk_unopenable_file_set_aside(struct esk_platform *platform, const struct esk_log *log,
+                                           const char *data_folder, const char *label,
+                                           const char *path, bool *was_moved,
+                                           struct esk_error *error);
 
 /* Call eski_unopenable_set_aside for an index file and for a snapshot file. */
 enum esk_err eski_unopenable_index_set_aside(const struct esk_storage *storage, uint64_t group_id,
