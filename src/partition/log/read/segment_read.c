@@ -108,6 +108,28 @@ static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
     return ESK_ERR_AGAIN;
 }
 
+/* Returns the position after the batches of an entry of the read's index. */
+static uint64_t entry_end(const struct eski_segment_read *io, size_t entry) {
+    return entry + 1 < io->index.count ? io->index.entries[entry + 1].position : io->bytes_end;
+}
+
+/* Returns how many bytes to read next: about io->size. Headers are verified for whole index
+ * entries, so such a read ends where an entry ends, and no byte has to be read twice. */
+static uint64_t next_size(const struct eski_segment_read *io) {
+    uint64_t limit = io->position + io->size;
+    if (limit >= io->bytes_end) {
+        return io->bytes_end - io->position;
+    }
+    if (io->index.head_count == 0 || limit <= io->unchecked_position) {
+        return io->size;
+    }
+    size_t entry = io->unchecked_entry;
+    while (entry_end(io, entry + 1) <= limit) {
+        entry++;
+    }
+    return entry_end(io, entry) - io->position;
+}
+
 /* Shortens *got to the batches whose headers match the index's checksums. If the bytes of the first
  * index entry were not read completely, sets *got to 0 and io->size to the size needed. */
 static enum esk_err check_heads(struct eski_segment_read *io, size_t *got) {
@@ -116,8 +138,7 @@ static enum esk_err check_heads(struct eski_segment_read *io, size_t *got) {
     while (io->unchecked_position < end) {
         size_t entry = io->unchecked_entry;
         uint64_t start = io->unchecked_position;
-        uint64_t next =
-            entry + 1 < index->count ? index->entries[entry + 1].position : io->bytes_end;
+        uint64_t next = entry_end(io, entry);
         if (next <= end &&
             esk_index_heads_match(index, entry, io->block->data + (start - io->position),
                                   next - start)) {
@@ -178,7 +199,7 @@ void eski_segment_read_seek(struct eski_segment_read *io, const struct esk_index
 enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flags) {
     for (;;) {
         uint64_t left = io->bytes_end - io->position;
-        uint64_t size = io->size < left ? io->size : left;
+        uint64_t size = next_size(io);
         size_t got;
         if (left == 0 && io->revision > 0) {
             io->next_offset = io->end_offset;
