@@ -113,6 +113,8 @@ int main(int count, char **arguments) {
     for (uint32_t i = 0; i < shards; i++) {
         esk_loop_stop(loops[i]);
         esk_loop_join(loops[i]);
+    }
+    for (uint32_t i = 0; i < shards; i++) {
         esk_loop_destroy(loops[i]);
     }
     esk_runtime_platform_destroy(platform);

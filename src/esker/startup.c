@@ -150,6 +150,8 @@ static void stop_loops(struct startup *startup) {
     }
     for (uint32_t i = 0; startup->loops && i < startup->shard_count; i++) {
         esk_loop_join(startup->loops[i]);
+    }
+    for (uint32_t i = 0; startup->loops && i < startup->shard_count; i++) {
         esk_loop_destroy(startup->loops[i]);
     }
     free(startup->loops);

@@ -26,7 +26,9 @@
 struct esk_loop *esk_loop_create(const char *name);
 /* Creates and starts a loop. Returns ESK_ERR_LIMIT if descriptors or threads have run out. */
 enum esk_err esk_loop_launch(const char *name, struct esk_loop **loop, struct esk_error *error);
-/* Destroys a loop that is not running. Pending mails are dropped; their senders own the memory. */
+/* Destroys a loop that is not running. Pending mails are dropped; their senders own the memory.
+ * Join the threads that post to the loop first: a sender may still be waking the loop after its
+ * mail has run. */
 void esk_loop_destroy(struct esk_loop *loop);
 
 /* Runs the loop on a new thread, with signals blocked, until esk_loop_stop. */

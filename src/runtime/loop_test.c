@@ -386,6 +386,8 @@ static void mails_of_a_sender_keep_their_order_under_load(void **state) {
     for (unsigned i = 0; i < 2; i++) {
         esk_loop_stop(loops[i]);
         esk_loop_join(loops[i]);
+    }
+    for (unsigned i = 0; i < 2; i++) {
         esk_loop_destroy(loops[i]);
     }
     esk_loop_destroy(home);
@@ -428,6 +430,8 @@ static void no_wake_up_is_lost(void **state) {
     for (unsigned i = 0; i < 2; i++) {
         esk_loop_stop(sides[i]);
         esk_loop_join(sides[i]);
+    }
+    for (unsigned i = 0; i < 2; i++) {
         esk_loop_destroy(sides[i]);
     }
     esk_loop_destroy(ball.home);

@@ -108,6 +108,8 @@ static inline void stop(void) {
     for (uint32_t i = 0; i < SHARDS; i++) {
         esk_loop_stop(world.loops[i]);
         esk_loop_join(world.loops[i]);
+    }
+    for (uint32_t i = 0; i < SHARDS; i++) {
         esk_loop_destroy(world.loops[i]);
     }
     esk_runtime_platform_destroy(world.platform);
