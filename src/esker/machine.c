@@ -20,6 +20,10 @@
  * of 100 records take 3 to 7 times as long (docs/internals/architecture.md). */
 #define MMAP_THRESHOLD_BYTES (4 << 20)
 #define TRIM_THRESHOLD_BYTES (32 << 20)
+/* A Kafka Produce has a batch of up to 1 MB for each partition. Such requests stay below this
+ * threshold, which the broker uses if its memory budget is BUDGET_PER_THRESHOLD times as large. */
+#define MMAP_THRESHOLD_BYTES_MAX (16 << 20)
+#define BUDGET_PER_THRESHOLD 64
 
 /* Reads the first line of a small file. Returns false if the file cannot be read. */
 static bool read_line(const char *root, const char *path, char *line, size_t size) {
@@ -190,6 +194,13 @@ void esk_machine_read(const char *root, struct esk_hardware *machine) {
     if (getrlimit(RLIMIT_DATA, &limit) == 0) {
         lower(&machine->memory_bytes, limit.rlim_cur);
     }
+}
+
+void esk_machine_fit_allocator(uint64_t budget_bytes) {
+    uint64_t threshold = MMAP_THRESHOLD_BYTES_MAX;
+    lower(&threshold, budget_bytes / BUDGET_PER_THRESHOLD);
+    mallopt(M_MMAP_THRESHOLD,
+            threshold > MMAP_THRESHOLD_BYTES ? (int)threshold : MMAP_THRESHOLD_BYTES);
 }
 
 void esk_machine_prepare(const struct esk_log *log) {

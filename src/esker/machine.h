@@ -20,4 +20,8 @@ void esk_machine_read(const char *root, struct esk_hardware *machine);
  * busy broker constantly reuses. Call it before starting threads. */
 void esk_machine_prepare(const struct esk_log *log);
 
+/* Lets malloc also reuse buffers of up to 16 MiB instead of mapping each one, as far as the memory
+ * budget is large enough for that. Call it before starting the shards. */
+void esk_machine_fit_allocator(uint64_t budget_bytes);
+
 #endif

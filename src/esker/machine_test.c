@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,6 +132,27 @@ static void open_files_are_raised_to_the_hard_limit(void **state) {
     assert_int_equal(files.rlim_cur, files.rlim_max);
 }
 
+static bool is_mapped_alone(size_t size) {
+    size_t before = mallinfo2().hblks;
+    void *volatile memory = malloc(size);
+    bool is_mapped = mallinfo2().hblks > before;
+    free(memory);
+    return is_mapped;
+}
+
+static void only_a_large_budget_keeps_large_buffers_in_the_heap(void **state) {
+    (void)state;
+    if (!is_mapped_alone(64 << 20)) {
+        skip(); /* A sanitizer has replaced glibc's malloc. */
+    }
+    esk_machine_fit_allocator(64 << 20);
+    assert_true(is_mapped_alone(5 << 20));
+    assert_false(is_mapped_alone(3 << 20));
+    esk_machine_fit_allocator(UINT64_C(4) << 30);
+    assert_true(is_mapped_alone(20 << 20));
+    assert_false(is_mapped_alone(15 << 20));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_limits_the_whole_machine_is_available),
@@ -139,6 +161,7 @@ int main(void) {
         cmocka_unit_test(a_path_that_is_not_mounted_means_the_mount_itself),
         cmocka_unit_test(version_1_is_read_per_controller),
         cmocka_unit_test(open_files_are_raised_to_the_hard_limit),
+        cmocka_unit_test(only_a_large_budget_keeps_large_buffers_in_the_heap),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -111,6 +111,7 @@ static void resolve_resources(struct startup *startup) {
         uint64_t quarter = machine.memory_bytes / 4;
         startup->memory_bytes = quarter > MEMORY_BYTES_MIN ? quarter : MEMORY_BYTES_MIN;
     }
+    esk_machine_fit_allocator(startup->memory_bytes);
 }
 
 static enum esk_err make_platform(struct startup *startup, struct esk_error *error) {
