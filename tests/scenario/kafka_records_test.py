@@ -309,6 +309,26 @@ def test_a_session_tells_what_changed_and_takes_turns(kafka):
     assert told(6) == Errors.FETCH_SESSION_ID_NOT_FOUND
 
 
+def test_a_large_session_keeps_its_order_when_partitions_come_and_go(kafka):
+    create(kafka, partitions=80)
+    session = kafka.call("Fetch", 12, SessionEpoch=0,
+                         Topics=asking(dict.fromkeys(range(70), 0)))["SessionId"]
+
+    def told(epoch, forgotten=(), **fields):
+        answer = kafka.call("Fetch", 12, SessionId=session, SessionEpoch=epoch, **fields,
+                            ForgottenTopicsData=[{"Topic": "t", "Partitions": list(forgotten)}])
+        assert answer["ErrorCode"] == Errors.NONE
+        return [p["PartitionIndex"] for p in parts(answer)]
+
+    kafka.call("Produce", 9, **produce_fields({1: batch("a"), 40: batch("b")}))
+    assert told(1) == [1, 40]
+    kafka.call("Produce", 9, **produce_fields({p: batch("c") for p in (0, 2, 69, 75, 76)}))
+    # The request adds and forgets 76, names 2 twice, and forgets 79, which it never had.
+    assert told(2, (2, 2, 76, 79), Topics=asking({75: 0, 76: 0})) == [0, 69, 1, 40, 75]
+    assert told(3, (69,), Topics=asking({0: 1, 2: 0, 40: 1})) == [1, 75, 2]
+    assert told(4, (1, 2, 75)) == []
+
+
 def test_files_give_the_same_batches_from_any_offset_in_any_portions(kafka):
     create(kafka, segment_bytes=1 << 20)
     chance = random.Random(1)

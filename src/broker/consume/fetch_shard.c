@@ -8,6 +8,7 @@
 #include "broker/offsets/offsets_view.h"
 #include "model/limits.h"
 #include "model/record_batch.h"
+#include "partition/prefetch.h"
 #include "partition/tier.h"
 #include "partition/transactions.h"
 #include "storage/segment/loan.h"
@@ -286,6 +287,18 @@ static void read_item(struct esk_fetch_item *item) {
     watch_or_end(item, partition);
 }
 
+static void prefetch_due(const struct eski_shard_fetch *shard_fetch) {
+    uint64_t group_ids[ESK_PREFETCH_PARTITIONS_MAX];
+    size_t count = 0;
+    for (struct esk_link *link = shard_fetch->due.next;
+         link != &shard_fetch->due && count < ESK_PREFETCH_PARTITIONS_MAX; link = link->next) {
+        group_ids[count++] = ESK_CONTAINER(link, struct esk_fetch_item, watch.link)->group_id;
+    }
+    if (count > 1) {
+        esk_shard_prefetch(shard_fetch->owner->log, group_ids, count);
+    }
+}
+
 void eski_shard_fetch_run(struct esk_mail *mail) {
     struct eski_shard_fetch *shard_fetch = ESK_CONTAINER(mail, struct eski_shard_fetch, mail);
     struct esk_fetch *fetch = shard_fetch->fetch;
@@ -294,6 +307,9 @@ void eski_shard_fetch_run(struct esk_mail *mail) {
         if (seen == ITEMS_PER_ITERATION) {
             eski_post(shard_fetch->owner, mail, eski_shard_fetch_run);
             return;
+        }
+        if (seen % ESK_PREFETCH_PARTITIONS_MAX == 0) {
+            prefetch_due(shard_fetch);
         }
         esk_list_remove(link);
         read_item(ESK_CONTAINER(link, struct esk_fetch_item, watch.link));

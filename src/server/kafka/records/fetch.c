@@ -166,6 +166,23 @@ static void check_isolation(const struct fetch *fetch) {
     }
 }
 
+/* Moves the partitions that got records to the end, so that the next Fetch serves the others
+ * first. */
+static void rotate_entries(const struct fetch *fetch) {
+    size_t count = fetch->list.count;
+    struct eski_fetch_entry **next = fetch->list.entries;
+    for (size_t i = 0; i < count; i++) {
+        if (fetch->broker_fetch.items[i].bytes == 0) {
+            *next++ = fetch->rows[i].entry;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (fetch->broker_fetch.items[i].bytes > 0) {
+            *next++ = fetch->rows[i].entry;
+        }
+    }
+}
+
 static void answer_fetch(struct esk_kafka_call *call) {
     struct fetch *fetch = call->state;
     struct esk_kafka_fetch_response response = {.session_id = fetch->list.session_id};
@@ -189,9 +206,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         *data = describe_item(fetch, i);
         entry->sent_high_watermark = data->high_watermark;
         entry->sent_start_offset = data->log_start_offset;
-        if (data->records.size > 0) { /* Serve the other partitions first in the next Fetch. */
-            esk_list_remove(&entry->link);
-            esk_list_append(fetch->list.entries, &entry->link);
+        if (data->records.size > 0) {
             sent_bytes += data->records.size;
             held_bytes += bytes_in_memory(&fetch->broker_fetch.items[i]);
         }
@@ -207,6 +222,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
         last = entry;
         data++;
     }
+    rotate_entries(fetch);
     response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);
     esk_kafka_charge(call, held_bytes);
     esk_kafka_send_records(call, &response, send_item);
@@ -298,9 +314,8 @@ static int16_t open_for_reading(struct esk_kafka_call *call, const struct eski_f
 static void fill_items(struct fetch *fetch) {
     struct esk_topic_view topic;
     int16_t code = ESK_KAFKA_ERR_NONE;
-    struct esk_link *link = fetch->list.entries->next;
-    for (size_t i = 0; i < fetch->list.count; i++, link = link->next) {
-        struct eski_fetch_entry *entry = ESK_CONTAINER(link, struct eski_fetch_entry, link);
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        struct eski_fetch_entry *entry = fetch->list.entries[i];
         struct esk_fetch_item *item = &fetch->broker_fetch.items[i];
         struct row *row = &fetch->rows[i];
         if (i == 0 || !is_same_topic(row[-1].entry, entry)) {

@@ -19,16 +19,19 @@ struct session {
     int32_t id;
     int32_t epoch; /* The epoch expected in the next request. */
     bool has_ids;
-    struct esk_link entries;
+    struct esk_buffer entries; /* An array of pointers to all entries, in serving order. */
     struct esk_map by_key;
 };
 
+static struct eski_fetch_entry **entries_of(const struct session *session) {
+    return (struct eski_fetch_entry **)(void *)session->entries.data;
+}
+
 static size_t bytes_of(const struct eski_fetch_entry *entry) {
-    return 2 * (sizeof *entry + entry->name.size); /* Doubled to cover the map entry. */
+    return 2 * (sizeof *entry + entry->name.size); /* Doubled to cover the map and array. */
 }
 
 static void free_entry(struct session *session, struct eski_fetch_entry *entry) {
-    esk_list_remove(&entry->link);
     esk_broker_memory_release(session->broker, bytes_of(entry));
     free(entry);
 }
@@ -43,6 +46,7 @@ static void end_session(struct esk_kafka_session *connection) {
         free_entry(session, entry);
     }
     esk_map_fini(&session->by_key);
+    esk_buffer_fini(&session->entries);
     free(session);
     connection->fetch = NULL;
 }
@@ -53,7 +57,6 @@ static struct session *begin_session(struct esk_kafka_call *call) {
     session->broker = call->broker;
     session->id = (int32_t)(atomic_fetch_add(&last_id, 1) % INT32_MAX) + 1;
     session->has_ids = call->version >= ESKI_KAFKA_TOPIC_ID_VERSION;
-    esk_list_init(&session->entries);
     esk_map_init(&session->by_key);
     call->session->fetch = session;
     call->session->end_fetch = end_session;
@@ -92,7 +95,7 @@ static bool remember(struct session *session, const struct eski_fetch_entry *ask
     *entry = *asked;
     entry->name.data = memcpy(entry + 1, asked->name.data, asked->name.size);
     esk_map_put(&session->by_key, key, entry);
-    esk_list_append(&session->entries, &entry->link);
+    esk_buffer_append(&session->entries, (const void *)&entry, sizeof(struct eski_fetch_entry *));
     return true;
 }
 
@@ -104,16 +107,42 @@ static void forget_topic(struct session *session,
             esk_map_remove(&session->by_key, key_of(topic->topic, &topic->topic_id,
                                                     topic->partitions.items[i], room));
         if (entry != NULL) {
-            free_entry(session, entry);
+            entry->is_forgotten = true;
         }
     }
+}
+
+static void forget_topics(struct session *session, const struct esk_kafka_fetch_request *request) {
+    size_t count = session->by_key.count;
+    for (int32_t i = 0; i < request->forgotten_topics_data.count; i++) {
+        forget_topic(session, &request->forgotten_topics_data.items[i]);
+    }
+    if (session->by_key.count == count) {
+        return;
+    }
+    struct eski_fetch_entry **entries = entries_of(session);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i]->is_forgotten) {
+            free_entry(session, entries[i]);
+        } else {
+            entries[kept++] = entries[i];
+        }
+    }
+    session->entries.size = kept * sizeof(struct eski_fetch_entry *);
 }
 
 /* Returns the partitions named in the request itself, in the call's arena. */
 static struct eski_fetch_list list_request(struct esk_kafka_call *call) {
     const struct esk_kafka_fetch_request *request = call->request;
     struct eski_fetch_list list = {0};
-    esk_list_init(ESK_KAFKA_NEW(call, list.entries, 1));
+    size_t count = 0;
+    for (int32_t t = 0; t < request->topics.count; t++) {
+        int32_t partition_count = request->topics.items[t].partitions.count;
+        count += partition_count > 0 ? (size_t)partition_count : 0;
+    }
+    list.entries =
+        (struct eski_fetch_entry **)esk_kafka_alloc(call, count, sizeof(struct eski_fetch_entry *));
     for (int32_t t = 0; t < request->topics.count; t++) {
         const struct esk_kafka_fetch_request_fetch_topic *topic = &request->topics.items[t];
         for (int32_t p = 0; p < topic->partitions.count; p++, list.count++) {
@@ -129,7 +158,7 @@ static struct eski_fetch_list list_request(struct esk_kafka_call *call) {
                 .offset = asked->fetch_offset,
                 .sent_high_watermark = -1,
             };
-            esk_list_append(list.entries, &entry->link);
+            list.entries[list.count] = entry;
         }
     }
     return list;
@@ -166,21 +195,21 @@ int16_t eski_fetch_list_of(struct esk_kafka_call *call, struct eski_fetch_list *
     } else if (check_incremental(call, session) != ESK_KAFKA_ERR_NONE) {
         return check_incremental(call, session);
     }
-    for (struct esk_link *link = list->entries->next; link != list->entries; link = link->next) {
-        if (!remember(session, ESK_CONTAINER(link, struct eski_fetch_entry, link))) {
+    for (size_t i = 0; i < list->count; i++) {
+        if (!remember(session, list->entries[i])) {
             end_session(call->session);
             return is_incremental ? ESK_KAFKA_ERR_FETCH_SESSION_ID_NOT_FOUND : ESK_KAFKA_ERR_NONE;
         }
     }
-    for (int32_t i = 0; is_incremental && i < request->forgotten_topics_data.count; i++) {
-        forget_topic(session, &request->forgotten_topics_data.items[i]);
+    if (is_incremental) {
+        forget_topics(session, request);
     }
     if (session->by_key.count == 0) {
         end_session(call->session);
         return ESK_KAFKA_ERR_NONE;
     }
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
-    *list = (struct eski_fetch_list){&session->entries, session->by_key.count, session->id,
+    *list = (struct eski_fetch_list){entries_of(session), session->by_key.count, session->id,
                                      is_incremental};
     return ESK_KAFKA_ERR_NONE;
 }

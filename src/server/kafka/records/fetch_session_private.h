@@ -5,17 +5,16 @@
 #ifndef ESK_SERVER_KAFKA_RECORDS_FETCH_SESSION_PRIVATE_H
 #define ESK_SERVER_KAFKA_RECORDS_FETCH_SESSION_PRIVATE_H
 
-#include "base/list.h"
 #include "base/map.h"
 #include "server/kafka/protocol/call.h"
 
 struct eski_fetch_entry {
-    struct esk_link link;
     struct esk_slice name; /* The topic's name; later versions use `id` instead. */
     struct esk_kafka_uuid id;
     int32_t partition;
     int32_t leader_epoch;
     int32_t bytes_max;
+    bool is_forgotten; /* The current request removes the partition from the session. */
     int64_t offset;
     /* The high watermark that was last sent to the client; -1 if nothing or an error was sent. */
     int64_t sent_high_watermark;
@@ -23,7 +22,9 @@ struct eski_fetch_entry {
 };
 
 struct eski_fetch_list {
-    struct esk_link *entries; /* In serving order, which the caller may change. */
+    /* In serving order, which the caller may change. A linked list would be slower to walk, because
+     * each cache miss would have to wait for the previous one. */
+    struct eski_fetch_entry **entries;
     size_t count;
     int32_t session_id;  /* 0 if there is no session. */
     bool is_incremental; /* Unchanged partitions are omitted from the response. */

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Loads the state of partitions into the processor's cache before a fetch examines them. */
+#ifndef ESK_PARTITION_PREFETCH_H
+#define ESK_PARTITION_PREFETCH_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct esk_shard;
+
+#define ESK_PREFETCH_PARTITIONS_MAX 32
+
+/* Starts to load the offsets, leadership and watches of at most ESK_PREFETCH_PARTITIONS_MAX
+ * partitions, and ignores unknown ids. It affects only speed. Call it in the shard's loop. */
+void esk_shard_prefetch(const struct esk_shard *shard, const uint64_t *group_ids, size_t count);
+
+#endif
