@@ -207,14 +207,17 @@ def test_a_client_that_stops_reading_holds_little_and_others_go_on(make_broker):
     with connect(broker) as client:
         for _ in range(16):
             client.produce("t", *[b"x" * MIB] * 8)
+        broker.client().create_topic("other")
+        client.produce("other", b"x" * MIB)
         before = memory_bytes(broker)
         deaf = [connect(broker) for _ in range(5)]
         for other in deaf:
             for number in range(32):
                 other.send(frame(number, CONSUME,
                                  consume_payload("t", 0, 8 * number % 128, max_bytes=8 * MIB)))
+        broker.wait_for_event("limit-reached")  # A response that nobody reads holds its memory.
         assert client.ping(b"me") == b"me"
-        assert len(client.consume("t", max_bytes=MIB).records) == 1
+        assert len(client.consume("other", max_bytes=MIB).records) == 1
         assert SANITIZED or memory_bytes(broker) - before < 300 * MIB
         # Whoever reads on gets all of it.
         seen = set()

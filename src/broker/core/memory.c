@@ -19,6 +19,16 @@ bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes) {
     return true;
 }
 
+bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
+                              uint64_t bytes) {
+    uint64_t most = shard->broker->memory_share / 4 * 3;
+    uint64_t total = *charged_bytes + bytes < most ? *charged_bytes + bytes : most;
+    esk_broker_memory_release(shard, *charged_bytes);
+    bool is_given = esk_broker_memory_acquire(shard, total);
+    *charged_bytes = is_given ? total : 0;
+    return is_given;
+}
+
 /* The counter is lowered before memory_awaited is read, and a reservation sets memory_awaited
  * before it reads the counter. At least one side sees the other, so no wake-up is lost. */
 void esk_broker_memory_release(struct esk_broker_shard *shard, uint64_t bytes) {

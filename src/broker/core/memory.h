@@ -17,6 +17,12 @@
 /* Acquires a small amount of request memory, from any loop. Returns false if the budget is
  * exceeded; the caller then answers with HTTP status 503 or waits. */
 bool esk_broker_memory_acquire(struct esk_broker_shard *shard, uint64_t bytes);
+/* Adds `bytes` to a request's charge, which the caller later releases. A request counts as at most
+ * three quarters of the share, so one of any size can run, and small requests are still served
+ * while its client reads slowly. If the charge does not fit, releases all of it and returns false.
+ */
+bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
+                              uint64_t bytes);
 /* Acquires memory for one piece of a large job. Succeeds only if three quarters of the shard's
  * share stay free. */
 bool esk_broker_memory_acquire_spare(struct esk_broker_shard *shard, uint64_t bytes);

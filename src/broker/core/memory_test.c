@@ -87,6 +87,18 @@ static void bodies_are_granted_in_arrival_order(void **state) {
     assert_int_equal(used(), 0);
 }
 
+static void an_oversized_request_leaves_room_for_small_ones(void **state) {
+    (void)state;
+    uint64_t large = 0, small = 0, second = 0;
+    assert_true(esk_broker_memory_charge(&shard, &large, 5 * SHARE));
+    assert_true(esk_broker_memory_charge(&shard, &small, SHARE / 8));
+    assert_false(esk_broker_memory_charge(&shard, &second, 5 * SHARE));
+    assert_false(esk_broker_memory_charge(&shard, &small, SHARE / 4));
+    assert_int_equal(used(), large);
+    esk_broker_memory_release(&shard, large);
+    assert_int_equal(used(), 0);
+}
+
 static void an_oversized_reservation_is_granted_alone(void **state) {
     (void)state;
     assert_true(reservation(0, ESK_MEMORY_BODY, 5000));
@@ -159,6 +171,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(bodies_are_granted_in_arrival_order, begin),
         cmocka_unit_test_setup(an_oversized_reservation_is_granted_alone, begin),
+        cmocka_unit_test_setup(an_oversized_request_leaves_room_for_small_ones, begin),
         cmocka_unit_test_setup(some_parser_always_works, begin),
         cmocka_unit_test_setup(a_cancelled_reservation_is_not_granted, begin),
         cmocka_unit_test_setup(small_releases_wake_the_queue, begin),

@@ -110,13 +110,7 @@ bool eski_es01_request_charge(struct eski_es01_request *request, uint64_t bytes)
         request->charged_bytes += more ? bytes : 0;
         return more;
     }
-    uint64_t total = request->charged_bytes + bytes;
-    /* Release the charge and acquire the new total, because a request that is the only user of the
-     * budget is always granted its memory. */
-    esk_broker_memory_release(broker, request->charged_bytes);
-    bool given = esk_broker_memory_acquire(broker, total);
-    request->charged_bytes = given ? total : 0;
-    return given;
+    return esk_broker_memory_charge(broker, &request->charged_bytes, bytes);
 }
 
 void eski_es01_request_to_helper(struct eski_es01_request *request,

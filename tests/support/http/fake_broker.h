@@ -99,6 +99,14 @@ void esk_broker_memory_release(struct esk_broker_shard *shard, uint64_t bytes) {
     (void)shard;
     __atomic_sub_fetch(&fake.taken, bytes, __ATOMIC_RELAXED);
 }
+bool esk_broker_memory_charge(struct esk_broker_shard *shard, uint64_t *charged_bytes,
+                              uint64_t bytes) {
+    uint64_t total = *charged_bytes + bytes;
+    esk_broker_memory_release(shard, *charged_bytes);
+    bool is_given = esk_broker_memory_acquire(shard, total);
+    *charged_bytes = is_given ? total : 0;
+    return is_given;
+}
 bool esk_broker_memory_reserve(struct esk_broker_shard *shard,
                                struct esk_memory_reservation *reservation) {
     pthread_mutex_lock(&fake.mutex);

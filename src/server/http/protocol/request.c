@@ -109,11 +109,5 @@ bool esk_request_try_charge(struct esk_request *request, uint64_t bytes) {
         request->charged_bytes += given ? bytes : 0;
         return given;
     }
-    uint64_t total = request->charged_bytes + bytes;
-    /* Release the charge and acquire the new total, because a request that is the only user of the
-     * budget is always granted its memory. */
-    esk_broker_memory_release(broker, request->charged_bytes);
-    bool given = esk_broker_memory_acquire(broker, total);
-    request->charged_bytes = given ? total : 0;
-    return given;
+    return esk_broker_memory_charge(broker, &request->charged_bytes, bytes);
 }

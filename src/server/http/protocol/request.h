@@ -135,6 +135,12 @@ void esk_request_call_create(struct esk_request *request, size_t size);
  * charge is then released too, unless the request has a parser reservation. Any thread may call
  * it. */
 bool esk_request_try_charge(struct esk_request *request, uint64_t bytes);
+/* Returns by how much the request's charge exceeds `bytes`. A very large charge counts as less than
+ * was asked for (esk_broker_memory_charge). */
+static inline uint64_t esk_request_charged_beyond(const struct esk_request *request,
+                                                  uint64_t bytes) {
+    return request->charged_bytes > bytes ? request->charged_bytes - bytes : 0;
+}
 /* Like esk_request_try_charge, but responds with 503 on failure. Call it in the loop. */
 bool esk_request_charge(struct esk_request *request, uint64_t bytes);
 /* Returns the handler's state, a struct of `size` bytes whose first member points to the request.

@@ -183,11 +183,12 @@ static void keep(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     struct esk_consume *consume = &call->consume;
     uint64_t bytes = esk_consume_bytes(consume) + call->decoder.rendered.size;
+    uint64_t own_bytes = request->charged_bytes;
     if (!esk_request_try_charge(request, bytes)) {
         call->err = esk_request_out_of_memory(&request->error);
         return;
     }
-    call->charged_bytes = bytes;
+    call->charged_bytes = esk_request_charged_beyond(request, own_bytes);
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
     if (call->decodes) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);

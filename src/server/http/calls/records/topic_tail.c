@@ -113,7 +113,7 @@ static bool charge(struct tail_call *call, uint64_t bytes) {
     uint64_t own_bytes = request->charged_bytes + call->owed_bytes;
     bool is_given = esk_request_try_charge(request, call->owed_bytes + bytes);
     call->owed_bytes = is_given ? 0 : own_bytes;
-    call->charged_bytes = is_given ? bytes : 0;
+    call->charged_bytes = is_given ? esk_request_charged_beyond(request, own_bytes) : 0;
     request->charged_bytes -= call->charged_bytes; /* drop_events releases this part. */
     return is_given;
 }
