@@ -304,15 +304,18 @@ static void restart_in_turn(struct cluster *cluster) {
     cluster->forbids_errors = false;
 }
 
-/* Returns a node whose replica is leaving the log's group as `viewer` sees it, or NULL. */
+/* Returns a node whose replica is leaving the log's group as `viewer` sees it, or NULL. The group's
+ * only replica is not returned, because the balancer may move it as soon as the group has shrunk.
+ */
 static struct cluster_node *find_leaving(struct cluster_node *viewer,
                                          const struct history_log *log) {
     const struct esk_broker_shard *shard = esk_broker_shard(viewer->broker, 0);
     struct esk_topic_view view;
     ESK_ASSERT(esk_broker_topic_find(shard, esk_slice_text(log->topic), &view));
-    const struct esk_node_set leaving =
-        esk_broker_replica_set(shard, esk_partition_group(&view.groups, log->partition)).leaving;
-    return leaving.count == 0
+    const struct esk_replica_set set =
+        esk_broker_replica_set(shard, esk_partition_group(&view.groups, log->partition));
+    const struct esk_node_set leaving = set.leaving;
+    return leaving.count == 0 || set.replicas.count - set.adding.count == 1
                ? NULL
                : cluster_node_of(viewer->cluster,
                                  leaving.nodes[sim_below(viewer->cluster->random, leaving.count)]);
