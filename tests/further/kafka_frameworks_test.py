@@ -105,13 +105,19 @@ def login(user, *prefixes, password=None):
     }.items()}
 
 
-def records(client, topic, partition=0):
-    found, answer = [], {"next_offset": 0, "high_watermark": 1}
-    while answer.get("next_offset", 0) < answer.get("high_watermark", 0):
-        answer = client.get(f"/topics/{topic}/consume?partition={partition}"
-                            f"&offset={answer['next_offset']}").json
-        found += answer.get("records", [])
-    return found
+def records(client, topic, partition=0, encoding="utf8"):
+    """The partition's records, or none while the topic does not exist."""
+    found, offset = [], 0
+    while True:
+        answer = client.get(f"/topics/{topic}/consume?partition={partition}&offset={offset}"
+                            f"&encoding={encoding}")
+        if answer.status == 404:
+            return found
+        assert answer.status == 200, answer.json
+        found += answer.json["records"]
+        offset = answer.json["next_offset"]
+        if offset >= answer.json["high_watermark"]:
+            return found
 
 
 # Connect
@@ -230,7 +236,7 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
              "headers": list(r["headers"].items())}
             for r in records(client, "orders", 1)] == sent[100:]
     assert client.get("/topics/orders/config").json["retention_ms"] == 123456789
-    wait_until(mirror, lambda: records(client, "kafka.checkpoints.internal"))
+    wait_until(mirror, lambda: records(client, "kafka.checkpoints.internal", encoding="base64"))
     wait_until(mirror, lambda: "User:ann" in readers_of_orders(here))
     mirror.process.terminate()
     mirror.process.wait(PATIENCE_S)
