@@ -259,14 +259,21 @@ static void timers_run_in_order_and_never_early(void **state) {
     esk_loop_destroy(loop);
 }
 
-static void burn(struct esk_mail *mail) {
-    (void)mail;
+static void spin_30_ms(clockid_t clock) {
     struct timespec now;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    clock_gettime(clock, &now);
     int64_t until = now.tv_sec * 1000000000 + now.tv_nsec + 30000000;
     do {
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+        clock_gettime(clock, &now);
     } while (now.tv_sec * 1000000000 + now.tv_nsec < until);
+}
+
+/* The loop records the smaller of its CPU time and its elapsed time, and the two clocks do not run
+ * at exactly the same rate. */
+static void burn(struct esk_mail *mail) {
+    (void)mail;
+    spin_30_ms(CLOCK_THREAD_CPUTIME_ID);
+    spin_30_ms(CLOCK_MONOTONIC);
 }
 
 static void an_iteration_is_measured_without_its_sleep(void **state) {
