@@ -45,7 +45,7 @@ static enum esk_err fail_with_missing(const struct esk_buffer *lines, enum esk_e
 
 enum esk_err eski_missing_refuse(const struct esk_buffer *lines, enum esk_err err,
                                  const char *reason, struct esk_error *error) {
-    return fail_with_missing(lines, err, reason, "--partial saves the other partitions", error);
+    return fail_with_missing(lines, err, reason, "--partial saves as much as possible", error);
 }
 
 enum esk_err eski_missing_interrupt(const struct esk_buffer *lines, const char *reason,
