@@ -73,7 +73,7 @@ def main() -> int:
         for name, cpu_ns in zip(names, [with_id, *full], strict=True):
             run.note(f"{name}: {cpu_ns:,.0f} ns a record, and {off:,.0f} ns without validation")
             run.headline(f"CPU for a produced record of 100 B, schema_validation {name}", cpu_ns,
-                         "ns", {"off": off})
+                         " ns", {"off": off})
     return int(run.code)
 
 

@@ -28,7 +28,7 @@ HEAD = """\
 <!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; do not edit. -->
 # Performance
 
-In every figure on this page, Esker acknowledges a record only after the record is on the disk.
+In every figure on this page, Esker acknowledges a record only after it has flushed the record.
 *Ratio* is Esker's figure divided by the other figure, so a higher ratio is better for rates and a
 lower ratio is better for times. Compare figures only within a row: the benchmarks ran on small
 virtual machines whose speed varies. [The last table](#benchmarks-and-hardware) names the hardware.
@@ -59,15 +59,20 @@ METHOD = """
     ./do bench mixed_load --seconds 3 --rounds 1 --warmup-seconds 3    # a shorter run
     ./do bench mixed_load --case full --without kafka --seconds 20     # only Esker, for a profile
 
+All ten cases take about 15 minutes. They need Go, Java and Maven, and download Kafka on first use.
+
 - Four idempotent producers send JSON records of 1 KiB with `acks=all` and a linger of 1 ms. Keyed
   records have 100,000 different keys. Batches are uncompressed unless the case names a codec.
 - Four consumers each read a fixed quarter of the partitions, without a consumer group. When each
   record is read three times, there are twelve consumers. All clients are franz-go, in one process.
-- A turn creates a topic, runs the load for 1 s, and then measures it for 5 s. Each figure is the
-  median of three turns. Before each case, Kafka gets 10 s of unmeasured load so that the JVM
-  compiles its code, or 30 s if Kafka has just started.
+- A round creates a topic, runs the load for 1 s, and then measures it for 5 s. Each figure is the
+  median of three rounds. Before each case, Kafka gets 10 s of unmeasured load (`--warmup-seconds`)
+  so that the JVM compiles its code, or three times as much if Kafka has just started.
+- On three nodes, each partition has three replicas and Kafka's `min.insync.replicas` is 2. Even at
+  5,000/s, Kafka's three brokers use most of two cores, so their latency reflects a lack of CPU.
 - *Broker CPU per record* is the user and system time of all broker processes, divided by the
   records produced. It omits kernel threads, such as those that write back Kafka's page cache.
+  It is higher at low rates, because each request then carries only a few records.
 - *Rate* is the number of records divided by the time until the consumers have received them all.
   The clients share the cores with the broker, so they limit the rate too.
 - *End-to-end p99* counts from the time at which a record was due until a consumer receives it. The
