@@ -170,7 +170,8 @@ def test_tier_restore_moves_commits_of_lost_records(make_broker, data_root, opti
     for topic, offset in ("t", 11), ("local", 1):
         commit(old.kafka(), "g", topic, offset, OLD_EPOCH)
     old.stop()
-    next(store.rglob("list.b")).unlink()
+    for path in list(store.rglob("list.b")):  # It is absent if the stop came before its upload.
+        path.unlink()
     client = old.start().client()
     until(lambda: status(client)["copied_ms"] and list(store.rglob("list.b")))
     old.kill9()
