@@ -41,7 +41,7 @@ def measure_listings(run: Any, partitions: int) -> None:
     broker = run.broker()
     client = broker.client()
     client.create_topic("t", partitions)
-    for path in "/metrics", "/raft":
+    for path in "/metrics", "/raft", "/status", "/cluster/health":
         client.get("/metrics")  # each scrape begins a new longest turn
         began = time.monotonic()
         client.get(path)

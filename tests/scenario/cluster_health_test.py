@@ -56,6 +56,15 @@ def test_the_verdict_follows_the_nodes_that_die_and_return(cluster):
     await_verdict(cluster, first, "healthy", {})
 
 
+def test_the_verdict_counts_more_partitions_than_one_step_examines(cluster):
+    first = cluster[1]
+    first.client().create_topic("t", 520)
+    await_verdict(cluster, first, "healthy", {})
+    cluster[3].kill9()
+    await_verdict(cluster, first, "degraded", {"node_down": 1, "under_replicated": 17 + 520})
+    check_everywhere(first, "degraded")
+
+
 def test_a_single_broker_answers_monitors_that_have_no_key(make_broker):
     client = make_broker("--auth", "required").client()
     assert client.get("/cluster/health").json == {"verdict": "healthy", "reasons": []}

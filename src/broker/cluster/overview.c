@@ -127,14 +127,9 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
 
 void esk_broker_overview(const struct esk_broker_shard *shard,
                          struct esk_cluster_overview *overview) {
-    esk_broker_overview_with_room(shard, esk_broker_has_room(shard->broker), overview);
-}
-
-void esk_broker_overview_with_room(const struct esk_broker_shard *shard, bool has_room,
-                                   struct esk_cluster_overview *overview) {
     *overview = (struct esk_cluster_overview){.id = shard->catalogue.uuid_text,
                                               .node = shard->broker->node};
-    list_nodes(shard, has_room, overview);
+    list_nodes(shard, esk_broker_has_room(shard->broker), overview);
     for (uint64_t id = 0; id != ESK_NO_GROUP;
          id = esk_catalogue_next_group(&shard->catalogue, id)) {
         count_group(shard, id, overview);

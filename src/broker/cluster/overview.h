@@ -53,12 +53,10 @@ struct esk_cluster_overview {
 struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *shard,
                                                               uint64_t group_id);
 
-/* Fills the overview. This function and the two below examine every Raft group. */
+/* Fills the overview at once, so that it agrees with esk_broker_moves_due. This function and the
+ * two below examine every Raft group. */
 void esk_broker_overview(const struct esk_broker_shard *shard,
                          struct esk_cluster_overview *overview);
-/* Fills the overview, for a caller that has measured whether this node's disk has room. */
-void esk_broker_overview_with_room(const struct esk_broker_shard *shard, bool has_room,
-                                   struct esk_cluster_overview *overview);
 /* Fills the overview in steps, one per event loop iteration. The overview and *next_group must
  * start zeroed. Returns false after the last step. The caller must not use `moves` and `outages`,
  * since their topics may have been deleted between two steps. */

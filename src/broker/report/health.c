@@ -97,13 +97,6 @@ static void check_nodes(const struct rule *rule, const struct esk_cluster_overvi
              advises ? rule->leaderless_advice : "");
 }
 
-void esk_broker_health(const struct esk_broker_shard *shard, bool has_room,
-                       struct esk_health *health) {
-    struct esk_cluster_overview overview;
-    esk_broker_overview_with_room(shard, has_room, &overview);
-    esk_health_of(&overview, health);
-}
-
 void esk_health_of(const struct esk_cluster_overview *overview, struct esk_health *health) {
     health->status = ESK_HEALTH_HEALTHY;
     health->reason_count = RULE_COUNT;

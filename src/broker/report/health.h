@@ -33,10 +33,15 @@ struct esk_health {
 
 const char *esk_health_status_name(enum esk_health_status status);
 
-/* Computes the health status in the shard's loop, without RPCs or blocking. has_room is
- * esk_node_stats.accepts_produces. */
-void esk_broker_health(const struct esk_broker_shard *shard, bool has_room,
-                       struct esk_health *health);
+struct esk_health_query {
+    bool has_room; /* The value of esk_node_stats.accepts_produces. */
+    void (*done)(struct esk_health_query *query);
+    struct esk_health health; /* Output. */
+};
+/* Computes the health status in steps, without RPCs. This is an operation as described in broker.h,
+ * and cannot fail. */
+void esk_broker_collect_health(struct esk_broker_shard *shard, struct esk_health_query *query);
+
 /* Computes the health status from an overview that the caller made in this event loop iteration. */
 void esk_health_of(const struct esk_cluster_overview *overview, struct esk_health *health);
 

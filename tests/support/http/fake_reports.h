@@ -10,6 +10,7 @@
 #include "broker/cluster/admin.h"
 #include "broker/cluster/overview.h"
 #include "broker/report/connections.h"
+#include "broker/report/health.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
@@ -87,10 +88,13 @@ void esk_broker_overview(const struct esk_broker_shard *shard,
     (void)shard;
     *overview = (struct esk_cluster_overview){.id = ""};
 }
-void esk_broker_overview_with_room(const struct esk_broker_shard *shard, bool has_room,
-                                   struct esk_cluster_overview *overview) {
-    (void)has_room;
-    esk_broker_overview(shard, overview);
+static inline void health_done(void *context, enum esk_err err) {
+    (void)err;
+    ((struct esk_health_query *)context)->done(context);
+}
+void esk_broker_collect_health(struct esk_broker_shard *shard, struct esk_health_query *query) {
+    query->health = (struct esk_health){.status = ESK_HEALTH_HEALTHY};
+    answer_later(shard, query, ESK_OK, health_done);
 }
 struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *shard,
                                                               uint64_t group_id) {

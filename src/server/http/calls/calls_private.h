@@ -28,9 +28,9 @@ static inline void eski_write_text(struct esk_json_writer *writer, const char *n
 /* cluster.c: writes the node ids as an array member. */
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
                       const struct esk_node_set *set);
-/* cluster_health.c: writes the member "health". has_room is esk_node_stats.accepts_produces. */
-void eski_write_health(struct esk_json_writer *writer, const struct esk_request *request,
-                       bool has_room);
+/* cluster_health.c: writes the member "health". */
+struct esk_health;
+void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health);
 
 /* topics.c: responds with the list of topics, without totals. */
 void eski_topic_names_respond(struct esk_request *request);

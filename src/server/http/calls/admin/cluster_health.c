@@ -7,6 +7,7 @@
 struct health_call {
     struct esk_request *request;
     struct esk_node_stats node_stats;
+    struct esk_health_query query;
     enum esk_health_status worst_accepted;
 };
 
@@ -29,13 +30,10 @@ static void write_members(struct esk_json_writer *writer, const struct esk_healt
     esk_json_close_array(writer);
 }
 
-void eski_write_health(struct esk_json_writer *writer, const struct esk_request *request,
-                       bool has_room) {
-    struct esk_health health;
-    esk_broker_health(request->broker, has_room, &health);
+void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health) {
     esk_json_write_key(writer, "health");
     esk_json_open_object(writer);
-    write_members(writer, &health);
+    write_members(writer, health);
     esk_json_close_object(writer);
 }
 
@@ -58,25 +56,31 @@ enum esk_err eski_cluster_health_read(struct esk_request *request,
     return ESK_OK;
 }
 
-static void respond_with_verdict(struct esk_node_stats *node_stats) {
-    const struct health_call *call = ESK_CONTAINER(node_stats, struct health_call, node_stats);
-    struct esk_health health;
-    esk_broker_health(call->request->broker, node_stats->accepts_produces, &health);
-    bool fails = health.status > call->worst_accepted;
+static void respond_with_verdict(struct esk_health_query *query) {
+    const struct health_call *call = ESK_CONTAINER(query, struct health_call, query);
+    const struct esk_health *health = &query->health;
+    bool fails = health->status > call->worst_accepted;
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
     if (fails) { /* Every error response has an "error" member. */
         eski_write_text(&writer, "error",
-                        health.status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
-                                                             : "the cluster is unavailable");
+                        health->status == ESK_HEALTH_DEGRADED ? "the cluster is degraded"
+                                                              : "the cluster is unavailable");
     }
-    write_members(&writer, &health);
+    write_members(&writer, health);
     esk_json_close_object(&writer);
     esk_respond(call->request, fails ? 503 : 200);
 }
 
+static void on_node_stats(struct esk_node_stats *node_stats) {
+    struct health_call *call = ESK_CONTAINER(node_stats, struct health_call, node_stats);
+    call->query.has_room = node_stats->accepts_produces;
+    call->query.done = respond_with_verdict;
+    esk_broker_collect_health(call->request->broker, &call->query);
+}
+
 void eski_cluster_health_run(struct esk_request *request) {
     struct health_call *call = esk_request_call(request, sizeof *call);
-    call->node_stats = (struct esk_node_stats){.only_room = true, .done = respond_with_verdict};
+    call->node_stats = (struct esk_node_stats){.only_room = true, .done = on_node_stats};
     esk_broker_collect_node_stats(request->broker, &call->node_stats);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for the broker's current status and for its history of the last hour. */
+#include "broker/report/health.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
@@ -11,6 +12,7 @@ struct status_call {
     struct esk_request *request;
     struct esk_topic_stats topic_stats;
     struct esk_node_stats node_stats;
+    struct esk_health_query health_query;
 };
 
 static void write_resources(struct esk_json_writer *writer, const struct status_call *call) {
@@ -36,8 +38,9 @@ static void write_resources(struct esk_json_writer *writer, const struct status_
     esk_json_close_object(writer);
 }
 
-static void measured(struct esk_node_stats *node_stats) {
-    struct status_call *call = ESK_CONTAINER(node_stats, struct status_call, node_stats);
+static void respond_with_status(struct esk_health_query *query) {
+    struct status_call *call = ESK_CONTAINER(query, struct status_call, health_query);
+    const struct esk_node_stats *node_stats = &call->node_stats;
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
     eski_write_text(&writer, "version", ESK_VERSION);
@@ -45,13 +48,20 @@ static void measured(struct esk_node_stats *node_stats) {
     eski_write_number(&writer, "uptime_ms", node_stats->uptime_ms);
     esk_json_write_key(&writer, "accepts_produces");
     esk_json_write_bool(&writer, node_stats->accepts_produces);
-    eski_write_health(&writer, call->request, node_stats->accepts_produces);
+    eski_write_health(&writer, &query->health);
     if (!node_stats->only_room) {
         write_resources(&writer, call);
     }
     esk_json_close_object(&writer);
     esk_topic_stats_fini(&call->topic_stats);
     esk_respond(call->request, 200);
+}
+
+static void measured(struct esk_node_stats *node_stats) {
+    struct status_call *call = ESK_CONTAINER(node_stats, struct status_call, node_stats);
+    call->health_query.has_room = node_stats->accepts_produces;
+    call->health_query.done = respond_with_status;
+    esk_broker_collect_health(call->request->broker, &call->health_query);
 }
 
 static void counted(struct esk_topic_stats *topic_stats) {
