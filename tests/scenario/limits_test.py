@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The limits of docs/reference/limits.md: what is refused, what goes on, and how an operator
 learns of it."""
+import contextlib
+import os
+import signal
 import tomllib
 
 import pytest
@@ -201,3 +204,25 @@ def test_members_over_http_and_lag_series_are_bounded(make_broker):
     assert len(found["esker_group_lag_records"]) == 10000 + 32 * 1024
     assert {dict(labels)["limit"] for labels, count in found["esker_limit_refusals_total"].items()
             if count} == {"assignment_memory", "uncommitted_lag_series"}
+
+
+def test_concurrent_listings_of_partitions_count_towards_the_request_memory(make_broker):
+    broker = make_broker(*SMALL)
+    client = broker.client()
+    client.create_topic("t", 3000)
+    for path in "/topics?totals=1", "/topics/t/partitions":
+        refused_before = usage(client, "request_memory")[2]
+        with contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(broker.raw()) for _ in range(100)]
+            for connection in connections:  # after a response, the broker has accepted it
+                connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                assert connection.read_answer()[0] == 200
+            os.kill(broker.pid, signal.SIGSTOP)  # so that the requests arrive together
+            os.waitid(os.P_PID, broker.pid, os.WSTOPPED)
+            for connection in connections:
+                connection.send(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            os.kill(broker.pid, signal.SIGCONT)
+            statuses = [connection.read_answer()[0] for connection in connections]
+        assert set(statuses) == {200, 503}
+        assert usage(client, "request_memory")[2] - refused_before == statuses.count(503)
+        assert client.get(path).status == 200

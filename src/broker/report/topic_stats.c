@@ -191,6 +191,22 @@ void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,
     copy_topics(&job->mail);
 }
 
+uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
+                                      const struct esk_topic_stats *topic_stats) {
+    uint64_t topics = shard->catalogue.serving_count;
+    uint64_t partitions = shard->catalogue.partition_count;
+    if (topic_stats->topic.size > 0) {
+        const struct esk_topic *topic = eski_serving_topic(shard, topic_stats->topic);
+        topics = 1;
+        partitions = topic != NULL ? topic->partition_count : 0;
+    }
+    uint64_t row_bytes = sizeof(struct esk_topic_stats_partition);
+    if (topic_stats->spans_cluster && shard->transport != NULL) {
+        row_bytes += sizeof(struct esk_stats_row);
+    }
+    return topics * sizeof(struct esk_topic_stats_entry) + partitions * row_bytes;
+}
+
 void esk_topic_stats_fini(struct esk_topic_stats *topic_stats) {
     for (size_t i = 0; i < topic_stats->topic_count; i++) {
         free(topic_stats->topics[i].name);

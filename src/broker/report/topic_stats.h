@@ -50,6 +50,9 @@ struct esk_topic_stats {
 };
 void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,
                                     struct esk_topic_stats *topic_stats);
+/* Returns about how much memory collecting these stats needs. Called in the shard's loop. */
+uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
+                                      const struct esk_topic_stats *topic_stats);
 /* Frees the output. Accepts a zeroed struct. */
 void esk_topic_stats_fini(struct esk_topic_stats *topic_stats);
 

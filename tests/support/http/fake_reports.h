@@ -68,6 +68,11 @@ void esk_broker_collect_topic_stats(struct esk_broker_shard *shard,
                                     struct esk_topic_stats *topic_stats) {
     answer_later(shard, topic_stats, ESK_OK, topic_stats_done);
 }
+uint64_t esk_broker_topic_stats_bytes(struct esk_broker_shard *shard,
+                                      const struct esk_topic_stats *topic_stats) {
+    (void)shard, (void)topic_stats;
+    return 0;
+}
 void esk_topic_stats_fini(struct esk_topic_stats *topic_stats) {
     (void)topic_stats;
 }

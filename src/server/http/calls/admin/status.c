@@ -11,6 +11,8 @@
 struct status_call {
     struct esk_request *request;
     struct esk_topic_stats topic_stats;
+    size_t topic_count;
+    struct esk_stats_totals totals;
     struct esk_node_stats node_stats;
     struct esk_health_query health_query;
 };
@@ -18,8 +20,8 @@ struct status_call {
 static void write_resources(struct esk_json_writer *writer, const struct status_call *call) {
     const struct esk_node_stats *node_stats = &call->node_stats;
     eski_write_number(writer, "shards", esk_request_options(call->request)->shard_count);
-    eski_write_number(writer, "topics", call->topic_stats.topic_count);
-    eski_write_number(writer, "partitions", call->topic_stats.totals.partitions);
+    eski_write_number(writer, "topics", call->topic_count);
+    eski_write_number(writer, "partitions", call->totals.partitions);
     esk_json_write_key(writer, "memory");
     esk_json_open_object(writer);
     eski_write_number(writer, "budget_bytes", node_stats->memory_budget_bytes);
@@ -30,7 +32,7 @@ static void write_resources(struct esk_json_writer *writer, const struct status_
     esk_json_open_object(writer);
     eski_write_number(writer, "total_bytes", node_stats->disk.total_bytes);
     eski_write_number(writer, "free_bytes", node_stats->disk.free_bytes);
-    eski_write_number(writer, "records_bytes", call->topic_stats.totals.size_bytes);
+    eski_write_number(writer, "records_bytes", call->totals.size_bytes);
     eski_write_number(writer, "journal_bytes", node_stats->disk.journal_bytes);
     eski_write_number(writer, "pool_bytes", node_stats->disk.pool_bytes);
     eski_write_number(writer, "reserve_bytes", node_stats->disk.reserve_bytes);
@@ -53,7 +55,6 @@ static void respond_with_status(struct esk_health_query *query) {
         write_resources(&writer, call);
     }
     esk_json_close_object(&writer);
-    esk_topic_stats_fini(&call->topic_stats);
     esk_respond(call->request, 200);
 }
 
@@ -66,6 +67,9 @@ static void measured(struct esk_node_stats *node_stats) {
 
 static void counted(struct esk_topic_stats *topic_stats) {
     struct status_call *call = ESK_CONTAINER(topic_stats, struct status_call, topic_stats);
+    call->topic_count = topic_stats->topic_count;
+    call->totals = topic_stats->totals;
+    esk_topic_stats_fini(topic_stats);
     esk_broker_collect_node_stats(call->request->broker, &call->node_stats);
 }
 

@@ -33,7 +33,11 @@ static void count(struct totals_call *call, void (*done)(struct esk_topic_stats 
     call->topic_stats.caller = &call->request->caller;
     call->topic_stats.spans_cluster = true;
     call->topic_stats.done = done;
-    esk_broker_collect_topic_stats(call->request->broker, &call->topic_stats);
+    struct esk_broker_shard *shard = call->request->broker;
+    if (esk_request_charge(call->request,
+                           esk_broker_topic_stats_bytes(shard, &call->topic_stats))) {
+        esk_broker_collect_topic_stats(shard, &call->topic_stats);
+    }
 }
 
 static void write_totals(struct esk_json_writer *writer,
