@@ -278,6 +278,8 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.flush_every_records = (uint32_t)number(startup, ESK_OPTION_FLUSH_EVERY_RECORDS);
     options.flush_interval_ms = (uint32_t)number(startup, ESK_OPTION_FLUSH_INTERVAL);
     options.write_once_bytes = number(startup, ESK_OPTION_WRITE_ONCE_BYTES);
+    /* Direct I/O needs a file size that is a multiple of the block size. */
+    options.journal_file_bytes = number(startup, ESK_OPTION_JOURNAL_FILE_BYTES) >> 20 << 20;
     options.memory_bytes = startup->memory_bytes;
     options.record_bytes_max = number(startup, ESK_OPTION_MAX_RECORD_BYTES);
     options.fetch_records_max = (uint32_t)number(startup, ESK_OPTION_MAX_FETCH_RECORDS);

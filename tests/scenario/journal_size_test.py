@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""--journal-file-bytes sets the size of new journal files, and may change between two starts."""
+import time
+
+from harness.broker import TIMEOUT_S
+
+MIB = 1 << 20
+
+
+def await_journal_file(broker, size):
+    """Waits until the newest journal file has `size` bytes."""
+    deadline = time.monotonic() + TIMEOUT_S
+    while True:
+        try:
+            newest = max(broker.data_dir.glob("journal/*/*.journal")).stat().st_size
+        except (FileNotFoundError, ValueError):  # the broker is changing files
+            newest = None
+        if newest == size:
+            return
+        assert time.monotonic() < deadline, newest
+        broker.wait_for_line(0.05)
+
+
+def test_records_survive_changes_of_the_journal_file_size(make_broker, monkeypatch):
+    monkeypatch.delenv("ESKER_JOURNAL_FILE_BYTES")
+    broker = make_broker("--shards", "1", "--write-once-bytes", "0", start=False)
+    written = []
+    for options, size in (((), 64 * MIB), (("--journal-file-bytes", "4MiB"), 4 * MIB),
+                          (("--journal-file-bytes", "6000000"), 5 * MIB)):
+        client = broker.start(*options).client()
+        await_journal_file(broker, size)
+        if not written:
+            client.create_topic("t")
+        for _ in range(25):  # more than two small files hold
+            written.append(f"{len(written):04}" * 100_000)
+            client.produce("t", written[-1])
+        broker.kill9()
+    assert broker.start().client().values("t") == written
