@@ -7,9 +7,9 @@ cluster.json holds `answers`, which the nodes gave before the kill, and `produce
 idempotent Kafka producer.
 """
 import contextlib
-import fcntl
+import errno
 import pathlib
-import tempfile
+import socket
 from collections.abc import Iterator
 from typing import Any
 
@@ -35,10 +35,23 @@ def address_of(node: int) -> str:
 
 @contextlib.contextmanager
 def addresses_reserved() -> Iterator[None]:
-    """Makes test runs on one machine use those addresses one after the other."""
-    with (pathlib.Path(tempfile.gettempdir()) / "esker-stored-cluster.lock").open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
+    """Makes test runs use those addresses one after the other. The lock is an abstract socket,
+    because runs that share the network may have different file systems, as in `./do bare`."""
+    name = "\0esker-stored-cluster"
+    while True:
+        with socket.socket(socket.AF_UNIX) as lock:
+            try:
+                lock.bind(name)
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
+                with contextlib.suppress(ConnectionError):
+                    lock.connect(name)
+                    lock.recv(1)  # ends when the holder closes its socket
+                continue
+            lock.listen()
+            yield
+            return
 
 
 def start_nodes(cluster: Cluster, folder: pathlib.Path, program: str | None = None) -> Any:
