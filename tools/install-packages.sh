@@ -62,6 +62,7 @@ for group in "$@"; do
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
         wanted="$wanted libfaketime"
+        wanted="$wanted libuv1-dev" # the upgrade tests build fc3bc13, which needs it
         wanted="$wanted clang clang-format clang-tidy llvm ccache python3-venv $fuzzer"
         case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
         ;;
