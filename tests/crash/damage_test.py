@@ -87,9 +87,11 @@ def files(folder):
         return sorted(folder.glob(pattern))[position]
 
     topic = sorted((folder / "groups").iterdir())[-PARTITIONS].name
+    # A stop may leave a newer journal file that has only its header, and whose loss is harmless.
+    journals = [path for path in folder.glob("journal/*/*.journal") if used_bytes(path) > 4096]
     return {
         "identity": folder / "esker.meta",
-        "journal": at("journal/*/*.journal", -1),
+        "journal": max(journals),
         "sealed segment": at(f"groups/{topic}/*.segment", 0),
         "inner segment": at(f"groups/{topic}/*.segment", 1),
         "open segment": at(f"groups/{topic}/*.segment", -1),
