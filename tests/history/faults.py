@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness.bucket import until
+from harness.damage import journal_files
 from harness.name_server import NAME, NameServer
 
 Advance = Callable[[], None]
@@ -130,7 +131,7 @@ def journal_lost(damage: Callable[[pathlib.Path], None]) -> Fault:
         advance()  # the durable position on disk may be 100 ms behind
         kill_together(victim, sound)
         for journal in (victim.data_dir / "journal").glob("*-*/"):
-            damage(max(journal.glob("[0-9a-f]*.journal")))
+            damage(journal_files(journal)[-1])  # a later file is prepared, but has no records
         start_together(victim, lagging)
         lagging.wait_for_event("node-dead", node=sound.node)
         start_together(sound)
