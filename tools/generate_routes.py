@@ -41,6 +41,7 @@ enum esk_access {{
 struct esk_route {{
     enum esk_http_method method;
     enum esk_operation operation;
+    unsigned concurrency; /* The most requests that one shard serves at a time; 0 for no limit. */
     bool has_body;
     enum esk_access access;
     unsigned segment_count;
@@ -122,10 +123,21 @@ ACLs can allow or deny a route as well. [Another table](acl-operations.md) has t
 
 | method | path | operation | needs | purpose |
 |---|---|---|---|---|
-{rows}"""
+{rows}
+## Routes with a concurrency limit
+
+The memory that these routes need grows with the number of partitions, groups or clients. Each
+[shard](glossary.md) therefore serves only a limited number of each route's requests at a time.
+Further requests wait until an earlier response has been sent, or until its connection has closed.
+Callers that may describe the whole cluster, such as admins, have their own limit of the same size,
+so other keys cannot delay monitoring.
+
+| route | requests at a time in each shard |
+|---|---|
+{limited}"""
 
 FIELDS = {"method": str, "path": str, "operation": str, "read": str, "access": str, "body": bool,
-          "summary": str}
+          "concurrency": int, "summary": str}
 NO_READER = "nothing"
 ACCESS = ("none", "key", "read", "write", "admin")
 METHODS = ("GET", "POST", "PUT", "DELETE")
@@ -142,6 +154,7 @@ def load(text):
     for route in routes:
         what = f"{route.get('method', '?')} {route.get('path', '?')}"
         route.setdefault("access", "admin")
+        route.setdefault("concurrency", 0)
         route.setdefault("read", route.get("operation", ""))
         if set(route) != set(FIELDS):
             raise Invalid(f"{what}: fields must be {', '.join(FIELDS)}")
@@ -162,6 +175,8 @@ def load(text):
             raise Invalid(f"{what}: read is not a function's name")
         if route["body"] and route["read"] == NO_READER:
             raise Invalid(f"{what}: a body that nothing reads")
+        if route["concurrency"] < 0 or (route["concurrency"] and route["body"]):
+            raise Invalid(f"{what}: concurrency is negative, or set for a route with a body")
         if re.search(r'["\\\n|]', route["summary"]) or not route["summary"]:
             raise Invalid(f"{what}: the summary is empty or has a quote, backslash or bar")
         shape = (route["method"], re.sub(r":[a-z_-]+", ":", route["path"]))
@@ -190,6 +205,7 @@ def render(routes):
         names = ", ".join("NULL" if s.startswith(":") else f'"{s}"' for s in segments(route))
         rows += (
             f"    {{ESK_HTTP_{route['method']}, ESK_OPERATION_{operation.upper()}, "
+            f"{route['concurrency']}, "
             f"{str(route['body']).lower()}, ESK_ACCESS_{route['access'].upper()},\n"
             f"     {len(segments(route))}, {{{names}}},\n"
             f"     {reader(route)}, eski_{operation}_run}},\n"
@@ -216,7 +232,11 @@ def render(routes):
                 f"| {r['method']} | `{r['path']}` | `{r['operation']}` | {r['access']} "
                 f"| {r['summary']} |\n"
                 for r in routes
-            )
+            ),
+            limited="".join(
+                f"| `{r['method']} {r['path']}` | {r['concurrency']} |\n"
+                for r in routes if r["concurrency"]
+            ),
         ),
     }
 

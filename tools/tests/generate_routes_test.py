@@ -40,6 +40,8 @@ def test_a_reader_is_the_operation_s_or_shared_or_none():
 @pytest.mark.parametrize("text, part", [
     ("", "no routes"),
     (table(method='"PATCH"'), "method must be one of"),
+    (table(concurrency="-1"), "concurrency is negative"),
+    (table(concurrency="4", body="true"), "route with a body"),
     (table(path='"a"'), "not a path"),
     (table(path='"/a/"'), "not a path"),
     (table(operation='"Look"'), "not an operation"),

@@ -203,6 +203,33 @@ static void read_here(struct esk_request *request, struct esk_slice text) {
     run(request, err, &error);
 }
 
+static void run_without_body(struct esk_request *request) {
+    struct esk_error error;
+    error.text[0] = '\0';
+    enum esk_err err = request->route->read ? request->route->read(request, NULL, &error) : ESK_OK;
+    run(request, err, &error);
+}
+
+static void on_permit_granted(struct esk_mail *mail) {
+    struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, permit.granted);
+    if (esk_connection_is_open(request->connection)) {
+        run_without_body(request);
+    } else {
+        esk_request_destroy(request);
+    }
+}
+
+/* Returns false if the request must wait for earlier requests of its route. The request keeps the
+ * permit while its response is sent, because the response occupies memory until then. */
+static bool acquire_permit(struct esk_request *request) {
+    struct esk_semaphore *permits = esk_caller_sees_broker_metrics(&request->caller)
+                                        ? request->shard->monitor_permits
+                                        : request->shard->client_permits;
+    request->state = ESK_REQUEST_RUNNING;
+    return esk_semaphore_acquire(&permits[request->route->operation], &request->permit,
+                                 on_permit_granted);
+}
+
 static bool inject_failure(struct esk_request *request) {
 #ifdef ESK_TEST_HOOKS
     const char *name = request->shard->http->options.failing_operation;
@@ -235,10 +262,9 @@ void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
         return;
     }
     if (!route->has_body) {
-        struct esk_error error;
-        error.text[0] = '\0';
-        enum esk_err err = route->read ? route->read(request, NULL, &error) : ESK_OK;
-        run(request, err, &error);
+        if (route->concurrency == 0 || acquire_permit(request)) {
+            run_without_body(request);
+        }
         return;
     }
     if (request->coding && body.size) {

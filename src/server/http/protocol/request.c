@@ -63,6 +63,7 @@ void esk_request_destroy(struct esk_request *request) {
         esk_broker_memory_release(shard->broker, request->charged_bytes);
     }
     eski_reservation_release(request);
+    esk_permit_release(&request->permit);
     esk_connection_release(request->connection);
     esk_key_watch_end(&request->watch);
     esk_caller_release(&request->caller);

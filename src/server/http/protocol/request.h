@@ -16,6 +16,7 @@
 #include "broker/access/keys.h"
 #include "broker/access/needs.h"
 #include "broker/core/memory.h"
+#include "server/connection/semaphore.h"
 #include "server/http/protocol/route.h"
 #include "server/http/protocol/server.h"
 #include "wire/http/coding.h"
@@ -90,6 +91,7 @@ struct esk_request {
     struct esk_memory_reservation parser;           /* The memory for a large body's parser. */
     /* Called when the awaited reservation is granted. */
     void (*granted)(struct esk_request *request);
+    struct esk_permit permit; /* For a route with a concurrency limit. */
 
     /* The following members hold the request body. */
     enum esk_http_coding coding; /* The body's Content-Encoding, until it is decompressed. */

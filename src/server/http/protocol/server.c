@@ -281,6 +281,15 @@ void esk_http_options_init(struct esk_http_options *options) {
                                          .hosts_path = "/etc/hosts"};
 }
 
+static void init_permits(struct eski_http_shard *shard) {
+    struct esk_executor *loop = &esk_broker_shard_loop(shard->broker)->executor;
+    for (size_t i = 0; i < ESK_ROUTE_COUNT; i++) {
+        const struct esk_route *route = &shard->http->routes[i];
+        esk_semaphore_init(&shard->monitor_permits[route->operation], loop, route->concurrency);
+        esk_semaphore_init(&shard->client_permits[route->operation], loop, route->concurrency);
+    }
+}
+
 struct esk_http *esk_http_create_with_routes(const struct esk_http_options *options,
                                              const struct esk_route *routes) {
     struct esk_http *http = esk_alloc_zeroed(1, sizeof *http);
@@ -316,6 +325,7 @@ struct esk_http *esk_http_create_with_routes(const struct esk_http_options *opti
         shard->document = esk_json_document_create();
         esk_buffer_init(&shard->out);
         esk_buffer_init(&shard->decompressed);
+        init_permits(shard);
         eski_metrics_register(shard);
     }
     return http;

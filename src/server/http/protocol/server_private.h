@@ -36,6 +36,9 @@ struct eski_http_shard {
     struct esk_connection *serving;
     struct esk_request *pool;
     uint32_t pool_count;
+    /* The routes' concurrency limits. Callers that may see the broker's metrics have their own. */
+    struct esk_semaphore monitor_permits[ESK_OPERATION_COUNT];
+    struct esk_semaphore client_permits[ESK_OPERATION_COUNT];
     struct eski_known_host known_host;
     struct eski_date date;
     struct esk_metrics *metrics;

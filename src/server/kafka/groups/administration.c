@@ -189,7 +189,7 @@ static void listed(struct esk_group_listing *listing, enum esk_err err) {
     esk_kafka_answer_listing(own->call, listing->count, build_list);
 }
 
-void esk_kafka_list_groups(struct esk_kafka_call *call) {
+static void list_groups(struct esk_kafka_call *call) {
     struct list_call *own;
     ESK_KAFKA_NEW(call, own, 1);
     own->call = call;
@@ -198,6 +198,10 @@ void esk_kafka_list_groups(struct esk_kafka_call *call) {
     own->listing.no_forwarding = true;
     own->listing.done = listed;
     esk_broker_group_list(call->broker, &own->listing);
+}
+
+void esk_kafka_list_groups(struct esk_kafka_call *call) {
+    esk_kafka_queue_listing(call, list_groups);
 }
 
 /* --- DeleteGroups --- */

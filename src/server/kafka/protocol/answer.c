@@ -39,6 +39,7 @@ static void end_call(struct eski_kafka_request *request) {
     if (request->is_forbidden && !request->has_audited_refusal) {
         eski_kafka_audit_refusal(request);
     }
+    esk_permit_release(&request->permit);
     request->is_ended = true;
     request->call.expedite = NULL;
     if (esk_connection_is_open(client->session.connection)) {

@@ -102,6 +102,10 @@ void esk_kafka_audit(struct esk_kafka_call *call, struct esk_slice target, enum 
  * `response` is NULL, nothing is sent. A zeroed slice is encoded as null. A null in a field that is
  * not nullable in this version is a broker bug: it is logged and the connection closes. */
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response);
+/* Runs `start`, at once or after earlier listings have ended. A listing's memory grows with the
+ * broker's contents and is not charged while it is collected, so only a few may run at a time. */
+void esk_kafka_queue_listing(struct esk_kafka_call *call,
+                             void (*start)(struct esk_kafka_call *call));
 /* Ends the call like esk_kafka_answer, for a listing of `entry_count` entries. `build` returns the
  * response, allocated in the call's arena. For a long listing, `build` and the encoding run on a
  * helper thread. */

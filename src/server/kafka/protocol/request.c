@@ -116,6 +116,26 @@ void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes) {
     eski_kafka_request_of(call)->charged_bytes += bytes;
 }
 
+static void on_permit_granted(struct esk_mail *mail) {
+    struct eski_kafka_request *request =
+        ESK_CONTAINER(mail, struct eski_kafka_request, permit.granted);
+    if (esk_connection_is_open(request->call.session->connection)) {
+        request->work(&request->call);
+    } else {
+        esk_kafka_answer(&request->call, NULL);
+    }
+}
+
+void esk_kafka_queue_listing(struct esk_kafka_call *call,
+                             void (*start)(struct esk_kafka_call *call)) {
+    struct eski_kafka_request *request = eski_kafka_request_of(call);
+    request->work = start;
+    if (esk_semaphore_acquire(&request->client->shard->listing_permits, &request->permit,
+                              on_permit_granted)) {
+        start(call);
+    }
+}
+
 void esk_kafka_overlap(struct esk_kafka_call *call) {
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     request->overlaps = true;

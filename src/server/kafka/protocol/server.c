@@ -13,6 +13,7 @@
 
 #define ADMISSION_MS 10000 /* Time allowed from connecting until authentication is complete. */
 #define FRAME_MS 30000 /* Time allowed to receive a frame, plus one second per 16 KiB received. */
+#define LISTINGS_MAX 4 /* The most listings that one shard collects at a time. */
 
 static struct eski_kafka_shard *shard_of(const struct esk_connection *connection) {
     struct esk_kafka *kafka = esk_connection_protocol(connection)->context;
@@ -134,6 +135,7 @@ static void init_shard(struct esk_kafka *kafka, uint32_t number) {
     shard->broker = esk_broker_shard(kafka->options.broker, number);
     shard->loop = esk_broker_shard_loop(shard->broker);
     esk_list_init(&shard->pool);
+    esk_semaphore_init(&shard->listing_permits, &shard->loop->executor, LISTINGS_MAX);
     shard->counters = esk_alloc_zeroed(kafka->api_count, sizeof *shard->counters);
     struct esk_metrics *metrics = shard->metrics = esk_metrics_create(number);
     for (uint32_t i = 0; i < kafka->api_count; i++) {

@@ -9,6 +9,7 @@
 #include "broker/access/refusals.h"
 #include "broker/core/memory.h"
 #include "server/connection/addresses.h"
+#include "server/connection/semaphore.h"
 #include "server/kafka/protocol/server.h"
 #include "server/trace/trace.h"
 #include "wire/kafka/codec.h"
@@ -46,6 +47,7 @@ struct eski_kafka_request {
     bool is_reserving;
     /* Makes a call finish early (call.expedite) if it holds its memory reservation for too long. */
     struct esk_timer reservation_timer;
+    struct esk_permit permit; /* See esk_kafka_queue_listing. */
 
     struct esk_buffer answer; /* The encoded response, kept until all earlier responses are sent. */
     struct esk_mail mail;
@@ -83,6 +85,7 @@ struct eski_kafka_shard {
     struct esk_loop *loop;
     struct esk_link pool;
     uint32_t pool_count;
+    struct esk_semaphore listing_permits;
     struct esk_metrics *metrics;
     struct eski_kafka_counters *counters; /* Indexed like options.apis. */
     struct esk_counter connections;

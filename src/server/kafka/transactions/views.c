@@ -207,7 +207,7 @@ static void on_listed(struct esk_transaction_listing *listing, enum esk_err err)
     }
 }
 
-void esk_kafka_list_transactions(struct esk_kafka_call *call) {
+static void list_transactions(struct esk_kafka_call *call) {
     struct viewing *viewing = begin_viewing(call, on_listed);
     const unsigned idle_phases = 1u << ESK_TRANSACTION_EMPTY | 1u << ESK_TRANSACTION_COMMITTED |
                                  1u << ESK_TRANSACTION_ABORTED;
@@ -215,4 +215,8 @@ void esk_kafka_list_transactions(struct esk_kafka_call *call) {
     viewing->listing.only_open = (viewing->phases & idle_phases) == 0;
     viewing->listing.only_local = true;
     esk_broker_transaction_list(call->broker, &viewing->listing);
+}
+
+void esk_kafka_list_transactions(struct esk_kafka_call *call) {
+    esk_kafka_queue_listing(call, list_transactions);
 }
