@@ -129,8 +129,13 @@ ACLs can allow or deny a route as well. [Another table](acl-operations.md) has t
 The memory that these routes need grows with the number of partitions, groups or clients. Each
 [shard](glossary.md) therefore serves only a limited number of each route's requests at a time.
 Further requests wait until an earlier response has been sent, or until its connection has closed.
-Callers that may describe the whole cluster, such as admins, have their own limit of the same size,
-so other keys cannot delay monitoring.
+The wait has no time limit, but the broker closes a connection whose client has not read anything
+for 30 s. A request gets 503 instead of waiting if its client has closed the sending side of the
+connection, if the broker is stopping, or if the request arrived beyond the limit `connections`.
+These refusals count towards [the limit `request_memory`](limits.md).
+
+Admin keys and keys with [Describe on the cluster](../guides/acls.md#lists-metrics-and-schemas)
+share a separate limit of the same size, so other keys cannot make them wait.
 
 | route | requests at a time in each shard |
 |---|---|

@@ -137,9 +137,35 @@ def test_a_waiting_request_runs_when_a_permit_is_released(large_broker, stack):
         waiting[0].socket.recv(1)
     for connection in waiting[:-1]:
         connection.close()
-    waiting[-1].half_close()
     stalled[0].close()
     assert read_status(waiting[-1]) == 200
+
+
+def test_a_request_stops_waiting_when_its_client_ends_the_connection(large_broker, stack):
+    broker, key = large_broker, reader_key(large_broker)
+    stall_all_scrapes(broker, stack, key)
+    waiting = connect(broker, stack)
+    waiting.send(request("HEAD", "/metrics", key))
+    waiting.half_close()  # to the broker, this looks the same as a client that has left
+    assert waiting.read_to_end().startswith(b"HTTP/1.1 503")
+    broker.wait_for_event("limit-reached", limit="request_memory")
+
+
+def test_a_request_beyond_the_connection_limit_does_not_wait(make_broker, stack):
+    broker = make_broker("--shards", "1", wrapper=["prlimit", "--nofile=256:256"])
+    broker.client().create_topic("t" * 200, 5000)
+    stall_all_scrapes(broker, stack, "none")
+
+    def send(path):
+        with paused(broker):  # beyond the limit, a connection must send at once
+            connection = stack.enter_context(broker.raw())
+            connection.send(request("GET", path, "none"))
+        return connection.read_answer()
+
+    assert any(send("/topics")[0] == 503 for _ in range(256))
+    status, _, body = send("/metrics")
+    assert status == 503 and b"memory for requests" in body
+    assert send("/healthz")[0] == 200
 
 
 def test_a_key_that_is_revoked_while_it_waits_is_refused(large_broker, stack):

@@ -21,6 +21,15 @@ bool esk_semaphore_acquire(struct esk_semaphore *semaphore, struct esk_permit *p
     return false;
 }
 
+bool esk_permit_cancel(struct esk_permit *permit) {
+    if (esk_list_empty(&permit->link)) {
+        return false;
+    }
+    esk_list_remove(&permit->link);
+    permit->semaphore = NULL;
+    return true;
+}
+
 void esk_permit_release(struct esk_permit *permit) {
     struct esk_semaphore *semaphore = permit->semaphore;
     if (semaphore == NULL) {

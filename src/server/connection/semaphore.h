@@ -21,9 +21,11 @@ struct esk_permit {
 
 void esk_semaphore_init(struct esk_semaphore *semaphore, struct esk_executor *loop, uint32_t count);
 /* Returns true if the permit is granted at once. Otherwise the loop later calls `granted` with
- * &permit->granted. The wait cannot be cancelled, so the permit must stay allocated until then. */
+ * &permit->granted. The permit must stay allocated until then, or until the wait is cancelled. */
 bool esk_semaphore_acquire(struct esk_semaphore *semaphore, struct esk_permit *permit,
                            void (*granted)(struct esk_mail *mail));
+/* Ends a wait. Returns false if it is too late, in which case `granted` is still called. */
+bool esk_permit_cancel(struct esk_permit *permit);
 /* Releases a granted permit. Does nothing for a zeroed or already released permit. */
 void esk_permit_release(struct esk_permit *permit);
 

@@ -212,10 +212,29 @@ static void run_without_body(struct esk_request *request) {
 
 static void on_permit_granted(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, permit.granted);
+    request->cancel = NULL;
     if (esk_connection_is_open(request->connection)) {
         run_without_body(request);
     } else {
         esk_request_destroy(request);
+    }
+}
+
+/* Refuses a waiting request, so that a client that has left does not keep its connection. */
+static void stop_waiting(struct esk_request *request) {
+    if (!esk_permit_cancel(&request->permit)) {
+        return;
+    }
+    struct esk_error error;
+    enum esk_err err = esk_request_authorize_again(request, &error);
+    if (err) {
+        esk_respond_error(request, err, &error);
+    } else {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
+        eski_respond_busy(request);
+    }
+    if (esk_connection_is_open(request->connection)) {
+        esk_connection_wake(request->connection);
     }
 }
 
@@ -226,8 +245,16 @@ static bool acquire_permit(struct esk_request *request) {
                                         ? request->shard->monitor_permits
                                         : request->shard->client_permits;
     request->state = ESK_REQUEST_RUNNING;
-    return esk_semaphore_acquire(&permits[request->route->operation], &request->permit,
-                                 on_permit_granted);
+    if (esk_semaphore_acquire(&permits[request->route->operation], &request->permit,
+                              on_permit_granted)) {
+        return true;
+    }
+    request->cancel = stop_waiting;
+    /* The few connections beyond the connection limit must stay free for health checks. */
+    if (esk_connection_is_overflow(request->connection)) {
+        stop_waiting(request);
+    }
+    return false;
 }
 
 static bool inject_failure(struct esk_request *request) {

@@ -4,7 +4,7 @@
  * requests, &head_mark while a head is incomplete, and otherwise the request.
  *
  * If a client disconnects while the broker executes its request, the request completes and the
- * response is discarded. Only a long poll is cancelled early. */
+ * response is discarded. Only a long poll and a wait for a permit are cancelled early. */
 #include "server/http/protocol/access_private.h"
 #include "server/http/protocol/reservation_private.h"
 
