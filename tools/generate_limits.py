@@ -71,7 +71,8 @@ an HTTP status and a name in capitals is a Kafka error.
 |---|---|---|---|---|---|
 {rows}
 The [HTTP API](http-api.md) and the [options](options.md) describe the limits on a single request,
-such as the maximum length of a name.
+such as the maximum length of a name. Large listings have
+[a concurrency limit](http-routes.md#routes-with-a-concurrency-limit), at which requests wait.
 """
 
 

@@ -61,7 +61,8 @@ histogram's buckets appear only after they have counted a value.
 
 The folder [monitoring/](../../monitoring) has a dashboard that you can import into Grafana, and
 alert rules for the `rule_files` setting of Prometheus. With `--auth required`, Prometheus must
-scrape with an admin key for the dashboard and the alerts to work.
+scrape with [a key that may describe everything](../guides/monitoring.md#metrics) for the dashboard
+and the alerts to work.
 
 The label `door` names the listener: `http`, `es01` or `kafka`. The label `operation` names an
 [HTTP route](http-routes.md), an ES01 request or a Kafka API. The [glossary](glossary.md) explains
