@@ -14,6 +14,7 @@ import threading
 
 import pytest
 
+from harness.broker import pause
 from harness.http import HttpClient
 
 PATH = "/topics/log/partitions/0/append"
@@ -136,7 +137,7 @@ def test_concurrent_appends_are_linearizable_through_leader_changes(cluster):
                 await_appends()
                 leader = cluster.leader("log")
                 if fault == "pause":
-                    leader.process.send_signal(signal.SIGSTOP)
+                    pause(leader.process)
                     try:
                         await_appends()
                     finally:

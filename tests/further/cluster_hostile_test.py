@@ -11,7 +11,7 @@ import subprocess
 import pytest
 
 from harness import namespaces
-from harness.broker import TIMEOUT_S
+from harness.broker import TIMEOUT_S, pause
 from harness.cluster import Cluster
 from harness.kafka import batch
 from harness.kafka_errors import Errors
@@ -36,7 +36,7 @@ def test_kills(cluster):
 def test_a_paused_leader(cluster):
     with Traffic(cluster, patience_s=2) as traffic:
         for victim in victims(cluster):
-            victim.process.send_signal(signal.SIGSTOP)
+            pause(victim.process)
             try:
                 traffic.advance()
             finally:

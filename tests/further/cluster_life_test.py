@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from harness.broker import ROOT, TIMEOUT_S, esker_binary
+from harness.broker import ROOT, TIMEOUT_S, esker_binary, pause
 from harness.http import HttpClient
 
 
@@ -93,7 +93,7 @@ def test_a_node_that_dies_as_the_future_voter_can_be_removed(cluster):
     client = cluster[3].client()
     fill(client, "orders", 6)
     cluster.settle()
-    cluster[2].process.send_signal(signal.SIGSTOP)
+    pause(cluster[2].process)
     if client.delete("/cluster/nodes/1").status == 409:
         pytest.skip("the silence was noticed before the removal")
     cluster.until(lambda: cluster.get(cluster[3], "/cluster")["partitions"]["moving"])
@@ -110,7 +110,7 @@ def test_the_tool_serves_the_partitions_that_are_left(cluster):
     cluster.settle()
     victim = cluster.leader("cheap", 2)
     survivor = cluster.leader("cheap", 0)
-    victim.process.send_signal(signal.SIGSTOP)
+    pause(victim.process)
     lines = '{"value":"once","partition":0}\n{"value":"perhaps","partition":2}\n'
     produced = survivor.esk("produce", "cheap", "--records", stdin=lines, check=False)
     assert "some of the records were written" in produced.stderr
@@ -185,7 +185,7 @@ def test_a_revocation_names_who_has_not_heard_of_it(make_cluster):
 
 
 def test_a_topic_whose_leader_does_not_come_is_only_accepted(cluster):
-    cluster[3].process.send_signal(signal.SIGSTOP)
+    pause(cluster[3].process)
     try:
         body = {"name": "cheap", "partitions": 3, "config": {"replicas": 1}}
         answer = cluster[1].client().post("/topics", body)

@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from harness import damage
+from harness.broker import pause
 from harness.losses import EARLY, LATE, expect_rebuilt, prepare, produce, wait_until_remembered
 
 
@@ -45,7 +46,7 @@ def test_a_node_that_a_copy_has_displaced_exits_and_is_rebuilt(cluster, nodes):
     produce(leader, LATE[:3])
     wait_until_remembered(cluster, original, leader)
     peers = [broker for broker in cluster if broker is not original]
-    original.process.send_signal(signal.SIGSTOP)
+    pause(original.process)
     try:
         # The old address is silent, as it is when a pod comes back with a new IP address.
         copy.start(ready=False).wait_for_event("catalogue-rebuilt")

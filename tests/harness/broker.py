@@ -34,6 +34,14 @@ def esk_binary():
     return os.environ.get("ESK_BINARY", str(ROOT / "build" / "release" / "esk"))
 
 
+def pause(process):
+    """Sends SIGSTOP and waits until all threads have stopped. The signal goes to one thread, and
+    the others keep running until that thread is scheduled."""
+    process.send_signal(signal.SIGSTOP)
+    if process.returncode is None:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 class BrokerFailed(AssertionError):
     """The broker ended, or did not do what was waited for; the text has its log."""
 

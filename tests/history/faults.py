@@ -15,6 +15,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from harness.broker import pause
 from harness.bucket import until
 from harness.damage import journal_files
 from harness.name_server import NAME, NameServer
@@ -52,7 +53,7 @@ def all_killed(victim: Any, others: list[Any], _advance: Advance) -> Iterator[No
 
 
 def paused(victim: Any, _others: list[Any], _advance: Advance) -> Iterator[None]:
-    victim.process.send_signal(signal.SIGSTOP)
+    pause(victim.process)
     try:
         yield
     finally:

@@ -12,7 +12,7 @@ import threading
 import pytest
 from client_library_test import Installed, run
 
-from harness.broker import TIMEOUT_S
+from harness.broker import TIMEOUT_S, pause
 
 
 class Running:
@@ -123,7 +123,7 @@ def test_a_member_that_was_away_joins_again_at_the_commits(start, broker, client
     assert first.lines(1) == ["partitions: 1"]
     second = start("worker", broker.door("binary"), "crew", "t")
     assert second.lines(1) == ["partitions: 0"]
-    first.process.send_signal(signal.SIGSTOP)
+    pause(first.process)
     assert second.lines(1) == ["partitions: 1"]
     client.produce("t", "meanwhile")
     assert second.lines(1) == ["t/0 0 meanwhile"]

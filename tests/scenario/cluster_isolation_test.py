@@ -2,10 +2,10 @@
 """What a node without a majority answers. It cannot tell dead peers from unreachable ones, so
 killing them shows the same as a cut; tests/further/cluster_network_test.py makes real cuts."""
 import concurrent.futures
-import signal
 
 import pytest
 
+from harness.broker import pause
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.transactions import Producer
@@ -67,7 +67,7 @@ def test_a_node_without_a_majority_sends_clients_away_and_gives_no_stale_answers
     producer = Producer(survivor.kafka(), group)
     others = [broker for broker in cluster if broker is not survivor]
     for broker in others:  # else the second could be elected in place of the first
-        broker.process.send_signal(signal.SIGSTOP)
+        pause(broker.process)
     for broker in others:
         broker.kill9()
     await_deaths(cluster, survivor, 2)

@@ -9,7 +9,7 @@ import tomllib
 import pytest
 from metrics_test import scrape
 
-from harness.broker import ROOT, is_sanitized
+from harness.broker import ROOT, is_sanitized, pause
 from harness.kafka_errors import Errors
 from harness.offset_partitions import init_producers, names_in_one_partition
 from harness.transactions import Producer
@@ -217,8 +217,7 @@ def test_concurrent_listings_of_partitions_count_towards_the_request_memory(make
             for connection in connections:  # after a response, the broker has accepted it
                 connection.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
                 assert connection.read_answer()[0] == 200
-            os.kill(broker.pid, signal.SIGSTOP)  # so that the requests arrive together
-            os.waitid(os.P_PID, broker.pid, os.WSTOPPED)
+            pause(broker.process)  # so that the requests arrive together
             for connection in connections:
                 connection.send(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n")
             os.kill(broker.pid, signal.SIGCONT)

@@ -9,7 +9,7 @@ import socket
 import pytest
 from overload_test import high_water_bytes
 
-from harness.broker import is_sanitized
+from harness.broker import is_sanitized, pause
 
 CLIENTS = 200
 METRICS_CONCURRENCY = 4
@@ -56,8 +56,7 @@ def connect(broker, stack):
 @contextlib.contextmanager
 def paused(broker):
     """The requests that are sent in this block arrive together."""
-    os.kill(broker.pid, signal.SIGSTOP)
-    os.waitid(os.P_PID, broker.pid, os.WSTOPPED)
+    pause(broker.process)
     try:
         yield
     finally:

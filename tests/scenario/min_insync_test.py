@@ -4,6 +4,7 @@ import signal
 
 import faults_test
 
+from harness.broker import pause
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.members import commit, committed
@@ -54,7 +55,7 @@ def test_acks_all_needs_that_many_replicas_in_sync(cluster):
 
 def test_a_write_that_too_few_replicas_stored_is_not_acknowledged(cluster):
     create_topics(cluster, three=3)
-    cluster[3].process.send_signal(signal.SIGSTOP)
+    pause(cluster[3].process)
     try:
         code = produce(cluster[1], "three", "in doubt")
     finally:
