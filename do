@@ -142,18 +142,6 @@ fuzz() {
         "$root/build/fuzz/corpus/$target" "$root/tests/fuzz/corpus/$target"
 }
 
-# fuzz_briefly TARGET: a run that is as repeatable as the target allows. A corpus folder would make
-# libFuzzer's choices depend on file order and timing, and -use_cmp would make them depend on
-# addresses.
-fuzz_briefly() {
-    seeds=$(find "$root/tests/fuzz/corpus" -type f -path "*/corpus/$1/*" | LC_ALL=C sort |
-        paste -sd, -)
-    printf %s "$seeds" >"$root/build/fuzz/$1.seeds"
-    "$root/build/fuzz/tests/fuzz/${1}_fuzz" -timeout=10 -rss_limit_mb=4096 -seed=1 -runs=200000 \
-        -max_total_time="${ESKER_FUZZ_SECONDS:-5}" -artifact_prefix="$root/build/fuzz/$1-" \
-        -use_cmp=0 ${seeds:+"-seed_inputs=@$root/build/fuzz/$1.seeds"}
-}
-
 # New Python: ruff for all, mypy for what is no test. ruff.toml has the files that are older.
 check_python() {
     tools=$root/build/python
@@ -196,13 +184,7 @@ check_further() {
         step "clang-tidy: skipped, its checks follow version 14"
     fi
     step "fuzz each target briefly, from a fixed seed"
-    for target in $(fuzz_targets); do
-        fuzz_briefly "$target" >"$root/build/fuzz/$target.log" 2>&1 || {
-            tail -n 60 "$root/build/fuzz/$target.log"
-            echo "FAILED: ./do fuzz $target" >&2
-            exit 1
-        }
-    done
+    fuzz_targets | xargs -P "$jobs" -n 1 sh "$root/tools/fuzz_briefly.sh"
     step "tests under the address and undefined behaviour sanitizers"
     compile asan
     run_tests asan -L 'unit|scenario'

@@ -95,7 +95,9 @@ set_tests_properties(sim.group_seeds sim.cluster_seeds sim.cluster_twice
     PROPERTIES TIMEOUT 1800 LABELS sim)
 # It tests the simulation, not the broker, and takes minutes.
 set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
-set_tests_properties(sim.journal_seeds sim.seeds sim.mutations PROPERTIES COST 1000) # first
+# The longest tests start first, so that none of them runs alone at the end.
+set_tests_properties(sim.journal_seeds sim.seeds sim.mutations sim.replica_rules
+    PROPERTIES COST 1000)
 
 add_test(NAME sim.tier_seeds COMMAND esk_sim --scenario tier --seeds 60)
 set_tests_properties(sim.tier_seeds PROPERTIES TIMEOUT 1800 LABELS sim)

@@ -1,0 +1,23 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Usage: fuzz_briefly.sh TARGET
+# Fuzzes one target of build/fuzz for a few seconds, and prints libFuzzer's output only if it fails.
+# `./do check` runs one target on each core.
+set -eu
+
+root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
+target=$1
+output=$root/build/fuzz/$target
+
+# The run is as repeatable as the target allows. A corpus folder would make libFuzzer's choices
+# depend on file order and timing, and -use_cmp would make them depend on addresses.
+seeds=$(find "$root/tests/fuzz/corpus" -type f -path "*/corpus/$target/*" | LC_ALL=C sort |
+    paste -sd, -)
+printf %s "$seeds" >"$output.seeds"
+"$root/build/fuzz/tests/fuzz/${target}_fuzz" -timeout=10 -rss_limit_mb=4096 -seed=1 -runs=200000 \
+    -max_total_time="${ESKER_FUZZ_SECONDS:-5}" -artifact_prefix="$output-" \
+    -use_cmp=0 ${seeds:+"-seed_inputs=@$output.seeds"} >"$output.log" 2>&1 || {
+    tail -n 60 "$output.log"
+    echo "FAILED: ./do fuzz $target" >&2
+    exit 1
+}
