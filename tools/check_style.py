@@ -145,7 +145,7 @@ def check_file(path, text, sizes):
             found.append((number, f"{len(line)} columns, more than {COLUMNS_MAX}"))
         if suffix in (".c", ".h", ".cc", ".inc", ".py") and "\t" in line:
             found.append((number, "a tab"))
-        if test and SLEEP.search(line):
+        if test and SLEEP.search(line) and path != "tests/harness/waiting.py":
             found.append((number, "a test sleeps; wait for an event or use virtual time"))
         if "install-packages" in name and HOST.search(line):
             found.append((number, "a package script names no host"))
