@@ -18,17 +18,21 @@ enum esk_feature_level {
     ESK_LEVEL_ACLS = 2,       /* Kafka's ACLs, and principals that have no API key. */
     ESK_LEVEL_DEPLOYMENT = 2, /* Named listeners and nodes, and cluster-wide settings. */
     ESK_LEVEL_RECORDS = 2,    /* Schema validation, dead letters, delays and conditional appends. */
+    ESK_LEVEL_3 = 3,          /* Every format, message and replicated rule that 0.4 adds. */
 };
 
-#define ESK_FEATURE_LEVEL ESK_LEVEL_REPAIR /* The highest level that this program supports. */
+#define ESK_FEATURE_LEVEL ESK_LEVEL_3 /* The highest level that this program supports. */
 
 /* Returns the level that this node announces. In a build with test hooks, the environment variable
- * ESKER_NEXT_RELEASE raises the level by one, and ESKER_PREVIOUS_RELEASE lowers it by one. */
+ * ESKER_NEXT_RELEASE raises the level by one, and ESKER_PREVIOUS_RELEASE=N lowers it to N. */
 static inline uint32_t esk_feature_level(void) {
     uint32_t level = ESK_FEATURE_LEVEL;
 #ifdef ESK_TEST_HOOKS
     level += getenv("ESKER_NEXT_RELEASE") != NULL;
-    level -= getenv("ESKER_PREVIOUS_RELEASE") != NULL;
+    const char *previous = getenv("ESKER_PREVIOUS_RELEASE");
+    if (previous != NULL) {
+        level = (uint32_t)strtoul(previous, NULL, 10);
+    }
 #endif
     return level;
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster of the first release with clusters is upgraded node by node, under traffic."""
+"""A cluster of each earlier release is upgraded node by node, under traffic."""
 import pytest
 
 from harness.broker import BrokerFailed
@@ -7,8 +7,6 @@ from harness.cluster import Cluster
 from harness.releases import released_broker
 from harness.traffic import Traffic
 from harness.transactions import Producer
-
-RELEASE = "fc3bc13"
 
 
 def levels(cluster):
@@ -37,8 +35,10 @@ def use_more_features(cluster, name):
         assert client.delete(f"/topics/{topic}").status == 200
 
 
-def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request):
-    old = released_broker(RELEASE)
+@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2)])
+def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request,
+                                                             release, level):
+    old = released_broker(release)
     cluster = Cluster(make_broker, data_root)
     request.addfinalizer(cluster.close)
     for _ in range(3):
@@ -61,11 +61,11 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
             victim.start()
             cluster.settle()
         switch(1, old)
-        assert levels(cluster) == {1}
+        assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {2})
+        cluster.until(lambda: levels(cluster) == {3})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 2"):
+    with pytest.raises(BrokerFailed, match="feature level 3"):
         cluster.add(program=old)

@@ -57,7 +57,7 @@ enum esk_rpc_number {
     ESK_RPC_CONNECTIONS = 62,
     ESK_RPC_STRICT_PRODUCE = 76,
     ESK_RPC_CONDITIONAL_APPEND = 80,
-    ESK_RPC_NUMBER_LIMIT = 96,
+    ESK_RPC_NUMBER_LIMIT = 128,
 };
 
 struct esk_rpc;
