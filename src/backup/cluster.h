@@ -6,11 +6,12 @@
 #define ESK_BACKUP_CLUSTER_H
 
 #include "backup/backup.h"
+#include "wire/backup/archive.h"
 
 /* The folder in the data folder that holds the parts until a restore has merged them. It has a
  * subfolder for each node id, and for each offset partition a file named by the prefix and the Raft
  * group id. */
-#define ESK_BACKUP_PARTS_FOLDER "restore.parts"
+#define ESK_BACKUP_PARTS_FOLDER ESK_ARCHIVE_PARTS_FOLDER
 #define ESK_BACKUP_OFFSETS_PREFIX "offsets-"
 
 /* Appends the archive's opening frames. `missing` has a line for each partition that the backup

@@ -230,10 +230,13 @@ def test_version_1_is_restored_and_damage_is_not(restored, data_root):
     assert broker.client().values("golden") == ["kept"]
     assert b"is not empty" in restore(whole, broker.data_dir).stderr
     folder, file, middle = data_root / "none", data_root / "file", len(whole) // 2
+    of_cluster = gzip.decompress(GOLDEN.with_name("backup-v2.bin.gz").read_bytes())
     for wrong, why in [(b"", "cut off"), (whole[:-20], "cut off"), (whole + b"\n", "follows"),
                        (whole[:middle] + bytes([whole[middle] ^ 1]) + whole[middle + 1:],
                         "damaged"),
                        (whole[:40] + whole[-20:], "checksum"), (whole[1:], "not an Esker backup"),
+                       (whole[:11] + b"\2" + whole[12:], "version 2 does not match"),
+                       (of_cluster[:11] + b"\1" + of_cluster[12:], "version 1 does not match"),
                        (whole[:11] + b"\3" + whole[12:], "version 3")]:
         result = restore(wrong, folder)
         assert result.returncode == 1 and why.encode() in result.stderr and not os.listdir(folder)

@@ -99,6 +99,19 @@ static bool may_follow(const struct esk_archive_reader *reader,
     return frame->kind == ESK_ARCHIVE_END || frame->kind == ESK_ARCHIVE_FAILED;
 }
 
+/* No checksum covers the version, but the names show which version was written. */
+static bool fits_version(const struct esk_archive_reader *reader,
+                         const struct esk_archive_frame *frame) {
+    const size_t size = strlen(ESK_ARCHIVE_PARTS_FOLDER);
+    if ((frame->kind != ESK_ARCHIVE_FOLDER && frame->kind != ESK_ARCHIVE_FILE) ||
+        esk_slice_equal(frame->bytes, esk_slice_text(ESK_ARCHIVE_MISSING_FILE))) {
+        return true;
+    }
+    bool is_part =
+        frame->bytes.size >= size && memcmp(frame->bytes.data, ESK_ARCHIVE_PARTS_FOLDER, size) == 0;
+    return is_part == (reader->version == ESK_ARCHIVE_VERSION_CLUSTER);
+}
+
 static void count_frame(struct esk_archive_reader *reader, const struct esk_archive_frame *frame) {
     bool is_data = frame->kind == ESK_ARCHIVE_DATA;
     uint64_t reached = is_data ? frame->number + frame->bytes.size : reader->file_size;
@@ -129,6 +142,12 @@ static enum esk_err take_frame(struct esk_archive_reader *reader, struct esk_err
     if (!may_follow(reader, &frame)) {
         return refuse_as_damaged(reader, "a frame has a wrong kind, name or position", error);
     }
+    if (!fits_version(reader, &frame)) {
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "the backup is damaged at byte %d: version %" PRIu32
+                        " does not match its contents",
+                        PREAMBLE_BYTES - 1, reader->version);
+    }
     if (frame.kind == ESK_ARCHIVE_FAILED) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker aborted the backup: %.*s",
                         (int)frame.bytes.size, (const char *)frame.bytes.data);
@@ -137,8 +156,9 @@ static enum esk_err take_frame(struct esk_archive_reader *reader, struct esk_err
     return reader->visit ? reader->visit(reader, &frame, error) : ESK_OK;
 }
 
-static enum esk_err check_preamble(const uint8_t *at, struct esk_error *error) {
-    uint32_t version = esk_load_u32(at + MAGIC_BYTES);
+static enum esk_err take_preamble(struct esk_archive_reader *reader, struct esk_error *error) {
+    const uint8_t *at = reader->pending.data;
+    uint32_t version = reader->version = esk_load_u32(at + MAGIC_BYTES);
     const char *packer = esk_compression_detect(esk_slice(at, PREAMBLE_BYTES));
     if (packer) {
         return esk_fail(error, ESK_ERR_CORRUPT, "it is compressed; unpack it with %s -dc", packer);
@@ -180,8 +200,7 @@ enum esk_err esk_archive_feed(struct esk_archive_reader *reader, struct esk_slic
         esk_buffer_append(pending, bytes.data, size);
         bytes = esk_slice(bytes.data + size, bytes.size - size);
         if (pending->size == whole_size(reader)) {
-            err =
-                reader->position ? take_frame(reader, error) : check_preamble(pending->data, error);
+            err = reader->position ? take_frame(reader, error) : take_preamble(reader, error);
             reader->position += pending->size;
             pending->size = 0;
         }

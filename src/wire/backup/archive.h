@@ -15,6 +15,8 @@
 /* The name of the file in a partial backup that has a line TOPIC/PARTITION for each partition that
  * the backup lacks. */
 #define ESK_ARCHIVE_MISSING_FILE "missing-partitions"
+/* In version 2, all other names are in this folder. In version 1, none is. */
+#define ESK_ARCHIVE_PARTS_FOLDER "restore.parts"
 
 enum esk_archive_kind {
     /* `number` is the approximate total size of all files in bytes; `bytes` holds the backup's time
@@ -57,6 +59,7 @@ struct esk_archive_reader {
     uint64_t position; /* The position in the archive at which `pending` starts. */
 
     struct esk_buffer pending;
+    uint32_t version;
     uint32_t checksum;
     uint32_t last_kind; /* The kind of the previous frame; 0 before the first frame. */
     uint64_t file_size;
