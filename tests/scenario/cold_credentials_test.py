@@ -137,6 +137,14 @@ def test_aws_profile_selects_the_keys_and_the_region(start, bucket, data_root):
     assert "[absent]" in refusal_at_start(start(start=False, AWS_PROFILE="absent"))
 
 
+@pytest.mark.parametrize("variables, region", [({}, "eu-west-3"), ({"AWS_REGION": "r"}, "r")])
+def test_the_profile_in_a_keys_file_gives_the_region(start, bucket, data_root, variables, region):
+    keys = write(data_root / "keys", "[default]\nregion = eu-west-3\naws_access_key_id = id\n"
+                 f"aws_secret_access_key = {bucket.secret}")
+    start("--tier-keys", keys, **variables).wait_for_event("tier-claimed")
+    assert bucket.scopes == {region}
+
+
 def test_keys_in_the_environment_come_before_every_provider(start, bucket, provider, data_root):
     start("--tier-instance-role", "on", **bucket.environment, AWS_ROLE_ARN="arn",
           AWS_WEB_IDENTITY_TOKEN_FILE=write(data_root / "token", "jwt"),

@@ -290,7 +290,7 @@ static void destroy_bucket(struct esk_store *store) {
 }
 
 /* Takes the endpoint and region from the options, else the environment, else the AWS profile. The
- * file of --tier-keys supplies only keys, so that it cannot redirect the bucket. */
+ * file of --tier-keys supplies no endpoint, so that it cannot redirect the bucket. */
 static enum esk_err find_address(struct bucket *bucket, struct esk_error *error) {
     struct esk_store_options *options = &bucket->options;
     char *const *profile = bucket->credentials.profile.values;
@@ -303,7 +303,7 @@ static enum esk_err find_address(struct bucket *bucket, struct esk_error *error)
     if (options->endpoint == NULL && options->keys_path == NULL) {
         options->endpoint = profile[ESKI_SETTING_ENDPOINT];
     }
-    if (options->region == NULL && options->keys_path == NULL) {
+    if (options->region == NULL) {
         options->region = profile[ESKI_SETTING_REGION];
     }
     return eski_s3_address_parse(options, &bucket->address, error);
