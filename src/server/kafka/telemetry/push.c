@@ -90,6 +90,12 @@ static subscription subscription_of(struct esk_kafka_call *call, struct esk_kafk
     return wanted;
 }
 
+static bool is_librdkafka(const struct esk_kafka_session *session) {
+    return strstr(session->software_name, "rdkafka") != NULL ||
+           strstr(session->software_name, "confluent-kafka") != NULL ||
+           strstr(session->software_version, "rdkafka") != NULL;
+}
+
 void esk_kafka_get_telemetry_subscriptions(struct esk_kafka_call *call) {
     const struct esk_kafka_get_telemetry_subscriptions_request *request = call->request;
     struct esk_kafka_uuid instance = request->client_instance_id;
@@ -99,7 +105,12 @@ void esk_kafka_get_telemetry_subscriptions(struct esk_kafka_call *call) {
         made = esk_uuid_from_random(made);
         memcpy(instance.bytes, made.bytes, sizeof made);
     }
-    const subscription response = subscription_of(call, instance);
+    subscription response = subscription_of(call, instance);
+    /* librdkafka prints a line when it receives an id, so it gets none until it has metrics to
+     * push. It keeps asking meanwhile. Java's client rejects a response without an id. */
+    if (response.requested_metrics.count == 0 && is_librdkafka(call->session)) {
+        response.client_instance_id = request->client_instance_id;
+    }
     esk_kafka_answer(call, &response);
 }
 
