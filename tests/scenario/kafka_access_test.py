@@ -341,6 +341,10 @@ def test_quotas_are_those_of_the_key(guarded, admin):
             set_quotas(admin, request_percentage=5)] == [Errors.INVALID_REQUEST] * 3
     assert set_quotas(admin, "keyless", producer_byte_rate=5) == Errors.NONE
     assert quotas(admin, ("user", 0, "keyless")) == {"keyless": {"producer_byte_rate": 5}}
+    for user in ("alice", "keyless"):  # Strimzi sets one rate and removes the three others.
+        assert set_quotas(admin, user, producer_byte_rate=None, consumer_byte_rate=9,
+                          request_percentage=None, controller_mutation_rate=None) == Errors.NONE
+        assert quotas(admin, ("user", 0, user)) == {user: {"consumer_byte_rate": 9}}
 
 
 def test_a_user_made_through_this_door_outlives_kill_and_stop(guarded, admin):

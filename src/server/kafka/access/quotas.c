@@ -203,6 +203,9 @@ static const char *read_rates(const altered_entry *entry, uint64_t rates[2]) {
     for (int32_t i = 0; i < entry->ops.count; i++) {
         const struct esk_kafka_alter_client_quotas_request_op_data *op = &entry->ops.items[i];
         int quota = index_of_name(rate_names, op->key);
+        if (quota < 0 && op->remove) {
+            continue; /* Strimzi removes each of Kafka's quotas that it does not set. */
+        }
         if (quota < 0) {
             return "a quota is producer_byte_rate or consumer_byte_rate";
         }
