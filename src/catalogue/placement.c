@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 
-enum { INITIAL = 1, MOVING = 2, REVERTING = 4, PINNED = 8 };
+enum { INITIAL = 1, MOVING = 2, REVERTING = 4, PINNED = 8, HAS_ORIGIN = 128 };
 enum { FACTOR_SHIFT = 4, FACTOR_MASK = 7 }; /* The replication factor shares the flags' byte. */
 enum { VOTES = 1, ADDING = 2, LEAVING = 4, KEEPS_LOG = 8 };
 
@@ -56,6 +56,22 @@ struct esk_placement esk_placement_begin_move(const struct esk_placement *placem
     return next;
 }
 
+void esk_placement_keep_origin(const struct esk_placement *old, struct esk_placement *next) {
+    struct esk_move_origin origin = {.is_pinned = old->is_pinned};
+    if (!next->is_moving || old->origin.count > 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < old->count; i++) {
+        if (old->replicas[i].is_leaving) {
+            return; /* The move began below feature level 3. */
+        }
+        if (old->replicas[i].votes && origin.count < ESK_REPLICATION_FACTOR_MAX) {
+            origin.voters[origin.count++] = old->replicas[i].node;
+        }
+    }
+    next->origin = origin;
+}
+
 struct esk_placement esk_placement_complete_move(const struct esk_placement *placement) {
     struct esk_placement next = {.group_id = placement->group_id,
                                  .serial = placement->serial + 1,
@@ -94,7 +110,8 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
     esk_buffer_u8(out,
                   (uint8_t)(placement->is_initial * INITIAL | placement->is_moving * MOVING |
                             placement->is_reverting * REVERTING | placement->is_pinned * PINNED |
-                            placement->replication_factor << FACTOR_SHIFT));
+                            placement->replication_factor << FACTOR_SHIFT |
+                            (placement->origin.count > 0) * HAS_ORIGIN));
     esk_buffer_u8(out, (uint8_t)placement->count);
     for (uint32_t i = 0; i < placement->count; i++) {
         const struct esk_placed_replica *replica = &placement->replicas[i];
@@ -104,6 +121,23 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
                       (uint8_t)(replica->votes * VOTES | replica->is_adding * ADDING |
                                 replica->is_leaving * LEAVING | replica->keeps_log * KEEPS_LOG));
     }
+    if (placement->origin.count > 0) {
+        esk_buffer_u8(out, placement->origin.is_pinned);
+        esk_buffer_u8(out, placement->origin.count);
+        for (uint32_t i = 0; i < placement->origin.count; i++) {
+            esk_buffer_uvarint(out, placement->origin.voters[i]);
+        }
+    }
+}
+
+static struct esk_move_origin read_origin(struct esk_reader *reader) {
+    struct esk_move_origin origin = {.is_pinned = esk_read_u8(reader) != 0};
+    uint8_t count = esk_read_u8(reader);
+    reader->failed |= count == 0 || count > ESK_REPLICATION_FACTOR_MAX;
+    while (origin.count < count && !reader->failed) {
+        origin.voters[origin.count++] = esk_read_uvarint32(reader);
+    }
+    return origin;
 }
 
 bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placement) {
@@ -118,6 +152,7 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
     placement->is_reverting = flags & REVERTING;
     placement->is_pinned = flags & PINNED;
     placement->replication_factor = flags >> FACTOR_SHIFT & FACTOR_MASK;
+    bool has_origin = flags & HAS_ORIGIN;
     uint32_t count = esk_read_u8(reader);
     reader->failed |= count == 0 || count > ESK_NODES_MAX;
     for (placement->count = 0; placement->count < count && !reader->failed; placement->count++) {
@@ -129,5 +164,6 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
         placement->replicas[placement->count] = (struct esk_placed_replica){
             node, serial, flags & VOTES, flags & ADDING, flags & LEAVING, flags & KEEPS_LOG};
     }
+    placement->origin = has_origin ? read_origin(reader) : (struct esk_move_origin){0};
     return !reader->failed;
 }

@@ -11,6 +11,8 @@
 #include "base/memory.h"
 #include "model/limits.h"
 
+#define ESK_REPLICATION_FACTOR_MAX 5
+
 struct esk_placed_replica {
     uint32_t node;
     /* The serial number of the placement that first named this replica. With the node, it forms the
@@ -22,6 +24,13 @@ struct esk_placed_replica {
     /* After an operator has accepted a data loss: the replica continues with the log of the
      * previous replica on the same node. */
     bool keeps_log;
+};
+
+/* What cancelling a move restores. It is stored from feature level 3 on. */
+struct esk_move_origin {
+    bool is_pinned;
+    uint8_t count; /* 0 if the origin is unknown, or the group is not moving. */
+    uint32_t voters[ESK_REPLICATION_FACTOR_MAX];
 };
 
 struct esk_placement {
@@ -38,6 +47,7 @@ struct esk_placement {
     /* The replication factor that a reassignment gave this partition, which overrides the topic's
      * setting `replicas`: 1, 3 or 5. It is 0 if the topic's setting applies. */
     uint8_t replication_factor;
+    struct esk_move_origin origin;
     uint32_t count;
     struct esk_placed_replica replicas[ESK_NODES_MAX]; /* The first is the preferred leader. */
 };
@@ -51,6 +61,8 @@ const struct esk_placed_replica *esk_placement_on(const struct esk_placement *pl
 struct esk_placement esk_placement_begin_move(const struct esk_placement *placement,
                                               const uint32_t *nodes, uint32_t count,
                                               uint32_t voter_count);
+/* Records `old` as the origin of `next`, unless `next` only changes a move that `old` has begun. */
+void esk_placement_keep_origin(const struct esk_placement *old, struct esk_placement *next);
 /* Returns the next placement, in which the move is complete. */
 struct esk_placement esk_placement_complete_move(const struct esk_placement *placement);
 /* Returns the next placement, in which the node has a new, empty replica instead of any existing

@@ -3,6 +3,7 @@
 #include "catalogue/plan.h"
 
 #include "base/assert.h"
+#include "model/feature_level.h"
 
 /* The default number of replicas, for topics without a `replicas` setting. */
 #define TOPIC_REPLICAS 3
@@ -409,7 +410,10 @@ static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t ask
     if (!passes_pin) {
         choose_leader(&choice);
     }
-    const struct esk_placement next = placement_of_choice(&choice);
+    struct esk_placement next = placement_of_choice(&choice);
+    if (plan->catalogue->nodes.level >= ESK_LEVEL_3) {
+        esk_placement_keep_origin(&old, &next);
+    }
     if ((!next.is_moving && next.replicas[0].node == old.replicas[0].node && !is_unpinned) ||
         !plan->accept(plan, &old, &next)) {
         return;

@@ -46,8 +46,6 @@ void esk_plan_init(struct esk_plan *plan, const struct esk_catalogue *catalogue)
 /* Returns NULL for an unknown node. */
 struct esk_plan_node *esk_plan_node(struct esk_plan *plan, uint32_t node);
 
-#define ESK_REPLICATION_FACTOR_MAX 5
-
 /* Returns the number of voters that is used for a requested replication factor. An even number of
  * voters survives no more failures than one voter fewer, so it is rounded up. */
 static inline uint32_t esk_replication_factor_rounded(uint32_t factor) {

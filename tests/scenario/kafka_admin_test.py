@@ -225,7 +225,7 @@ def test_a_throttle_limits_the_copying_of_the_listed_replicas(cluster, side, nod
     cluster.until(lambda: ("t", 1) not in moving(kafka))
     assert moving(kafka) == {("t", 0)}
 
-    # Cancelling restores the replication factor, and lets the balancer move the partition.
+    # Cancelling restores the replication factor.
     assert reassign(kafka, "t", 0, None) == Errors.NONE
     assert reassign(kafka, "t", 0, [2], AllowReplicationFactorChange=False) == Errors.NONE
 
@@ -291,6 +291,46 @@ def test_the_most_specific_quota_applies(make_broker):
     for step, entity in enumerate(entities, 1):
         assert set_quota(admin, entity, producer=10 * step) == Errors.NONE
         assert round(len(batch(bytes(30000))) / 10 / delay_s(broker, "app", secret, 30000)) == step
+
+
+def test_a_plan_may_move_the_offsets_and_cancelling_restores_order_and_pins(make_cluster):
+    cluster = make_cluster(4)
+    kafka, http, view = cluster[1].kafka(), cluster[1].client(), "__consumer_offsets"
+    throttle = "follower.replication.throttled.replicas"
+    assert assigned(kafka, "t", [1, 3, 2]) == Errors.NONE
+    cluster.settle()
+    http.produce("t", random.Random(1).randbytes(100_000).hex())
+    assert edit(kafka, "", {"follower.replication.throttled.rate": "100"}) == Errors.NONE
+    assert edit(kafka, "t", {throttle: "0:4"}, TOPIC) == Errors.NONE
+
+    def cancel(*plans):
+        for nodes in (*plans, None):
+            assert reassign(kafka, "t", 0, nodes) == Errors.NONE
+        cluster.until(lambda: ("t", 0) not in moving(kafka))
+        (row,) = http.get("/cluster/topics/t").json["partitions"]
+        return row["replicas"], row["pinned"]
+
+    assert cancel([2, 4, 1], [4, 2, 3]) == cancel([4]) == ([1, 3, 2], True)
+    assert reassign(kafka, "t", 0, None) == Errors.NO_REASSIGNMENT_IN_PROGRESS
+    assert edit(kafka, view, {throttle: "0:4"}, TOPIC) == Errors.NONE
+    nodes = [node for node in (4, 3, 2, 1) if node != placed(kafka, view)[0][0]]
+    assert reassign(kafka, view, 0, nodes) == Errors.NONE
+    cluster.until(lambda: placed(kafka, view)[0] == nodes)
+    assert edit(kafka, view, {throttle: None}, TOPIC) == Errors.NONE
+    assert edit(kafka, view, {"retention.ms": "1"}, TOPIC) == Errors.INVALID_CONFIG
+    cluster[1].esk("cluster", "move", view, "0")
+    cluster[1].esk("cluster", "move", "t", "0")
+    assert reassign(kafka, "t", 0, [4, 2, 3]) == reassign(kafka, "t", 0, None) == Errors.NONE
+    assert not http.get("/cluster/topics/t").json["partitions"][0]["pinned"]
+
+
+def test_a_single_broker_accepts_a_plan_and_an_election_for_the_offsets(broker):
+    kafka, view = broker.kafka(), "__consumer_offsets"
+    assert reassign(kafka, view, 0, [1]) == Errors.NONE
+    assert reassign(kafka, view, 999, [1]) == Errors.UNKNOWN_TOPIC_OR_PARTITION
+    (result,) = kafka.call("ElectLeaders", 2, TopicPartitions=[
+        {"Topic": view, "Partitions": [0]}])["ReplicaElectionResults"]
+    assert result["PartitionResult"][0]["ErrorCode"] == Errors.ELECTION_NOT_NEEDED
 
 
 @faults_test.pytestmark

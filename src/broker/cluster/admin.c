@@ -6,6 +6,7 @@
 #include "broker/cluster/balancer_private.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/metadata/leaders_private.h"
+#include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
 
 #define LEADER_POLL_MS 50
@@ -227,10 +228,16 @@ static uint32_t original_factor(const struct esk_placement *placement) {
 static struct esk_placement moved_placement(const struct esk_placement *old,
                                             struct esk_node_set nodes) {
     bool is_pinned = nodes.count > 0, has_copy = false;
+    for (uint32_t i = 0; !is_pinned && i < old->origin.count; i++) {
+        if (esk_placement_on(old, old->origin.voters[i]) != NULL) {
+            esk_node_set_add(&nodes, old->origin.voters[i]);
+        }
+    }
+    bool is_chosen = nodes.count > 0;
     for (uint32_t i = 0; i < old->count; i++) {
         const struct esk_placed_replica *replica = &old->replicas[i];
         has_copy |= !replica->votes && old->count == 2;
-        if (!is_pinned && replica->votes && !replica->is_adding) {
+        if (!is_chosen && replica->votes && !replica->is_adding) {
             esk_node_set_add(&nodes, replica->node);
         }
     }
@@ -283,18 +290,20 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     const struct esk_broker_shard *shard0 = &move->broker->shards[0];
     const struct esk_topic *topic = eski_serving_topic(shard0, move->topic);
     move->has_wrong_count = false;
-    if (topic == NULL) {
+    const struct esk_topic_groups groups =
+        topic != NULL ? topic->groups : esk_offsets_view_groups(shard0, move->topic);
+    if (groups.count == 0) {
         return eski_unknown_topic(move->topic, error);
     }
-    if (move->partition >= topic->partition_count) {
+    if (move->partition >= (topic != NULL ? topic->partition_count : groups.count)) {
         return eski_unknown_partition(move->topic, move->partition, error);
     }
     const struct esk_placement old =
-        esk_catalogue_placement(catalogue, esk_partition_group(&topic->groups, move->partition));
+        esk_catalogue_placement(catalogue, esk_partition_group(&groups, move->partition));
     move->was_moving = old.is_moving;
     struct esk_node_set nodes = {0};
     enum esk_err err = move->nodes.count > 0 ? choose_targets(move, &old, &nodes, error) : ESK_OK;
-    if (err != ESK_OK || catalogue->nodes.count <= 1) {
+    if (err != ESK_OK || catalogue->nodes.count <= 1 || (move->only_cancels && !old.is_moving)) {
         return err;
     }
     const struct eski_leader_info *last = eski_leader_info_of(shard0, old.group_id);
@@ -306,10 +315,15 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
         return eski_no_leader(error);
     }
     struct esk_placement next = moved_placement(&old, nodes);
+    if (nodes.count == 0) {
+        next.is_pinned = next.origin.is_pinned = move->only_cancels && old.origin.is_pinned;
+    } else if (esk_broker_has_level(move->broker, ESK_LEVEL_3)) {
+        esk_placement_keep_origin(&old, &next);
+    }
     if (nodes.count > 0 && nodes.count != esk_plan_voter_count(catalogue, old.group_id)) {
         next.replication_factor = (uint8_t)nodes.count;
     }
-    if (next.replication_factor != old.replication_factor) {
+    if (topic != NULL && next.replication_factor != old.replication_factor) {
         adopt_factor(move, topic, &next, entry);
     }
     esk_placement_write(&next, change->placements);

@@ -25,6 +25,9 @@ struct esk_move {
      * stays there regardless of balance. An empty set reverts a move in progress and lets the
      * balancer place the partition again. */
     struct esk_node_set nodes;
+    /* With an empty set: the partition is pinned again if it was before the move, and a partition
+     * that is not moving stays as it is. */
+    bool only_cancels;
     /* If set, the number of nodes becomes the partition's replication factor. The cluster adds a
      * third node to two nodes, and a fifth to four. */
     bool may_change_factor;

@@ -3,6 +3,8 @@
  * (KIP-339), which edits individual configs. The edits of one resource are applied atomically. */
 #include "server/kafka/topics/configs_private.h"
 
+#include "broker/offsets/offsets_view.h"
+
 #include "base/list.h"
 
 static bool is_about_group(const struct eski_topic_series *series) {
@@ -85,6 +87,25 @@ static struct eski_outcome add_edit(struct eski_topic_series *series, struct esk
     return eski_config_edit(call, name, edit, value, change);
 }
 
+/* Finishes the edits of a resource. The offsets view stores no configs, but accepts the throttles
+ * that reassignment tools set and delete on every topic of their plan. */
+static struct eski_outcome end_resource(struct eski_topic_series *series,
+                                        struct eski_outcome outcome) {
+    const struct eski_subject resource = series->ops->subject_of(series->call, series->index);
+    if (outcome.code != 0 || resource.kind != ESKI_CONFIG_OF_TOPIC ||
+        esk_offsets_view_groups(series->call->broker, resource.name).count == 0) {
+        return outcome;
+    }
+    series->operation.name = esk_slice(NULL, 0);
+    if (series->change.values.given &
+        ~(ESK_SETTING_BIT(ESK_SETTING_LEADER_REPLICATION_THROTTLED_REPLICAS) |
+          ESK_SETTING_BIT(ESK_SETTING_FOLLOWER_REPLICATION_THROTTLED_REPLICAS))) {
+        return eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_CONFIG,
+                                    "the configs of " ESK_OFFSETS_VIEW_NAME " cannot be changed");
+    }
+    return outcome;
+}
+
 /* Kafka reports a refused change of a broker's configs as INVALID_REQUEST. */
 static int16_t code_of(const struct eski_topic_series *series, struct eski_outcome outcome) {
     return outcome.code == ESK_KAFKA_ERR_INVALID_CONFIG && is_about_broker(series)
@@ -115,7 +136,7 @@ static struct eski_outcome prepare_replacement(struct eski_topic_series *series)
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         series->change.reset |= esk_topic_settings[id].kafka_name ? ESK_SETTING_BIT(id) : 0;
     }
-    return outcome;
+    return end_resource(series, outcome);
 }
 
 static void record_replacement(struct eski_topic_series *series, struct eski_outcome outcome) {
@@ -165,7 +186,7 @@ static struct eski_outcome prepare_edits(struct eski_topic_series *series) {
             &resource->configs.items[i];
         outcome = add_edit(series, config->name, config->config_operation, config->value);
     }
-    return outcome;
+    return end_resource(series, outcome);
 }
 
 static void record_edits(struct eski_topic_series *series, struct eski_outcome outcome) {

@@ -5,6 +5,7 @@
 #include "server/kafka/topics/topics_private.h"
 
 #include "broker/topics/leaders.h"
+#include "server/kafka/protocol/topic_lookup.h"
 
 enum { ELECTION_PREFERRED, ELECTION_UNCLEAN };
 
@@ -56,7 +57,7 @@ static void plan_named(struct elections *own,
     partition_election *results =
         ESKI_ITEMS(call, election->partition_result, topic->partitions.count);
     struct esk_topic_view view = {0};
-    esk_broker_topic_find(call->broker, topic->topic, &view);
+    esk_kafka_find_topic(call, topic->topic, &view);
     election->topic = topic->topic;
     for (int32_t p = 0; p < topic->partitions.count; p++) {
         int32_t partition = topic->partitions.items[p];

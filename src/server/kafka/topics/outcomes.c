@@ -3,6 +3,7 @@
 #include "server/kafka/topics/topics_private.h"
 
 #include "model/names.h"
+#include "server/kafka/protocol/topic_lookup.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -56,7 +57,7 @@ enum esk_err eski_authorize_creation(const struct esk_kafka_call *call, struct e
 struct eski_outcome eski_require_partition(struct esk_kafka_call *call, struct esk_slice topic,
                                            int32_t partition) {
     struct esk_topic_view view;
-    bool is_known = esk_broker_topic_find(call->broker, topic, &view);
+    bool is_known = esk_kafka_find_topic(call, topic, &view);
     if (is_known && (uint32_t)partition < view.partition_count) {
         return ESKI_ACCEPTED;
     }

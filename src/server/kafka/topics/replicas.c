@@ -5,6 +5,7 @@
 #include "server/kafka/topics/topics_private.h"
 
 #include "broker/cluster/admin.h"
+#include "server/kafka/protocol/topic_lookup.h"
 
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_topic moved_topic;
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_partition
@@ -29,6 +30,11 @@ struct reassigning {
 
 static void move_decided(struct esk_move *move, enum esk_err err);
 
+static struct eski_outcome refuse_cancelling(struct esk_kafka_call *call) {
+    return eski_outcome_refused(call, ESK_KAFKA_ERR_NO_REASSIGNMENT_IN_PROGRESS,
+                                "there is nothing to cancel");
+}
+
 /* Validates one reassignment and fills in own->move. Sets move.done only if a move must be
  * submitted. */
 static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slice topic,
@@ -39,11 +45,12 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
     own->move =
         (struct esk_move){.topic = topic,
                           .partition = (uint32_t)asked->partition_index,
+                          .only_cancels = asked->replicas.count < 0,
                           .may_change_factor = own->response.allow_replication_factor_change};
     if (own->barrier_error.code != ESK_OK) {
         return eski_outcome_of(call, own->barrier_error.code, &own->barrier_error, 0);
     }
-    if (outcome.code != 0 || !esk_broker_topic_find(call->broker, topic, &view)) {
+    if (outcome.code != 0 || !esk_kafka_find_topic(call, topic, &view)) {
         return outcome;
     }
     const struct esk_replica_set replica_set = esk_broker_replica_set(
@@ -55,8 +62,7 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
         outcome = eski_require_replicas(call, asked->replicas.items, asked->replicas.count,
                                         &own->move.nodes);
     } else if (replica_set.adding.count + replica_set.leaving.count == 0) {
-        outcome = eski_outcome_refused(call, ESK_KAFKA_ERR_NO_REASSIGNMENT_IN_PROGRESS,
-                                       "there is nothing to cancel");
+        outcome = refuse_cancelling(call);
     }
     if (outcome.code == 0 && !esk_broker_is_standalone(call->broker)) {
         own->move.done = move_decided;
@@ -104,8 +110,11 @@ static void move_decided(struct esk_move *move, enum esk_err err) {
         own->has_logged_rounding = true;
         eski_log_rounded_factor(own->call, move->topic, move->nodes.count);
     }
-    record_move(own, eski_outcome_of(own->call, err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err,
-                                     &move->change.error, invalid_code));
+    bool is_too_late = err == ESK_OK && move->only_cancels && !move->was_moving;
+    record_move(own, is_too_late ? refuse_cancelling(own->call)
+                                 : eski_outcome_of(own->call,
+                                                   err == ESK_ERR_CONFLICT ? ESK_ERR_INVALID : err,
+                                                   &move->change.error, invalid_code));
     reassign_next(own);
 }
 
