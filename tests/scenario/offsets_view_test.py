@@ -41,7 +41,7 @@ class Reader:
     """Follows partition 0, and keeps the newest offset of each key as a lag monitor does."""
 
     def __init__(self):
-        self.position, self.commits = 0, {}
+        self.position, self.commits, self.deleted = 0, {}, set()
 
     def take(self, answer):
         """Applies the response to a Fetch, and returns whether it has reached the end."""
@@ -53,6 +53,8 @@ class Reader:
             name, value = decode(record)
             if value:
                 self.commits[name] = value[0]
+            elif name is None:
+                self.deleted.add(record["key"][4:].decode())
             else:
                 self.commits.pop(name, None)
         return self.position == answer["HighWatermark"]
@@ -156,6 +158,27 @@ def test_a_reader_misses_nothing_across_a_restart(broker, client):
         assert reader.read(kafka) == {(FIRST, "orders", 0): 9, (FIRST, "orders", 1): offset}
 
 
+def test_a_reader_learns_of_deletions_across_restarts(broker, client):
+    kafka, readers = broker.kafka(), [Reader() for _ in range(3)]
+    client.create_topic("orders", partitions=2)
+    client.create_topic("refunds")
+    for group in (FIRST, SECOND):
+        commit(kafka, group, {0: 1, 1: 1})
+    for group in (FIRST, THIRD):
+        commit(kafka, group, {0: 1}, topic="refunds")
+    assert [len(reader.read(kafka)) for reader in readers] == [6] * 3
+    kafka.call("OffsetDelete", 0, GroupId=SECOND,
+               Topics=[{"Name": "orders", "Partitions": [{"PartitionIndex": 1}]}])
+    kafka.call("DeleteGroups", 2, GroupsNames=[FIRST, SECOND])
+    client.delete("/topics/refunds")
+    until(lambda: not Reader().read(kafka))
+    commit(kafka, SECOND, {0: 2})
+    for reader, stop in zip(readers, (broker.kill9, broker.stop, broker.stop), strict=True):
+        stop()
+        assert reader.read(broker.start().kafka()) == {(SECOND, "orders", 0): 2}
+        assert reader.deleted == {"", FIRST, THIRD}
+
+
 def test_a_reader_misses_nothing_when_the_leader_changes(cluster):
     cluster[1].client().create_topic("orders", partitions=3)
     old, reader = cluster.settle().leader("$offsets"), Reader()
@@ -167,6 +190,8 @@ def test_a_reader_misses_nothing_when_the_leader_changes(cluster):
     while not reader.commits:
         reader.take(kafka.fetch(VIEW, reader.position, PartitionMaxBytes=1))
     assert len(reader.commits) == 1
+    commit(kafka, SECOND, {0: 1})
+    kafka.call("DeleteGroups", 2, GroupsNames=[SECOND])
     old.stop()
 
     def has_caught_up():
@@ -174,6 +199,7 @@ def test_a_reader_misses_nothing_when_the_leader_changes(cluster):
         return answer["ErrorCode"] != Errors.NOT_LEADER_OR_FOLLOWER and reader.take(answer)
 
     cluster.until(has_caught_up)
+    assert SECOND in reader.deleted
     assert reader.commits == {(FIRST, "orders", p): p + 1 for p in range(3)}
 
 

@@ -123,10 +123,31 @@ static void copy_group(void *view, const struct esk_consumer_group_state *group)
     }
 }
 
+static void copy_tombstone(void *context, const struct esk_offsets_tombstone_kept *kept) {
+    struct view_partition *view = context;
+    struct esk_offsets_tombstone_kept named = *kept;
+    if (kept->topic == 0) {
+        const struct esk_consumer_group_state *group =
+            esk_offsets_group(view->shard->offsets[view->partition], kept->group);
+        if (group != NULL && !group->is_queue) {
+            return; /* The group was created again. */
+        }
+    } else if (kept->topic_name.size == 0) {
+        const struct esk_topic *topic = esk_catalogue_topic(&view->shard->catalogue, kept->topic);
+        if (topic == NULL) {
+            view->is_incomplete = true;
+            return;
+        }
+        named.topic_name = esk_slice(topic->name, topic->name_size);
+    }
+    esk_commit_log_restore(&view->log, &named, now_ms(view));
+}
+
 static void copy_all(struct view_partition *view) {
     view->is_incomplete = false;
     view->revision = view->shard->catalogue.revision;
     esk_offsets_each(view->shard->offsets[view->partition], copy_group, view);
+    esk_tombstones_each(&view->shard->offsets[view->partition]->tombstones, copy_tombstone, view);
 }
 
 const struct esk_commit_log *esk_offsets_view_open(struct esk_broker_shard *shard,

@@ -3,10 +3,10 @@
  * the committed offsets. Its partitions are the offset partitions, so it has their Raft groups,
  * leaders and epochs. It is not in the catalogue, and nothing of it is stored or replicated.
  *
- * At the first read in a leader epoch, the leader copies the partition's commits into a compacted
- * log in memory, and then appends each change. Every epoch has its own range of offsets, above the
- * ranges of all earlier epochs. A consumer that follows a new leader therefore receives all current
- * commits again, and can miss none. No function blocks. */
+ * At the first read in a leader epoch, the leader copies the partition's commits and tombstones
+ * into a compacted log in memory, and then appends each change. Every epoch has its own range of
+ * offsets, above the ranges of all earlier epochs. A consumer that follows a new leader therefore
+ * receives them all again, and can miss none. No function blocks. */
 #ifndef ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
 #define ESK_BROKER_OFFSETS_OFFSETS_VIEW_H
 

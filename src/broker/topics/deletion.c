@@ -36,13 +36,20 @@ static void commits_dropped(struct esk_submit *submit, enum esk_err err) {
     esk_rpc_respond(rpc, err);
 }
 
+static struct esk_block *drop_payload(const struct esk_broker_shard *shard, uint64_t id) {
+    const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, id);
+    return topic != NULL && esk_broker_has_level(shard->broker, ESK_LEVEL_3)
+               ? esk_offsets_named_drop_payload(id, esk_slice(topic->name, topic->name_size))
+               : esk_offsets_drop_payload(id);
+}
+
 static void serve_drop(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct commit_drop *drop = ESK_CONTAINER(rpc, struct commit_drop, rpc);
     drop->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = true,
         .frees_room = true,
-        .block = esk_offsets_drop_payload(drop->topic),
+        .block = drop_payload(rpc->server, drop->topic),
         .done = commits_dropped,
     };
     esk_partition_submit(partition, &drop->submit);

@@ -47,6 +47,11 @@ static struct esk_slice value_of(const struct record *record) {
                      record->value_size);
 }
 
+static enum esk_tombstone_kind kind_of(const struct record *record) {
+    return esk_load_u16(record->bytes) == GROUP_KEY_VERSION ? ESK_TOMBSTONE_OF_GROUP
+                                                            : ESK_TOMBSTONE_OF_COMMIT;
+}
+
 /* Returns the index of the first slot whose offset is at least `offset`. */
 static size_t find_slot(const struct esk_commit_log *log, uint64_t offset) {
     size_t low = 0;
@@ -64,20 +69,26 @@ static size_t find_slot(const struct esk_commit_log *log, uint64_t offset) {
 
 static void remove_record(struct esk_commit_log *log, struct record *record) {
     slots_of(log)[find_slot(log, record->offset)].record = NULL;
-    log->tombstone_count -= record->value_size == 0;
+    log->tombstone_counts[kind_of(record)] -= record->value_size == 0;
     (void)esk_map_remove(&log->by_key, key_of(record));
     free(record);
 }
 
 static void compact_if_due(struct esk_commit_log *log) {
-    size_t commit_count = log->by_key.count - log->tombstone_count;
+    size_t tombstone_count = 0, excess_count = 0;
+    for (size_t kind = 0; kind < ESK_TOMBSTONE_KINDS; kind++) {
+        size_t count = log->tombstone_counts[kind];
+        tombstone_count += count;
+        excess_count += count > ESK_TOMBSTONES_KEPT ? count - ESK_TOMBSTONES_KEPT : 0;
+    }
     if (slot_count(log) <= 2 * log->by_key.count &&
-        log->tombstone_count <= commit_count + (size_t)2 * ESK_COMMIT_LOG_TOMBSTONES_KEPT) {
+        excess_count <= log->by_key.count - tombstone_count + ESK_TOMBSTONES_KEPT) {
         return;
     }
     struct slot *slots = slots_of(log);
-    for (size_t i = 0; log->tombstone_count > ESK_COMMIT_LOG_TOMBSTONES_KEPT; i++) {
-        if (slots[i].record != NULL && slots[i].record->value_size == 0) {
+    for (size_t i = 0; i < slot_count(log); i++) {
+        if (slots[i].record != NULL && slots[i].record->value_size == 0 &&
+            log->tombstone_counts[kind_of(slots[i].record)] > ESK_TOMBSTONES_KEPT) {
             remove_record(log, slots[i].record);
         }
     }
@@ -105,7 +116,7 @@ static void append(struct esk_commit_log *log, struct esk_slice key, struct esk_
         remove_record(log, older);
     }
     (void)esk_map_put(&log->by_key, key_of(record), record);
-    log->tombstone_count += value.size == 0;
+    log->tombstone_counts[kind_of(record)] += value.size == 0;
     const struct slot slot = {record->offset, record};
     esk_buffer_append(&log->slots, &slot, sizeof slot);
 }
@@ -125,6 +136,13 @@ static struct esk_buffer commit_key(struct esk_slice group, struct esk_slice top
     write_string(&key, group);
     write_string(&key, topic);
     esk_buffer_u32(&key, partition);
+    return key;
+}
+
+static struct esk_buffer group_key(struct esk_slice group) {
+    struct esk_buffer key = {0};
+    esk_buffer_u16(&key, GROUP_KEY_VERSION);
+    write_string(&key, group);
     return key;
 }
 
@@ -187,11 +205,20 @@ void esk_commit_log_remove_topic(struct esk_commit_log *log, uint64_t topic, int
 
 void esk_commit_log_remove_group(struct esk_commit_log *log, struct esk_slice group,
                                  int64_t time_ms) {
-    struct esk_buffer key = {0};
-    esk_buffer_u16(&key, GROUP_KEY_VERSION);
-    write_string(&key, group);
+    struct esk_buffer key = group_key(group);
     append(log, esk_buffer_slice(&key), esk_slice(NULL, 0), 0, time_ms);
     compact_if_due(log);
+    esk_buffer_fini(&key);
+}
+
+void esk_commit_log_restore(struct esk_commit_log *log,
+                            const struct esk_offsets_tombstone_kept *kept, int64_t time_ms) {
+    struct esk_buffer key = kept->topic == 0
+                                ? group_key(kept->group)
+                                : commit_key(kept->group, kept->topic_name, kept->partition);
+    if (esk_map_get(&log->by_key, esk_buffer_slice(&key)) == NULL) {
+        append(log, esk_buffer_slice(&key), esk_slice(NULL, 0), 0, time_ms);
+    }
     esk_buffer_fini(&key);
 }
 

@@ -7,9 +7,7 @@
 
 #include "base/map.h"
 #include "groups/offsets/commits.h"
-
-/* Older tombstones are removed, as Kafka removes them after delete.retention.ms. */
-#define ESK_COMMIT_LOG_TOMBSTONES_KEPT 10000
+#include "groups/offsets/tombstones.h"
 
 struct esk_commit_log {
     uint64_t end_offset;
@@ -17,7 +15,7 @@ struct esk_commit_log {
     /* Internal state: */
     struct esk_map by_key;
     struct esk_buffer slots; /* In offset order. */
-    size_t tombstone_count;
+    size_t tombstone_counts[ESK_TOMBSTONE_KINDS];
 };
 
 /* Begins the log with one record at `first_offset`: the tombstone of a group with an empty name.
@@ -35,6 +33,9 @@ void esk_commit_log_remove(struct esk_commit_log *log, struct esk_slice group,
 void esk_commit_log_remove_topic(struct esk_commit_log *log, uint64_t topic, int64_t time_ms);
 void esk_commit_log_remove_group(struct esk_commit_log *log, struct esk_slice group,
                                  int64_t time_ms);
+/* Appends the tombstone of an earlier deletion, unless the log has a record with its key. */
+void esk_commit_log_restore(struct esk_commit_log *log,
+                            const struct esk_offsets_tombstone_kept *kept, int64_t time_ms);
 
 /* Returns record batches from `offset` on, which must be below the end offset. They exceed
  * `bytes_max` only if the first record does. The caller owns the block. */

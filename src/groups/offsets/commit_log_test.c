@@ -54,12 +54,13 @@ static void old_tombstones_are_removed_and_commits_stay(void **state) {
     (void)state;
     struct esk_commit_log log;
     esk_commit_log_init(&log, 0, 1, 0);
-    for (uint32_t i = 0; i < 3 * ESK_COMMIT_LOG_TOMBSTONES_KEPT; i++) {
+    for (uint32_t i = 0; i < 3 * ESK_TOMBSTONES_KEPT; i++) {
         put(&log, i, 1);
     }
     esk_commit_log_put(&log, GROUP, esk_slice_text("other"), &(struct esk_committed){.topic = 18});
     esk_commit_log_remove_topic(&log, 17, 0);
-    assert_int_equal(count_records(&log, 65536), ESK_COMMIT_LOG_TOMBSTONES_KEPT + 1);
+    /* The tombstone of a group, with which the log begins, stays too. */
+    assert_int_equal(count_records(&log, 65536), ESK_TOMBSTONES_KEPT + 2);
     esk_commit_log_fini(&log);
 }
 

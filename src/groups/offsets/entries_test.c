@@ -246,6 +246,8 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("offsets.offsets_staged");
     check("offsets.offsets_marked");
     check("offsets.topic_dropped");
+    check("offsets.named_topic_dropped");
+    check("offsets.tombstone_kept");
     check("catalogue.group_owned");
     check("catalogue.group_settings");
     check("offsets.served_changed");

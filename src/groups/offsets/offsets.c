@@ -10,6 +10,7 @@
 #include "groups/edit.h"
 #include "groups/member_state.h"
 #include "groups/offsets/queue_rows.h"
+#include "model/feature_level.h"
 #include "model/names.h"
 #include "model/partitioner.h"
 
@@ -64,12 +65,38 @@ static void group_destroy(struct esk_offsets *offsets, struct esk_consumer_group
     free(group);
 }
 
+/* Remembers the deletion of a commit, or of the whole group if `topic` is 0. */
+static void keep_tombstone(struct esk_offsets *offsets,
+                           const struct esk_consumer_group_state *group, uint64_t topic,
+                           uint32_t partition) {
+    const struct esk_offsets_tombstone_kept kept = {
+        .topic = topic, .partition = partition, .group = esk_consumer_group_name(group)};
+    if (!group->is_queue) {
+        esk_tombstones_add(&offsets->tombstones, &kept);
+    }
+}
+
+static enum esk_err apply_tombstone(struct esk_offsets *offsets,
+                                    const struct esk_offsets_tombstone_kept *kept,
+                                    struct esk_error *error) {
+    if (esk_id_check(kept->group, "group", NULL) != ESK_OK) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "a tombstone's group has no valid name");
+    }
+    esk_tombstones_add(&offsets->tombstones, kept);
+    return ESK_OK;
+}
+
 static void apply_deleted(struct esk_offsets *offsets, struct esk_slice name) {
     struct esk_consumer_group_state *group = esk_map_remove(&offsets->groups, name);
     if (group != NULL) {
         if (offsets->observer != NULL) {
             offsets->observer->group_deleted(offsets->observer, group);
         }
+        for (size_t i = 0; i < group->commits.count; i++) {
+            const struct esk_committed *commit = &group->commits.items[i];
+            keep_tombstone(offsets, group, commit->topic, commit->partition);
+        }
+        keep_tombstone(offsets, group, 0, 0);
         offsets->bytes -= bytes_of(group);
         group_destroy(offsets, group);
     }
@@ -108,6 +135,12 @@ static enum esk_err change_commits(struct esk_offsets *offsets, struct esk_slice
     }
     struct esk_consumer_group_state *group = find_or_add(offsets, name);
     offsets->bytes -= bytes_of(group);
+    for (size_t i = 0; i < count; i++) {
+        if (changes[i].offset == ESK_NO_COMMIT &&
+            esk_commits_find(&group->commits, changes[i].topic, changes[i].partition) != NULL) {
+            keep_tombstone(offsets, group, changes[i].topic, changes[i].partition);
+        }
+    }
     esk_commits_change(&group->commits, changes, count);
     report_commits(offsets, group, changes, count);
     esk_queue_rows_forget(&group->windows, changes, count);
@@ -237,7 +270,7 @@ static enum esk_err apply_queue_totals(struct esk_offsets *offsets,
 }
 
 /* Removes a deleted topic from all groups, and deletes the groups that have no state left. */
-static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
+static void apply_drop(struct esk_offsets *offsets, uint64_t topic, struct esk_slice name) {
     struct esk_consumer_group_state **empty = NULL;
     size_t empty_count = 0;
     size_t position = 0;
@@ -248,6 +281,10 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
     while (esk_map_next(&offsets->groups, &position, NULL, &value)) {
         struct esk_consumer_group_state *group = value;
         offsets->bytes -= bytes_of(group);
+        for (size_t i = esk_commits_position(&group->commits, topic, 0);
+             i < group->commits.count && group->commits.items[i].topic == topic; i++) {
+            keep_tombstone(offsets, group, topic, group->commits.items[i].partition);
+        }
         esk_commits_drop_topic(&group->commits, topic);
         esk_commits_drop_topic(&group->started_topics, topic);
         esk_commits_drop_topic(&group->queue_totals, topic);
@@ -266,6 +303,8 @@ static void apply_drop(struct esk_offsets *offsets, uint64_t topic) {
         apply_deleted(offsets, esk_consumer_group_name(empty[i]));
     }
     free(empty);
+    esk_staged_drop_topic(&offsets->staged, topic);
+    esk_tombstones_name_topic(&offsets->tombstones, topic, name);
 }
 
 static enum esk_err apply_assigned(struct esk_offsets *offsets,
@@ -416,9 +455,13 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
     case ESK_OFFSETS_SERVED_CHANGED:
         return apply_server_assigned(offsets, &change.served_changed, error);
     case ESK_OFFSETS_TOPIC_DROPPED:
-        esk_staged_drop_topic(&offsets->staged, change.topic_dropped.topic);
-        apply_drop(offsets, change.topic_dropped.topic);
+        apply_drop(offsets, change.topic_dropped.topic, esk_slice(NULL, 0));
         return ESK_OK;
+    case ESK_OFFSETS_NAMED_TOPIC_DROPPED:
+        apply_drop(offsets, change.named_topic_dropped.topic, change.named_topic_dropped.name);
+        return ESK_OK;
+    case ESK_OFFSETS_TOMBSTONE_KEPT:
+        return apply_tombstone(offsets, &change.tombstone_kept, error);
     case ESK_OFFSETS_GROUP_ASSIGNED:
         return apply_assigned(offsets, &change.group_assigned, error);
     case ESK_OFFSETS_GROUP_DELETED:
@@ -533,12 +576,17 @@ static void machine_snapshot(struct esk_state_machine *machine,
     free(groups);
     esk_transaction_table_snapshot(&offsets->transactions, emit, context);
     esk_staged_snapshot(&offsets->staged, emit, context);
+    if (offsets->feature_level != NULL && atomic_load(offsets->feature_level) >= ESK_LEVEL_3) {
+        esk_tombstones_snapshot(&offsets->tombstones, emit, context);
+    }
 }
 
 static void machine_clear(struct esk_state_machine *machine) {
     struct esk_offsets *offsets = ESK_CONTAINER(machine, struct esk_offsets, machine);
+    const _Atomic uint32_t *feature_level = offsets->feature_level;
     esk_offsets_fini(offsets);
     esk_offsets_init(offsets);
+    offsets->feature_level = feature_level;
 }
 
 static const struct esk_state_machine_ops machine_ops = {
@@ -549,6 +597,7 @@ void esk_offsets_init(struct esk_offsets *offsets) {
         (struct esk_offsets){.machine = {.ops = &machine_ops, .entry_kind = ESK_ENTRY_OFFSETS}};
     esk_map_init(&offsets->groups);
     esk_staged_init(&offsets->staged);
+    esk_tombstones_init(&offsets->tombstones);
 }
 
 void esk_offsets_fini(struct esk_offsets *offsets) {
@@ -564,6 +613,7 @@ void esk_offsets_fini(struct esk_offsets *offsets) {
     esk_map_fini(&offsets->groups);
     esk_transaction_table_fini(&offsets->transactions);
     esk_staged_fini(&offsets->staged);
+    esk_tombstones_fini(&offsets->tombstones);
 }
 
 const struct esk_consumer_group_state *esk_offsets_group(const struct esk_offsets *offsets,
@@ -646,6 +696,13 @@ struct esk_block *esk_offsets_drop_payload(uint64_t topic) {
     return payload_of(&(struct esk_offsets_change){
         .kind = ESK_OFFSETS_TOPIC_DROPPED,
         .topic_dropped = {topic},
+    });
+}
+
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name) {
+    return payload_of(&(struct esk_offsets_change){
+        .kind = ESK_OFFSETS_NAMED_TOPIC_DROPPED,
+        .named_topic_dropped = {topic, name},
     });
 }
 

@@ -13,9 +13,12 @@
 #include "groups/membership.h"
 #include "groups/offsets/commits.h"
 #include "groups/offsets/staged.h"
+#include "groups/offsets/tombstones.h"
 #include "model/entries.h"
 #include "partition/partition.h"
 #include "transactions/table.h"
+
+#include <stdatomic.h>
 
 /* The replicated state of a group, which only applied entries change. A group that has never had
  * members exists only while it has committed offsets. Any other group exists until it is
@@ -63,6 +66,9 @@ struct esk_offsets {
     struct esk_map groups;
     struct esk_transaction_table transactions;
     struct esk_staged staged;
+    struct esk_tombstones tombstones;
+    /* The cluster's feature level, which decides what snapshots hold. Borrowed; may be NULL. */
+    const _Atomic uint32_t *feature_level;
     struct esk_offsets_observer *observer; /* Owned; may be NULL. */
     size_t bytes; /* The memory used by the groups and their commits, excluding members. */
     size_t member_state_bytes;
@@ -109,6 +115,8 @@ struct esk_block *esk_offsets_classic_metadata_payload(struct esk_slice group, u
                                                        int64_t time_ms,
                                                        struct esk_slice classic_metadata);
 struct esk_block *esk_offsets_drop_payload(uint64_t topic);
+/* Builds the form of that entry for feature level 3. */
+struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name);
 /* Builds the entry that installs a membership as `generation`. If a topic deletion has raised the
  * group's generation meanwhile, applying the entry uses a later generation. May be called on any
  * thread. */
