@@ -99,18 +99,31 @@ static void warn_of_kafka_variables(char *const *environment, const struct esk_l
     esk_buffer_fini(&others);
 }
 
+#define ONLY_LAST "only the last value of this option is used; "
+
+/* Returns the warning for an option that people repeat to give several values, or else NULL. */
+static const char *warning_for_repeat(enum esk_option option) {
+    if (option == ESK_OPTION_BIND || option == ESK_OPTION_BIND_BINARY ||
+        option == ESK_OPTION_BIND_KAFKA || option == ESK_OPTION_ADVERTISE_KAFKA) {
+        return ONLY_LAST "use --listener for several listeners";
+    }
+    if (option == ESK_OPTION_OIDC_AUDIENCE || option == ESK_OPTION_OIDC_ADMIN_GROUPS) {
+        return ONLY_LAST "separate several values with commas";
+    }
+    return strncmp(esk_option_table[option].name, "oidc-", 5) == 0 ? ONLY_LAST
+               "a broker accepts the tokens of one provider"
+                                                                   : NULL;
+}
+
 void esk_options_warn(const struct esk_options *options, char *const *environment,
                       const struct esk_log *log) {
-    static const enum esk_option short_forms[] = {
-        ESK_OPTION_BIND, ESK_OPTION_BIND_BINARY, ESK_OPTION_BIND_KAFKA, ESK_OPTION_ADVERTISE_KAFKA};
-    for (size_t i = 0; i < sizeof short_forms / sizeof *short_forms; i++) {
-        const struct esk_option_value *value = &options->values[short_forms[i]];
-        if (value->is_repeated) {
-            ESK_LOG(
-                log, ESK_LOG_WARN, "option-repeated",
-                "only the last value of this option is used; use --listener for several listeners",
-                esk_field_text("option", esk_option_table[short_forms[i]].name),
-                esk_field_text("value", value->text));
+    for (enum esk_option option = 0; (unsigned)option < ESK_OPTION_COUNT; option++) {
+        const struct esk_option_value *value = &options->values[option];
+        const char *warning = value->is_repeated ? warning_for_repeat(option) : NULL;
+        if (warning != NULL) {
+            ESK_LOG(log, ESK_LOG_WARN, "option-repeated", warning,
+                    esk_field_text("option", esk_option_table[option].name),
+                    esk_field_text("value", value->text));
         }
     }
     warn_of_kafka_variables(environment, log);

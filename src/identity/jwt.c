@@ -76,20 +76,28 @@ static enum esk_err read_header(const struct esk_json_value *header, struct esk_
     return ESK_OK;
 }
 
-static bool is_listed(const struct esk_json_value *audience, const char *list) {
-    while (audience->type == ESK_JSON_STRING && *(list += strspn(list, ", ")) != '\0') {
-        size_t size = strcspn(list, ",");
-        if (esk_slice_equal(audience->string, esk_slice(list, size))) {
-            return true;
-        }
-        list += size;
+/* Finds a claim by its name, or else by a path such as realm_access.roles. A member's name may have
+ * dots itself, as in kubernetes.io.namespace. */
+static bool find_claim(const struct esk_json_value *object, const char *path,
+                       struct esk_json_value *claim) {
+    bool is_found = esk_json_find(object, path, claim);
+    for (const char *dot = path; !is_found && (dot = strchr(dot, '.')) != NULL; dot++) {
+        char *name = esk_text_format("%.*s", (int)(dot - path), path);
+        struct esk_json_value inner;
+        is_found = esk_json_find(object, name, &inner) && find_claim(&inner, dot + 1, claim);
+        free(name);
     }
-    return false;
+    return is_found;
 }
 
-static bool has_audience(const struct esk_json_value *claims, const char *list) {
+static bool is_listed(const struct esk_json_value *audience, const char *list) {
+    return audience->type == ESK_JSON_STRING && esk_comma_list_has(list, audience->string);
+}
+
+static bool has_audience(const struct esk_json_value *claims, const struct esk_jwt_policy *policy) {
+    const char *list = policy->audiences;
     struct esk_json_value claim, element;
-    if (!esk_json_find(claims, "aud", &claim)) {
+    if (!find_claim(claims, policy->audience_claim, &claim)) {
         return false;
     }
     struct esk_json_iterator elements = esk_json_each(&claim);
@@ -111,6 +119,44 @@ static bool read_time(const struct esk_json_value *value, int64_t *time_ms) {
     return seconds >= 0;
 }
 
+/* Returns whether the provider has left the claim out, as Entra ID does above 200 groups. */
+static bool is_withheld(const struct esk_json_value *claims, const char *name) {
+    struct esk_json_value names, value;
+    return (esk_json_find(claims, "_claim_names", &names) && esk_json_find(&names, name, &value)) ||
+           (strcmp(name, "groups") == 0 && esk_json_find(claims, "hasgroups", &value));
+}
+
+static bool add_group(struct esk_buffer *groups, const struct esk_json_value *name) {
+    return name->type == ESK_JSON_STRING && esk_user_groups_add(groups, name->string);
+}
+
+/* A token whose groups are not all known is refused, because it could escape a DENY. */
+static enum esk_err read_groups(const struct esk_json_value *claims, const char *name,
+                                struct esk_jwt *jwt, struct esk_error *error) {
+    struct esk_json_value claim, element;
+    if (!find_claim(claims, name, &claim) || claim.type == ESK_JSON_NULL) {
+        return is_withheld(claims, name)
+                   ? REFUSE("the provider has left the claim '%.100s' out of the token; let the "
+                            "provider send only the groups of this application",
+                            name)
+                   : ESK_OK;
+    }
+    struct esk_buffer groups = {0};
+    bool is_valid = claim.type == ESK_JSON_ARRAY || add_group(&groups, &claim);
+    struct esk_json_iterator elements = esk_json_each(&claim);
+    while (is_valid && esk_json_next_element(&elements, &element)) {
+        is_valid = add_group(&groups, &element);
+    }
+    if (is_valid && groups.size > 0) {
+        jwt->groups = esk_text_format("%.*s", (int)groups.size, (const char *)groups.data);
+    }
+    esk_buffer_fini(&groups);
+    return is_valid ? ESK_OK
+                    : REFUSE("the token's claim '%.100s' (--oidc-groups-claim) must be a text or a "
+                             "list of texts, without control characters",
+                             name);
+}
+
 static enum esk_err read_claims(const struct esk_json_value *claims,
                                 const struct esk_jwt_policy *policy, int64_t now_ms,
                                 struct esk_jwt *jwt, struct esk_error *error) {
@@ -119,8 +165,9 @@ static enum esk_err read_claims(const struct esk_json_value *claims,
     if (!eski_json_member_is(claims, "iss", policy->issuer)) {
         return REFUSE("the token's issuer (iss) is not the one of --oidc-issuer");
     }
-    if (!has_audience(claims, policy->audiences)) {
-        return REFUSE("the token's audience (aud) is not one of --oidc-audience");
+    if (!has_audience(claims, policy)) {
+        return REFUSE("the token's audience (%.100s) is not one of --oidc-audience",
+                      policy->audience_claim);
     }
     if (!esk_json_find(claims, "exp", &value) || !read_time(&value, &jwt->expires_ms)) {
         return REFUSE("the token has no valid expiry time (exp)");
@@ -132,15 +179,16 @@ static enum esk_err read_claims(const struct esk_json_value *claims,
         (!read_time(&value, &begins_ms) || begins_ms > now_ms + CLOCK_SKEW_MS)) {
         return REFUSE("the token is not valid yet (nbf)");
     }
-    char *name = eski_json_member_copy(claims, policy->user_claim);
-    if (name != NULL && *name != '\0') {
-        jwt->user = esk_text_format("%s%s", policy->user_prefix, name);
+    if (!find_claim(claims, policy->user_claim, &value) || value.type != ESK_JSON_STRING ||
+        value.string.size == 0 || memchr(value.string.data, 0, value.string.size) != NULL) {
+        return REFUSE("the token has no text in the claim '%.100s', which names the user "
+                      "(--oidc-user-claim)",
+                      policy->user_claim);
     }
-    free(name);
-    return jwt->user != NULL ? ESK_OK
-                             : REFUSE("the token has no text in the claim '%.100s', which names "
-                                      "the user (--oidc-user-claim)",
-                                      policy->user_claim);
+    jwt->user = esk_text_format("%s%.*s", policy->user_prefix, (int)value.string.size,
+                                (const char *)value.string.data);
+    return policy->groups_claim != NULL ? read_groups(claims, policy->groups_claim, jwt, error)
+                                        : ESK_OK;
 }
 
 enum esk_err esk_jwt_read(struct esk_slice token, const struct esk_jwt_policy *policy,
@@ -169,5 +217,6 @@ enum esk_err esk_jwt_read(struct esk_slice token, const struct esk_jwt_policy *p
 void esk_jwt_fini(struct esk_jwt *jwt) {
     free(jwt->key_id);
     free(jwt->user);
+    free(jwt->groups);
     *jwt = (struct esk_jwt){0};
 }

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "identity/user_groups.h"
 
 #define ESK_JWT_BYTES_MAX 16384
 
@@ -16,6 +17,8 @@ struct esk_jwt_policy {
     const char *audiences; /* Separated by commas; the token must name one of them. */
     const char *user_claim;
     const char *user_prefix; /* Put in front of the claim's value. */
+    const char *audience_claim;
+    const char *groups_claim; /* NULL if tokens give no groups. */
 };
 
 /* A signature algorithm with public keys, and the kind of key that it needs. */
@@ -28,6 +31,7 @@ struct esk_jwt {
     const struct esk_jwt_algorithm *algorithm;
     char *key_id; /* The header's `kid`, or NULL. */
     char *user;
+    char *groups;       /* A list as in user_groups.h, or NULL. */
     int64_t expires_ms; /* Milliseconds since 1970. */
 };
 

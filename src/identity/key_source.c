@@ -5,6 +5,7 @@
 
 #include "base/utf16.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -20,13 +21,60 @@ static bool is_loopback(const char *url) {
             (strncmp(start, "127.", 4) == 0 && strspn(start, "0123456789.:") == size));
 }
 
+static enum esk_err load_text(const struct eski_key_source *source, const char *path,
+                              struct esk_buffer *text, struct esk_error *error) {
+    uint8_t *bytes;
+    size_t size;
+    enum esk_err err = esk_file_load(source->platform, path, TEXT_BYTES_MAX, &bytes, &size, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    esk_buffer_append(text, bytes, size);
+    free(bytes);
+    return esk_looks_like_utf16(esk_buffer_slice(text))
+               ? esk_fail(error, ESK_ERR_INVALID, "the file is UTF-16; save it as UTF-8")
+               : ESK_OK;
+}
+
+/* Appends the bearer token with a final NUL, or nothing if the source has no token. */
+static enum esk_err load_token(const struct eski_key_source *source, struct esk_buffer *token,
+                               struct esk_error *error) {
+    if (source->token_path == NULL) {
+        return ESK_OK;
+    }
+    struct esk_buffer text = {0};
+    enum esk_err err = load_text(source, source->token_path, &text, error);
+    size_t at = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    while (at < text.size && isspace(text.data[at])) {
+        at++;
+    }
+    while (at < text.size && isgraph(text.data[at])) {
+        esk_buffer_u8(token, text.data[at++]);
+    }
+    while (at < text.size && isspace(text.data[at])) {
+        at++;
+    }
+    if (err == ESK_OK && (token->size == 0 || at < text.size)) {
+        err = esk_fail(error, ESK_ERR_INVALID, "the file must hold one token and nothing else");
+    }
+    if (err != ESK_OK) {
+        esk_wrap(error, "--oidc-jwks-token-file");
+    }
+    esk_buffer_u8(token, 0);
+    esk_buffer_fini(&text);
+    return err;
+}
+
 enum esk_err eski_key_source_init(struct eski_key_source *source, struct esk_error *error) {
     if (strncmp(source->location, "file:///", 8) == 0) {
         source->location += 7; /* Kafka's option takes a file in this form. */
     }
     source->is_url = strstr(source->location, "://") != NULL;
     if (!source->is_url) {
-        return ESK_OK;
+        return source->token_path == NULL
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_INVALID,
+                              "it is a file, but --oidc-jwks-token-file needs a URL");
     }
     if (strncmp(source->location, "https://", 8) != 0 &&
         strncmp(source->location, "http://", 7) != 0) {
@@ -34,7 +82,10 @@ enum esk_err eski_key_source_init(struct eski_key_source *source, struct esk_err
                         "a URL must begin with https://, http:// or file:///");
     }
     source->is_loopback = is_loopback(source->location);
-    return esk_curl_load(&source->curl, "a URL", error);
+    struct esk_buffer token = {0};
+    enum esk_err err = load_token(source, &token, error);
+    esk_buffer_fini(&token);
+    return err ? err : esk_curl_load(&source->curl, "a URL", error);
 }
 
 void eski_key_source_fini(struct eski_key_source *source) {
@@ -57,14 +108,18 @@ static int on_progress(void *context, curl_off_t to_get, curl_off_t got, curl_of
 
 #define SET(option, value) curl->easy_setopt(handle, CURLOPT_##option, value)
 
-static enum esk_err download(struct eski_key_source *source, struct esk_buffer *text,
-                             struct esk_error *error) {
+static enum esk_err download(struct eski_key_source *source, const char *token,
+                             struct esk_buffer *text, struct esk_error *error) {
     const struct esk_curl *curl = &source->curl;
     CURL *handle = curl->easy_init();
     if (handle == NULL) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "libcurl is out of memory");
     }
     esk_curl_prepare(curl, handle, source->location, !source->is_loopback, source->authorities);
+    if (token != NULL) {
+        SET(HTTPAUTH, CURLAUTH_BEARER);
+        SET(XOAUTH2_BEARER, token);
+    }
     SET(TIMEOUT_MS, TIMEOUT_MS);
     SET(XFERINFOFUNCTION, on_progress);
     SET(XFERINFODATA, source);
@@ -80,26 +135,21 @@ static enum esk_err download(struct eski_key_source *source, struct esk_buffer *
     if (code != CURLE_OK) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s", curl->easy_strerror(code));
     }
-    return status == 200 ? ESK_OK
-                         : esk_fail(error, ESK_ERR_UNAVAILABLE,
-                                    "the provider responded with status %ld", status);
+    return status == 200
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_UNAVAILABLE, "the provider responded with status %ld%s",
+                          status,
+                          status == 401 || status == 403 ? "; see --oidc-jwks-token-file" : "");
 }
 
 enum esk_err eski_key_source_read(struct eski_key_source *source, struct esk_buffer *text,
                                   struct esk_error *error) {
-    if (source->is_url) {
-        return download(source, text, error);
+    if (!source->is_url) {
+        return load_text(source, source->location, text, error);
     }
-    uint8_t *bytes;
-    size_t size;
-    enum esk_err err =
-        esk_file_load(source->platform, source->location, TEXT_BYTES_MAX, &bytes, &size, error);
-    if (err != ESK_OK) {
-        return err;
-    }
-    esk_buffer_append(text, bytes, size);
-    free(bytes);
-    return esk_looks_like_utf16(esk_buffer_slice(text))
-               ? esk_fail(error, ESK_ERR_INVALID, "the file is UTF-16; save it as UTF-8")
-               : ESK_OK;
+    struct esk_buffer token = {0};
+    enum esk_err err = load_token(source, &token, error);
+    err = err ? err : download(source, (const char *)token.data, text, error);
+    esk_buffer_fini(&token);
+    return err;
 }

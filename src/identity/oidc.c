@@ -20,15 +20,21 @@ static struct eski_checked_token *slot_of(struct esk_oidc *oidc, struct esk_slic
     return &oidc->checked[esk_load_u32(hash) % ESKI_CHECKED_TOKENS];
 }
 
+static struct esk_jwt copy_claims(const struct esk_jwt *jwt) {
+    return (struct esk_jwt){.user = esk_text_copy(jwt->user),
+                            .groups = jwt->groups != NULL ? esk_text_copy(jwt->groups) : NULL,
+                            .expires_ms = jwt->expires_ms};
+}
+
 bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct esk_jwt *jwt) {
     uint8_t hash[ESKI_TOKEN_HASH_BYTES];
     const struct eski_checked_token *slot = slot_of(oidc, token, hash);
     int64_t now_ms = esk_wall_ms(oidc->options.platform);
     pthread_mutex_lock(&oidc->lock);
-    bool is_valid = slot->user != NULL && memcmp(slot->hash, hash, sizeof hash) == 0 &&
-                    slot->generation == oidc->generation && now_ms < slot->expires_ms;
+    bool is_valid = slot->jwt.user != NULL && memcmp(slot->hash, hash, sizeof hash) == 0 &&
+                    slot->generation == oidc->generation && now_ms < slot->jwt.expires_ms;
     if (is_valid) {
-        *jwt = (struct esk_jwt){.user = esk_text_copy(slot->user), .expires_ms = slot->expires_ms};
+        *jwt = copy_claims(&slot->jwt);
     }
     pthread_mutex_unlock(&oidc->lock);
     return is_valid;
@@ -36,15 +42,13 @@ bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct
 
 static void remember(const struct esk_token_check *check, uint64_t generation) {
     struct esk_oidc *oidc = check->oidc;
-    struct eski_checked_token entry = {.generation = generation,
-                                       .expires_ms = check->jwt.expires_ms,
-                                       .user = esk_text_copy(check->jwt.user)};
+    struct eski_checked_token entry = {.generation = generation, .jwt = copy_claims(&check->jwt)};
     struct eski_checked_token *slot = slot_of(oidc, check->token, entry.hash);
     pthread_mutex_lock(&oidc->lock);
-    char *evicted = slot->user;
+    struct esk_jwt evicted = slot->jwt;
     *slot = entry;
     pthread_mutex_unlock(&oidc->lock);
-    free(evicted);
+    esk_jwt_fini(&evicted);
 }
 
 /* --- Checking a token --- */
@@ -129,7 +133,7 @@ void esk_oidc_check(struct esk_oidc *oidc, struct esk_token_check *check) {
 
 static void free_oidc(struct esk_oidc *oidc) {
     for (size_t i = 0; i < ESKI_CHECKED_TOKENS; i++) {
-        free(oidc->checked[i].user);
+        esk_jwt_fini(&oidc->checked[i].jwt);
     }
     esk_key_set_destroy(oidc->keys);
     esk_key_set_destroy(oidc->new_keys);
@@ -144,6 +148,7 @@ static enum esk_err open_source(struct esk_oidc *oidc, struct esk_error *error) 
     source->platform = oidc->options.platform;
     source->location = oidc->options.key_set;
     source->authorities = oidc->options.authorities;
+    source->token_path = oidc->options.token_path;
     enum esk_err err = esk_key_set_check_library(error);
     err = err ? err : eski_key_source_init(source, error);
     if (err == ESK_OK && !source->is_url) {
@@ -185,6 +190,10 @@ enum esk_err esk_oidc_create(const struct esk_oidc_options *options, struct esk_
     esk_post(made->fetcher, &made->fetcher_mail);
     *oidc = made;
     return ESK_OK;
+}
+
+const struct esk_oidc_options *esk_oidc_options_of(const struct esk_oidc *oidc) {
+    return &oidc->options;
 }
 
 void esk_oidc_close(struct esk_oidc *oidc) {

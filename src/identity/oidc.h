@@ -19,7 +19,10 @@ struct esk_oidc_options {
     struct esk_jwt_policy policy;
     const char *key_set;     /* The URL or the path of the provider's JSON Web Key Set. */
     const char *authorities; /* A PEM file with the CAs for the URL; NULL for the system's. */
+    const char *token_path;  /* A file with a bearer token for the URL, or NULL. */
     uint64_t refresh_ms;
+    const char *console_client; /* The console's client id at the provider, or NULL. */
+    const char *console_scope;
 };
 
 struct esk_oidc;
@@ -28,6 +31,7 @@ struct esk_oidc;
  * a broker can start before its provider. Returns ESK_ERR_UNSUPPORTED if a library is missing. */
 enum esk_err esk_oidc_create(const struct esk_oidc_options *options, struct esk_oidc **oidc,
                              struct esk_error *error);
+const struct esk_oidc_options *esk_oidc_options_of(const struct esk_oidc *oidc);
 /* Stops fetching, so that waiting checks end soon. Any thread may call this. Accepts NULL. */
 void esk_oidc_close(struct esk_oidc *oidc);
 /* Waits for the threads and frees everything. No check may be in progress. Accepts NULL. */
@@ -38,7 +42,7 @@ struct esk_token_check {
     struct esk_loop *loop;  /* The calling loop, where `done` runs. */
     void (*done)(struct esk_token_check *check, enum esk_err err);
     /* Outputs: */
-    struct esk_jwt jwt; /* Only `user` and `expires_ms` are set. Always needs esk_jwt_fini. */
+    struct esk_jwt jwt; /* Always needs esk_jwt_fini. */
     struct esk_error error;
     /* Internal state: */
     struct esk_oidc *oidc;
@@ -50,7 +54,7 @@ struct esk_token_check {
 /* Checks a token without blocking. `done` receives ESK_ERR_UNAUTHENTICATED for a token that is not
  * valid, and ESK_ERR_UNAVAILABLE if no known key verifies it and the provider cannot be reached. */
 void esk_oidc_check(struct esk_oidc *oidc, struct esk_token_check *check);
-/* Sets the `user` and `expires_ms` of *jwt and returns true if the token has passed a check with
+/* Sets the user, groups and expiry of *jwt and returns true if the token has passed a check with
  * the current keys and has not expired. This costs one hash, and any thread may call it. */
 bool esk_oidc_find_checked(struct esk_oidc *oidc, struct esk_slice token, struct esk_jwt *jwt);
 

@@ -15,8 +15,7 @@
 struct eski_checked_token {
     uint8_t hash[ESKI_TOKEN_HASH_BYTES];
     uint64_t generation; /* Of the keys that verified the token. */
-    int64_t expires_ms;
-    char *user; /* NULL if the slot is empty. */
+    struct esk_jwt jwt;  /* Its `user` is NULL if the slot is empty. */
 };
 
 struct esk_oidc {

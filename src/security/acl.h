@@ -47,6 +47,7 @@ enum esk_acl_permission { ESK_ACL_DENY = 2, ESK_ACL_ALLOW };
 
 #define ESK_CLUSTER_RESOURCE_NAME "kafka-cluster"
 #define ESK_USER_PREFIX "User:"
+#define ESK_USER_GROUP_PREFIX "Group:"
 #define ESK_ACL_TEXT_BYTES_MAX 1100 /* The longest name, principal or host. */
 
 /* An ACL, or a filter for ACLs. In a filter, a NULL slice and ESK_ACL_ANY match everything. */

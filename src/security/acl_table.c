@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The index of ACLs. Each user that ACLs name has one name index for each resource type. A name
+/* The index of ACLs. Each user or group of users has one name index for each resource type. A name
  * index finds the ACLs for a name with one lookup for the literal name, and one for each length
  * that its prefixes have. ACLs of other principal types are stored, but are in no index.
  * Clients repeat their requests, so recent decisions are cached until the ACLs change. */
@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/map.h"
+#include "identity/user_groups.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -45,9 +46,10 @@ struct user {
 };
 
 struct contents {
-    struct esk_map all;   /* Maps an ACL's stored form to its struct stored_acl. */
-    struct esk_map users; /* Maps a name without "User:" to its struct user. */
-    struct user reserved; /* The ACLs that give a name to some user. */
+    struct esk_map all;    /* Maps an ACL's stored form to its struct stored_acl. */
+    struct esk_map users;  /* Maps a name without "User:" to its struct user. */
+    struct esk_map groups; /* The same for a name without "Group:". */
+    struct user reserved;  /* The ACLs that give a name to some user. */
 };
 
 struct esk_acl_table {
@@ -131,23 +133,33 @@ static bool reserves_name(const struct esk_acl *acl) {
              esk_acl_has_operation(acl, ESK_ACL_WRITE)));
 }
 
+/* Removes the type from a principal. Returns false if it has another type, or no name. */
+static bool take_type(struct esk_slice *principal, const char *type) {
+    const size_t size = strlen(type);
+    if (principal->size <= size || memcmp(principal->data, type, size) != 0) {
+        return false;
+    }
+    *principal = esk_slice(principal->data + size, principal->size - size);
+    return true;
+}
+
 static void update_indexes(struct contents *contents, const struct stored_acl *stored, bool adds) {
-    const struct esk_slice principal = stored->acl.principal;
-    const size_t skip = strlen(ESK_USER_PREFIX);
-    if (stored->acl.resource > ESK_RESOURCE_TRANSACTIONAL_ID || principal.size <= skip ||
-        memcmp(principal.data, ESK_USER_PREFIX, skip) != 0) {
+    struct esk_slice name = stored->acl.principal;
+    struct esk_map *users = take_type(&name, ESK_USER_PREFIX)         ? &contents->users
+                            : take_type(&name, ESK_USER_GROUP_PREFIX) ? &contents->groups
+                                                                      : NULL;
+    if (stored->acl.resource > ESK_RESOURCE_TRANSACTIONAL_ID || users == NULL) {
         return;
     }
-    const struct esk_slice name = esk_slice(principal.data + skip, principal.size - skip);
-    struct user *user = esk_map_get(&contents->users, name);
+    struct user *user = esk_map_get(users, name);
     if (user == NULL) {
         user = esk_alloc_zeroed(1, sizeof *user);
-        esk_map_put(&contents->users, name, user);
+        esk_map_put(users, name, user);
     }
     update_user(user, stored, adds);
     if (user->acl_count == 0) {
         fini_user(user);
-        free(esk_map_remove(&contents->users, name));
+        free(esk_map_remove(users, name));
     }
     if (reserves_name(&stored->acl)) {
         update_user(&contents->reserved, stored, adds);
@@ -167,6 +179,10 @@ void esk_acl_table_destroy(struct esk_acl_table *table) {
         return;
     }
     void *user;
+    for (size_t position = 0; esk_map_next(&table->contents.groups, &position, NULL, &user);) {
+        fini_user(user);
+    }
+    free_values(&table->contents.groups);
     for (size_t position = 0; esk_map_next(&table->contents.users, &position, NULL, &user);) {
         fini_user(user);
     }
@@ -327,6 +343,10 @@ static void search_client(struct search *search, const struct contents *contents
         search_user(search, esk_map_get(&contents->users, client->key_id), resource, name);
     }
     search_user(search, esk_map_get(&contents->users, esk_slice_text("*")), resource, name);
+    for (struct esk_slice groups = client->groups, group;
+         contents->groups.count > 0 && esk_user_groups_next(&groups, &group);) {
+        search_user(search, esk_map_get(&contents->groups, group), resource, name);
+    }
 }
 
 /* Keeps the first ALLOW until a DENY ends the search. */
@@ -359,12 +379,15 @@ static enum esk_acl_permission end_search(struct esk_acl_table *table,
 static size_t make_cache_key(uint8_t key[CACHE_KEY_BYTES_MAX], const struct search *search,
                              enum esk_acl_resource resource, struct esk_slice name) {
     const struct esk_acl_client *client = search->client;
-    const uint8_t head[] = {(uint8_t)search->operation, (uint8_t)resource,
-                            client->is_name_ambiguous, (uint8_t)client->name.size,
-                            (uint8_t)client->key_id.size};
+    const uint8_t head[] = {(uint8_t)search->operation,   (uint8_t)resource,
+                            client->is_name_ambiguous,    (uint8_t)client->name.size,
+                            (uint8_t)client->key_id.size, (uint8_t)client->groups.size};
     const struct esk_slice parts[] = {esk_slice(head, sizeof head),
                                       esk_slice(client->address, ESK_CLIENT_ADDRESS_BYTES),
-                                      client->name, client->key_id, name};
+                                      client->name,
+                                      client->key_id,
+                                      client->groups,
+                                      name};
     size_t size = 0;
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         if (parts[i].size > CACHE_KEY_BYTES_MAX - size) {

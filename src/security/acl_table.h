@@ -40,6 +40,7 @@ struct esk_acl_client {
     struct esk_slice key_id; /* A second name that only this client has; may be empty. */
     /* A zero address is unknown. It matches every host in a DENY, and only "*" in an ALLOW. */
     const uint8_t *address;
+    struct esk_slice groups; /* A list as in identity/user_groups.h. */
 };
 
 /* Returns ESK_ACL_DENY if a DENY matches, otherwise ESK_ACL_ALLOW if an ALLOW matches, and

@@ -155,10 +155,11 @@ def test_the_chart_forms_a_cluster_that_survives_a_rolling_restart(render, make_
 
 def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):
     objects = render("replicas=5", "clusterKey.existingSecret=key", "tls.existingSecret=site",
-                     "auth=off", "extraArgs={--rack=a}")
+                     "auth=off", "extraArgs={--rack=a}", "automountServiceAccountToken=true")
     assert "Secret" not in {kind for kind, _ in objects}
     pod = objects["StatefulSet", "esker"]["spec"]["template"]["spec"]
     assert [volume["secret"]["secretName"] for volume in pod["volumes"]] == ["key", "site"]
+    assert pod["automountServiceAccountToken"] is True
     (container,) = pod["containers"]
     options = dict(argument.split("=", 1) for argument in container["args"])
     assert len(options["--join"].split(",")) == 5

@@ -14,7 +14,8 @@
 #define NOW_MS INT64_C(1700000000000)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const struct esk_jwt_policy policy = {"issuer", "one,esker", "sub", "oidc:"};
+    static const struct esk_jwt_policy policy = {"issuer", "one,esker", "sub",
+                                                 "oidc:",  "aud",       "realm.roles"};
     struct esk_slice input = esk_slice(data, size);
     struct esk_jwt jwt;
     if (esk_jwt_read(input, &policy, NOW_MS, &jwt, NULL) == ESK_OK) {

@@ -63,6 +63,7 @@ class Provider(http.server.ThreadingHTTPServer):
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}/keys"
         self.keys = [public_jwk("first")]
         self.status = 200
+        self.authorization = None  # The header that a request must have.
         self.request_count = 0
         self.has_request = threading.Event()
         self.may_respond = threading.Event()
@@ -84,7 +85,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.has_request.set()
         self.server.may_respond.wait()
         body = json.dumps({"keys": self.server.keys}).encode()
-        self.send_response(self.server.status)
+        is_allowed = self.headers["Authorization"] == self.server.authorization
+        self.send_response(self.server.status if is_allowed else 403)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

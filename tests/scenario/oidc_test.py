@@ -268,6 +268,10 @@ def test_wrong_options_prevent_the_start(make_broker, tmp_path):
     for options, reason in [
         (oidc.options("x")[:-2], "--oidc-audience is missing"),
         (["--oidc-issuer", "x"], "--oidc-jwks is missing"),
+        (["--oidc-groups-claim", "x"], "--oidc-jwks is missing"),
+        ([*oidc.options("x"), "--oidc-admin-groups", "x"], "needs --oidc-groups-claim"),
+        ([*oidc.options("x"), "--oidc-issuer", "x", "--oidc-console-client", "x"], "'s URL"),
+        ([*oidc.options("x"), "--oidc-jwks-token-file", "x"], "needs a URL"),
         (oidc.options(tmp_path / "absent"), "No such file"),
         (oidc.options(tmp_path / "utf16"), "UTF-16"),
         (oidc.options(tmp_path / "discovery"), "a key set must be"),

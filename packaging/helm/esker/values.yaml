@@ -48,6 +48,9 @@ extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
+# Mounts the pod's service account token, for --oidc-jwks-token-file.
+automountServiceAccountToken: false
+
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

@@ -220,11 +220,16 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
 /* --- Asking about another user --- */
 
 enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
-                                         struct esk_slice user, struct esk_caller *caller,
-                                         struct esk_error *error) {
+                                         struct esk_slice user, struct esk_slice groups,
+                                         struct esk_caller *caller, struct esk_error *error) {
     struct esk_key *key;
     *caller = (struct esk_caller){0};
     enum esk_err err = esk_principal_name_check(user, error);
+    if (err == ESK_OK && groups.size > 0) {
+        *caller = eski_caller_without_key(shard, ESK_PRINCIPAL_TOKEN, user);
+        esk_broker_caller_set_groups(shard, caller, groups);
+        return ESK_OK;
+    }
     err = err ? err : esk_keys_find_user(&shard->catalogue.keys, user, &key, error);
     if (err == ESK_OK) {
         *caller = eski_caller_of_key(shard, key);

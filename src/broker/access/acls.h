@@ -56,9 +56,10 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
 /* Sets *caller to the principal that `user` stands for, to ask the authorizer about that user, even
  * with authentication off. `user` is a key's id or name, or else the name of a principal without a
  * key. Set the address afterwards, and release the caller. Returns ESK_ERR_CONFLICT if several keys
- * have the name, and ESK_ERR_INVALID for an invalid name. */
+ * have the name, and ESK_ERR_INVALID for an invalid name.
+ * A user with `groups` is the user of a token, even if a key has that name. */
 enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
-                                         struct esk_slice user, struct esk_caller *caller,
-                                         struct esk_error *error);
+                                         struct esk_slice user, struct esk_slice groups,
+                                         struct esk_caller *caller, struct esk_error *error);
 
 #endif

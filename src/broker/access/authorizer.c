@@ -17,6 +17,7 @@ static struct esk_acl_client client_of(const struct esk_caller *caller,
         client.key_id = esk_slice_text(key_id);
         client.is_name_ambiguous |= atomic_load(&caller->key->shares_name);
     }
+    client.groups = esk_caller_groups(caller);
     return client;
 }
 

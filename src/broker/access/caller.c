@@ -9,6 +9,9 @@ struct esk_caller esk_caller_retain(const struct esk_caller *caller) {
     if (caller->keyless_name != NULL) {
         esk_block_retain(caller->keyless_name);
     }
+    if (caller->groups != NULL) {
+        esk_block_retain(caller->groups);
+    }
     esk_expiry_retain(caller->expiry);
     return *caller;
 }
@@ -16,6 +19,7 @@ struct esk_caller esk_caller_retain(const struct esk_caller *caller) {
 void esk_caller_release(struct esk_caller *caller) {
     esk_key_release(caller->key);
     esk_expiry_release(caller->expiry);
+    esk_block_release(caller->groups);
     esk_block_release(caller->keyless_name);
     *caller = (struct esk_caller){0};
 }

@@ -35,6 +35,7 @@ struct esk_caller {
     struct esk_expiry *expiry;      /* NULL unless `source` is ESK_PRINCIPAL_TOKEN. */
     /* The client's IPv6 or IPv4-mapped address, which ACLs match as the host; zero if unknown. */
     uint8_t address[ESK_CLIENT_ADDRESS_BYTES];
+    struct esk_block *groups; /* The groups from a token (identity/user_groups.h), or NULL. */
 };
 
 bool esk_broker_auth_required(const struct esk_broker_shard *shard);
@@ -54,6 +55,13 @@ struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, str
 enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
                                        enum esk_principal_source source, struct esk_slice name,
                                        struct esk_caller *caller, struct esk_error *error);
+/* Gives a new caller a copy of its token's groups, and admin rights if one is an admin group. */
+void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
+                                  struct esk_slice groups);
+static inline struct esk_slice esk_caller_groups(const struct esk_caller *caller) {
+    return caller->groups != NULL ? esk_slice(caller->groups->data, caller->groups->size)
+                                  : esk_slice("", 0);
+}
 /* Returns User:ANONYMOUS, the caller on a listener that is left open. It gets only what ACLs allow.
  * With authentication off, it may do everything. */
 struct esk_caller esk_broker_caller_anonymous(const struct esk_broker_shard *shard);

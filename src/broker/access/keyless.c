@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "broker/access/keys_private.h"
+#include "identity/user_groups.h"
 
 struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
                                           enum esk_principal_source source, struct esk_slice name) {
@@ -50,6 +51,16 @@ enum esk_err esk_broker_caller_keyless(const struct esk_broker_shard *shard,
                         "the user's owner id is the id of a key; use another user name");
     }
     return ESK_OK;
+}
+
+void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct esk_caller *caller,
+                                  struct esk_slice groups) {
+    const char *admins = shard->broker->options.admin_groups;
+    ESK_ASSERT(caller->groups == NULL);
+    caller->groups = groups.size > 0 ? esk_block_copy(groups) : NULL;
+    for (struct esk_slice name; admins != NULL && esk_user_groups_next(&groups, &name);) {
+        caller->admin |= esk_comma_list_has(admins, name);
+    }
 }
 
 struct esk_caller esk_broker_caller_anonymous(const struct esk_broker_shard *shard) {

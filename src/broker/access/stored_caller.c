@@ -3,6 +3,7 @@
 #include "broker/access/stored_caller.h"
 
 #include "broker/core/broker_private.h"
+#include "identity/user_groups.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,6 +18,9 @@ void esk_caller_store(const struct esk_caller *caller, struct esk_buffer *out) {
                       esk_load_u64(caller->address + sizeof(uint64_t)));
     if (caller->keyless_name != NULL) {
         esk_buffer_append(out, name.data, name.size);
+    }
+    if (caller->groups != NULL) {
+        esk_buffer_append(out, caller->groups->data, caller->groups->size);
     }
 }
 
@@ -68,9 +72,16 @@ bool esk_stored_caller_may(const struct esk_broker_shard *shard, struct esk_slic
     if (source == ESK_PRINCIPAL_KEY) {
         return any_key_may(shard, stored, action, topic);
     }
-    return (source == ESK_PRINCIPAL_CERTIFICATE || source == ESK_PRINCIPAL_TOKEN) &&
-           esk_broker_caller_keyless(shard, (enum esk_principal_source)source,
-                                     esk_slice(stored.data + AT_NAME, stored.size - AT_NAME),
-                                     &caller, &error) == ESK_OK &&
-           check_once(caller, stored, action, topic);
+    size_t end = AT_NAME;
+    while (end < stored.size && stored.data[end] != ESK_USER_GROUP_SEPARATOR) {
+        end++;
+    }
+    if ((source != ESK_PRINCIPAL_CERTIFICATE && source != ESK_PRINCIPAL_TOKEN) ||
+        esk_broker_caller_keyless(shard, (enum esk_principal_source)source,
+                                  esk_slice(stored.data + AT_NAME, end - AT_NAME), &caller,
+                                  &error) != ESK_OK) {
+        return false;
+    }
+    esk_broker_caller_set_groups(shard, &caller, esk_slice(stored.data + end, stored.size - end));
+    return check_once(caller, stored, action, topic);
 }

@@ -67,6 +67,9 @@ struct esk_broker_options {
     uint64_t member_timeout_ms; /* How long a consumer group member may go without a heartbeat. */
     bool auth_required;         /* If true, every request needs an API key; if false, none does. */
 
+    /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */
+    const char *admin_groups;
+
     uint64_t transaction_timeout_ms_max;
     /* How long the first rebalance of an empty classic group waits for more members to join. */
     uint64_t group_initial_delay_ms;

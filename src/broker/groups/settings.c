@@ -77,6 +77,11 @@ static enum esk_err check_dead_letters(const struct esk_broker_shard *shard,
                         "the caller may not write to the dead-letter topic '%.*s'", (int)name.size,
                         (const char *)name.data);
     }
+    if (asked->caller->groups != NULL && !esk_broker_has_level(shard->broker, ESK_LEVEL_3)) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "a token with groups can set a dead-letter topic once all nodes are upgraded");
+    }
     esk_caller_store(asked->caller, &job->caller);
     return asked->checks_dead_letter_topic && asked->is_named[TOPIC_NAME]
                ? esk_broker_dead_letter_topic_check(shard, name, error)

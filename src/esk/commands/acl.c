@@ -286,6 +286,7 @@ int esk_acl_check_command(struct esk_session *session) {
     char *type = esk_text_format("%.*s", (int)strcspn(words[2], ":"), words[2]);
     char *path = esk_text_format("/admin/acls/check");
     add_parameter(&path, "user", words[0]);
+    add_parameter(&path, "groups", esk_arguments_text(session->arguments, "groups"));
     add_parameter(&path, "operation", words[1]);
     add_parameter(&path, "resource_type", type);
     add_parameter(&path, "resource_name", colon != NULL ? colon + 1 : NULL);

@@ -31,6 +31,8 @@ struct esk_login {
     struct esk_slice secret; /* Empty if the client has sent none. */
     bool has_user;
     struct esk_slice user;
+    /* The user that a token must name (the authzid of RFC 7628), or empty. It is not copied. */
+    struct esk_slice acts_as;
     struct esk_caller *caller; /* Output; release it with esk_caller_release. */
     struct esk_error *error;   /* Output of esk_login_start; `done` receives its own. */
     void (*done)(void *context, enum esk_err err, const struct esk_error *error);

@@ -16,6 +16,13 @@ struct waiting_login {
     uint8_t token[];
 };
 
+/* A client may not know the prefix of user names, so it can ask for its name with or without it. */
+static bool is_wanted_user(const struct esk_login *login, const char *user) {
+    size_t prefix_size = strlen(esk_oidc_options_of(login->logins->oidc)->policy.user_prefix);
+    return login->acts_as.size == 0 || esk_slice_equal(login->acts_as, esk_slice_text(user)) ||
+           esk_slice_equal(login->acts_as, esk_slice_text(user + prefix_size));
+}
+
 /* Creates the caller for a token that has passed its check. */
 static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *jwt) {
     struct esk_loop *loop = esk_broker_shard_loop(login->shard);
@@ -23,11 +30,19 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
     if (left_ms <= 0) {
         return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED, "the token has expired");
     }
+    if (!is_wanted_user(login, jwt->user)) {
+        return esk_fail(
+            login->error, ESK_ERR_UNAUTHENTICATED,
+            "the authorization id is not the token's user; a user cannot act as another");
+    }
     enum esk_err err = eski_login_keyless(login, ESK_PRINCIPAL_TOKEN, jwt->user);
     if (err == ESK_OK) {
         uint64_t lifetime_ms = (uint64_t)(left_ms < LIFETIME_MS_MAX ? left_ms : LIFETIME_MS_MAX);
         login->caller->expiry =
             esk_expiry_create(loop, esk_loop_now_ns(loop) + lifetime_ms * ESK_NS_PER_MS);
+    }
+    if (err == ESK_OK && jwt->groups != NULL) {
+        esk_broker_caller_set_groups(login->shard, login->caller, esk_slice_text(jwt->groups));
     }
     return err;
 }

@@ -32,7 +32,7 @@ spec:
     spec:
       # Service links would add variables such as ESKER_PORT, which look like options.
       enableServiceLinks: false
-      automountServiceAccountToken: false
+      automountServiceAccountToken: {{ .Values.automountServiceAccountToken | default false }}
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true

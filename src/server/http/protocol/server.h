@@ -7,6 +7,7 @@
 #include "broker/broker.h"
 #include "server/connection/connection.h"
 
+struct esk_oidc_options;
 struct esk_route;
 
 struct esk_http_options {
@@ -15,6 +16,7 @@ struct esk_http_options {
     uint32_t shard_count;      /* The same as the connection layer's. */
     const struct esk_log *log;
     struct esk_logins *logins; /* Checks passwords and tokens; borrowed, and may be NULL. */
+    const struct esk_oidc_options *oidc; /* For the console; borrowed, and may be NULL. */
     uint64_t body_bytes_max;
     uint32_t head_ms; /* The time allowed from a request's first byte to the end of its head. */
     /* The time allowed to receive a request body, plus one second for each 16 KiB received. */

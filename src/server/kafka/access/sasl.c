@@ -129,6 +129,7 @@ static enum esk_err check_secret(struct eski_sasl_step *step) {
                                     .secret = step->secret,
                                     .has_user = step->user.data != NULL,
                                     .user = step->user,
+                                    .acts_as = step->acts_as,
                                     .caller = &step->caller,
                                     .error = &step->error,
                                     .done = on_logged_in,

@@ -29,6 +29,7 @@ struct eski_sasl_step {
     /* After the last token, either `caller` identifies the client, or `secret` is not empty and
      * must still be checked. `user` goes with a password; its `data` is NULL otherwise. */
     struct esk_slice secret, user;
+    struct esk_slice acts_as; /* The authorization id that came with a bearer token, or empty. */
     struct esk_caller caller;
     struct esk_error error;
 };
@@ -41,5 +42,7 @@ enum esk_err eski_sasl_scram(struct eski_sasl_step *step);
 struct esk_slice eski_sasl_take_field(struct esk_slice *text, char separator);
 /* Removes `prefix` from `text`. Returns false if `text` does not start with the prefix. */
 bool eski_sasl_take_prefix(struct esk_slice *text, const char *prefix);
+/* Decodes =2C and =3D in a name (RFC 5801, 4). The result is in the call's memory. */
+struct esk_slice eski_sasl_unescape(struct esk_kafka_call *call, struct esk_slice text);
 
 #endif

@@ -38,7 +38,7 @@ static struct esk_slice concatenate(struct esk_kafka_call *call, struct esk_slic
     return esk_slice(text, size);
 }
 
-static struct esk_slice unescape_user(struct esk_kafka_call *call, struct esk_slice text) {
+struct esk_slice eski_sasl_unescape(struct esk_kafka_call *call, struct esk_slice text) {
     uint8_t *name = esk_kafka_alloc(call, text.size + 1, 1);
     size_t size = 0;
     while (text.size > 0) {
@@ -98,7 +98,7 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
         return refuse_form(step, "a user that would act as another");
     }
     struct esk_key *key;
-    if (esk_broker_key_find(step->call->broker, unescape_user(step->call, user), &key, NULL) !=
+    if (esk_broker_key_find(step->call->broker, eski_sasl_unescape(step->call, user), &key, NULL) !=
         ESK_OK) {
         return refuse_credentials(step);
     }

@@ -46,10 +46,16 @@ enum esk_err eski_sasl_bearer(struct eski_sasl_step *step) {
     struct esk_slice rest = step->token;
     struct esk_slice header = eski_sasl_take_field(&rest, '\1');
     bool is_unbound = eski_sasl_take_prefix(&header, "n,") || eski_sasl_take_prefix(&header, "y,");
+    if (eski_sasl_take_prefix(&header, "a=")) {
+        step->acts_as = eski_sasl_unescape(step->call, eski_sasl_take_field(&header, ','));
+    }
     while (is_unbound && rest.size > 0) {
         struct esk_slice pair = eski_sasl_take_field(&rest, '\1');
         if (eski_sasl_take_prefix(&pair, "auth=")) {
             struct esk_slice scheme = eski_sasl_take_field(&pair, ' ');
+            while (eski_sasl_take_prefix(&pair, " ")) {
+                /* RFC 6750 allows several spaces. */
+            }
             if (pair.size > 0 && scheme.size == 6 &&
                 strncasecmp((const char *)scheme.data, "bearer", 6) == 0) {
                 return present_secret(step, pair);

@@ -2,9 +2,12 @@
 /* The route that asks the authorizer about another user, and reports the rule that decides. */
 #include "server/http/calls/admin/acls_private.h"
 
+#include "identity/user_groups.h"
+
 struct check_call {
     struct esk_request *request;
-    struct esk_slice user; /* Without "User:". */
+    struct esk_slice user;   /* Without "User:". */
+    struct esk_slice groups; /* A list as in identity/user_groups.h. */
     enum esk_acl_operation operation;
     enum esk_acl_resource resource;
     struct esk_slice name;
@@ -32,14 +35,26 @@ static struct esk_slice without_user_prefix(struct esk_slice user) {
                : user;
 }
 
+static enum esk_err read_groups(struct esk_request *request, struct esk_slice list,
+                                struct esk_slice *groups, struct esk_error *error) {
+    struct esk_buffer names = {0};
+    bool is_valid = true;
+    for (struct esk_slice name; is_valid && esk_comma_list_next(&list, &name);) {
+        is_valid = esk_user_groups_add(&names, name);
+    }
+    *groups = esk_arena_copy(&request->arena, esk_buffer_slice(&names));
+    esk_buffer_fini(&names);
+    return is_valid ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "groups has a control character");
+}
+
 enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_json_value *body,
                                  struct esk_error *error) {
-    enum { USER, OPERATION, RESOURCE, NAME, HOST, COUNT };
+    enum { USER, OPERATION, RESOURCE, NAME, HOST, GROUPS, COUNT };
     struct check_call *call = esk_request_call(request, sizeof *call);
     struct esk_query_parameter query[COUNT] = {
         {.name = "user", .is_text = true},          {.name = "operation", .is_text = true},
         {.name = "resource_type", .is_text = true}, {.name = "resource_name", .is_text = true},
-        {.name = "host", .is_text = true},
+        {.name = "host", .is_text = true},          {.name = "groups", .is_text = true},
     };
     int operation = 0;
     int resource = 0;
@@ -73,7 +88,7 @@ enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_j
     call->operation = (enum esk_acl_operation)operation;
     call->resource = (enum esk_acl_resource)resource;
     call->name = query[NAME].text;
-    return ESK_OK;
+    return read_groups(request, query[GROUPS].text, &call->groups, error);
 }
 
 static enum esk_rule decide(const struct check_call *call, const struct esk_caller *user,
@@ -122,7 +137,8 @@ void eski_acl_check_run(struct esk_request *request) {
     const struct check_call *call = esk_request_call(request, sizeof *call);
     struct esk_caller user;
     struct esk_error error;
-    enum esk_err err = esk_broker_caller_for_check(request->broker, call->user, &user, &error);
+    enum esk_err err =
+        esk_broker_caller_for_check(request->broker, call->user, call->groups, &user, &error);
     if (err) {
         esk_respond_error(request, err, &error);
         return;

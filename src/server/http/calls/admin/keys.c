@@ -2,6 +2,7 @@
 /* The routes that create, list and revoke API keys, and that describe the caller. */
 #include "server/http/calls/calls_private.h"
 
+#include "identity/user_groups.h"
 #include "wire/http/target.h"
 
 #include <inttypes.h>
@@ -320,6 +321,18 @@ void eski_key_revoke_run(struct esk_request *request) {
 
 /* --- Describing the caller (whoami) --- */
 
+static void write_user(struct esk_json_writer *writer, const struct esk_caller *caller) {
+    esk_json_write_key(writer, "user");
+    esk_json_write_string(writer, esk_caller_name(caller));
+    esk_json_write_key(writer, "groups");
+    esk_json_open_array(writer);
+    for (struct esk_slice rest = esk_caller_groups(caller), name;
+         esk_user_groups_next(&rest, &name);) {
+        esk_json_write_string(writer, name);
+    }
+    esk_json_close_array(writer);
+}
+
 void eski_whoami_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
@@ -330,6 +343,9 @@ void eski_whoami_run(struct esk_request *request) {
     if (!request->caller.admin && esk_acl_table_count(request->caller.acls) > 0) {
         esk_json_write_key(&writer, "acls_apply");
         esk_json_write_bool(&writer, true);
+    }
+    if (request->caller.keyless_name != NULL) {
+        write_user(&writer, &request->caller);
     }
     esk_json_write_key(&writer, "key");
     if (request->caller.key) {
