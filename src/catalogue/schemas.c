@@ -52,7 +52,8 @@ static uint32_t form_of_this_program(void) {
          "\"precision\":4,\"scale\":2}],\"default\":null}]}"},
         {ESK_SCHEMA_PROTOBUF,
          "syntax = \"proto3\"; package p; message M { reserved 9; optional E e = 1 "
-         "[deprecated = true]; map<string, M> m = 2; enum E { A = 0; } }"},
+         "[deprecated = true]; map<string, M> m = 2; enum E { A = 0; } "
+         "message NEntry { option map_entry = true; } }"},
     };
     struct esk_buffer forms;
     esk_buffer_init(&forms);
@@ -72,6 +73,7 @@ void esk_schemas_init(struct esk_schemas *schemas) {
         .form = form_of_this_program(), .next_id = 1, .readers = {.idle = sweep}};
     esk_map_init(&schemas->subjects);
     esk_u64_map_init(&schemas->by_fingerprint);
+    esk_map_init(&schemas->by_guid);
     esk_list_init(&schemas->versions);
 }
 
@@ -98,6 +100,7 @@ void esk_schemas_retire(struct esk_schemas *schemas) {
         schemas->gone = schema;
     }
     eski_schemas_clear_ids(schemas);
+    esk_map_fini(&schemas->by_guid);
     esk_map_fini(&schemas->subjects);
     esk_map_init(&schemas->subjects);
     if (schemas->readers.count == 0) {
@@ -152,17 +155,34 @@ const struct esk_subject **esk_schemas_sorted(const struct esk_schemas *schemas,
 
 struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schemas,
                                                 const struct esk_subject *subject) {
-    struct esk_schema_settings settings = {ESK_SCHEMA_LEVEL_BACKWARD, ESK_SCHEMA_MODE_READWRITE};
+    struct esk_schema_settings settings = {.level = ESK_SCHEMA_LEVEL_BACKWARD,
+                                           .mode = ESK_SCHEMA_MODE_READWRITE};
     const struct esk_schema_settings *layers[] = {&schemas->settings,
                                                   subject != NULL ? &subject->settings : NULL};
     for (size_t i = 0; i < 2 && layers[i] != NULL; i++) {
         settings.level = layers[i]->level != 0 ? layers[i]->level : settings.level;
         settings.mode = layers[i]->mode != 0 ? layers[i]->mode : settings.mode;
+        settings.normalize = layers[i]->normalize != 0 ? layers[i]->normalize : settings.normalize;
     }
     if (schemas->settings.mode == ESK_SCHEMA_MODE_READONLY_OVERRIDE) {
         settings.mode = ESK_SCHEMA_MODE_READONLY_OVERRIDE;
     }
     return settings;
+}
+
+struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,
+                                                      struct esk_schema_settings settings) {
+    if (settings.normalize == 0) {
+        return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_SCHEMA_SETTINGS,
+                                             .schema_settings = {.level = settings.level,
+                                                                 .mode = settings.mode,
+                                                                 .subject = subject}};
+    }
+    return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_SCHEMA_CONFIG,
+                                         .schema_config = {.level = settings.level,
+                                                           .mode = settings.mode,
+                                                           .normalize = settings.normalize,
+                                                           .subject = subject}};
 }
 
 enum esk_err esk_schema_subject_check(struct esk_slice name, struct esk_error *error) {
@@ -202,7 +222,8 @@ static struct esk_subject *make_subject(struct esk_schemas *schemas, struct esk_
 }
 
 static void forget_subject(struct esk_schemas *schemas, struct esk_subject *subject) {
-    if (subject->count == 0 && subject->settings.level == 0 && subject->settings.mode == 0) {
+    if (subject->count == 0 && subject->settings.level == 0 && subject->settings.mode == 0 &&
+        subject->settings.normalize == 0) {
         esk_map_remove(&schemas->subjects, esk_slice(subject->name, subject->name_size));
         subject->next_gone = schemas->gone_subjects;
         schemas->gone_subjects = subject;
@@ -225,6 +246,7 @@ static void add_version(struct esk_schemas *schemas, struct esk_schema *schema) 
     esk_list_append(&schemas->versions, &schema->link);
     schemas->next_id = schema->id >= schemas->next_id ? schema->id + 1 : schemas->next_id;
     eski_schemas_add_id(schemas, schema);
+    eski_schemas_add_guid(schemas, schema);
 }
 
 static enum esk_err check_version(const struct esk_schemas *schemas,
@@ -301,6 +323,7 @@ static void remove_version(struct esk_schemas *schemas, struct esk_schema *schem
         is_shared = is_shared || (other != schema && other->text == schema->text);
     }
     eski_schemas_remove_id(schemas, schema);
+    eski_schemas_remove_guid(schemas, schema);
     schemas->bytes -= schema->links.size + (is_shared ? 0 : schema->text->size);
     esk_list_remove(&schema->link);
     schema->next_same = schemas->gone;
@@ -340,12 +363,14 @@ static enum esk_err apply_deleted(struct esk_schemas *schemas,
 }
 
 static enum esk_err apply_settings(struct esk_schemas *schemas,
-                                   const struct esk_catalogue_schema_settings *entry,
+                                   const struct esk_catalogue_schema_config *entry,
                                    struct esk_error *error) {
-    const struct esk_schema_settings settings = {entry->level, entry->mode};
-    if (entry->level > ESK_SCHEMA_LEVEL_FULL_TRANSITIVE || entry->mode > ESK_SCHEMA_MODE_IMPORT) {
-        return esk_fail(error, ESK_ERR_VERSION, "unknown settings %u, %u of the schema registry",
-                        entry->level, entry->mode);
+    const struct esk_schema_settings settings = {entry->level, entry->mode, entry->normalize};
+    if (entry->level > ESK_SCHEMA_LEVEL_FULL_TRANSITIVE || entry->mode > ESK_SCHEMA_MODE_IMPORT ||
+        entry->normalize > ESK_SCHEMA_NORMALIZE_TRUE) {
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "unknown settings %u, %u, %u of the schema registry", entry->level,
+                        entry->mode, entry->normalize);
     }
     if (entry->subject.size == 0) {
         schemas->settings = settings;
@@ -381,7 +406,15 @@ enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
     case ESK_CATALOGUE_SCHEMA_DELETED:
         return apply_deleted(schemas, &change->schema_deleted, error);
     case ESK_CATALOGUE_SCHEMA_SETTINGS:
-        return apply_settings(schemas, &change->schema_settings, error);
+        return apply_settings(schemas,
+                              &(struct esk_catalogue_schema_config){
+                                  .level = change->schema_settings.level,
+                                  .mode = change->schema_settings.mode,
+                                  .subject = change->schema_settings.subject,
+                              },
+                              error);
+    case ESK_CATALOGUE_SCHEMA_CONFIG:
+        return apply_settings(schemas, &change->schema_config, error);
     default:
         if (change->schema_next_id.next_id < schemas->next_id ||
             change->schema_next_id.next_id > INT32_MAX) {

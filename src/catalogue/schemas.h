@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "model/entries.h"
+#include "schema/frame.h"
 #include "schema/schema.h"
 
 /* The limit for all texts together, which are kept in memory and in the catalogue's snapshot. */
@@ -39,10 +40,15 @@ enum esk_schema_mode {
 static inline bool esk_schema_mode_is_read_only(uint8_t mode) {
     return mode == ESK_SCHEMA_MODE_READONLY || mode == ESK_SCHEMA_MODE_READONLY_OVERRIDE;
 }
+enum esk_schema_normalize { ESK_SCHEMA_NORMALIZE_FALSE = 1, ESK_SCHEMA_NORMALIZE_TRUE };
 struct esk_schema_settings {
-    uint8_t level; /* An enum esk_schema_level, or 0 if unset. */
-    uint8_t mode;  /* An enum esk_schema_mode, or 0 if unset. */
+    uint8_t level;     /* An enum esk_schema_level, or 0 if unset. */
+    uint8_t mode;      /* An enum esk_schema_mode, or 0 if unset. */
+    uint8_t normalize; /* An enum esk_schema_normalize, or 0 if unset. Needs ESK_LEVEL_3. */
 };
+/* Returns the entry that replaces the settings of a subject, or of the registry if it is empty. */
+struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,
+                                                      struct esk_schema_settings settings);
 
 /* A reference to another schema, as the client sent it. `name` is the name used in the text. */
 struct esk_schema_link {
@@ -66,6 +72,8 @@ struct esk_schema {
     /* The hash of the output of esk_schema_canonical, or 0 if another release stored the schema.
      * The first thread that computes the hash then sets it. */
     _Atomic(uint64_t) fingerprint;
+    uint8_t guid[ESK_SCHEMA_GUID_BYTES]; /* A hash of the text and the references. */
+    struct esk_schema *next_with_guid;   /* A version with the same GUID that was added earlier. */
     struct esk_subject *subject;
     struct esk_block *text; /* May be shared by versions with the same id. */
     struct esk_slice links; /* The encoded references, stored in link_bytes. */
@@ -113,6 +121,7 @@ struct esk_schemas {
     size_t id_count, id_capacity;
     /* Maps a fingerprint to the id that was added last with it. */
     struct esk_u64_map by_fingerprint;
+    struct esk_map by_guid; /* Maps a GUID to the version that was added last with it. */
     uint32_t next_id;
     uint64_t bytes; /* The size of all texts and references. */
     struct esk_schema_settings settings;
@@ -136,6 +145,9 @@ const struct esk_schema *esk_schemas_find_from(const struct esk_schemas *schemas
  * ids that another release has stored. */
 const struct esk_schema_id *esk_schemas_with_fingerprint(const struct esk_schemas *schemas,
                                                          uint64_t fingerprint);
+/* Returns the first of the chain of versions with this GUID, or NULL. Their ids may differ. */
+const struct esk_schema *esk_schemas_with_guid(const struct esk_schemas *schemas,
+                                               const uint8_t *guid);
 /* Returns NULL for an unknown subject. */
 const struct esk_subject *esk_schemas_subject(const struct esk_schemas *schemas,
                                               struct esk_slice name);

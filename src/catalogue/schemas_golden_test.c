@@ -93,6 +93,11 @@ static void deletions_and_settings_have_their_golden_bytes(void **state) {
     assert_int_equal(change.schema_settings.level, ESK_SCHEMA_LEVEL_FULL_TRANSITIVE);
     assert_int_equal(change.schema_settings.mode, ESK_SCHEMA_MODE_READONLY);
     assert_true(esk_slice_equal(change.schema_settings.subject, esk_slice_text("grüße")));
+    check("schema_config", bytes, &change);
+    assert_int_equal(change.schema_config.level, ESK_SCHEMA_LEVEL_FULL);
+    assert_int_equal(change.schema_config.mode, ESK_SCHEMA_MODE_READWRITE);
+    assert_int_equal(change.schema_config.normalize, ESK_SCHEMA_NORMALIZE_TRUE);
+    assert_true(esk_slice_equal(change.schema_config.subject, esk_slice_text("a")));
     check("schema_next_id", bytes, &change);
     assert_int_equal(change.schema_next_id.next_id, 8);
 }

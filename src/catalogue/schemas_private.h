@@ -11,4 +11,8 @@ void eski_schemas_remove_id(struct esk_schemas *schemas, struct esk_schema *sche
 /* Frees the indexes, but not the versions. */
 void eski_schemas_clear_ids(struct esk_schemas *schemas);
 
+/* These maintain the index of GUIDs (schemas_guids.c). Adding a version computes its GUID. */
+void eski_schemas_add_guid(struct esk_schemas *schemas, struct esk_schema *schema);
+void eski_schemas_remove_guid(struct esk_schemas *schemas, struct esk_schema *schema);
+
 #endif

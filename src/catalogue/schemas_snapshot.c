@@ -49,11 +49,8 @@ static void write_version(struct writer *writer, const struct esk_schemas *schem
 
 static void write_settings(struct writer *writer, struct esk_slice subject,
                            struct esk_schema_settings settings) {
-    const struct esk_catalogue_change change = {
-        .kind = ESK_CATALOGUE_SCHEMA_SETTINGS,
-        .schema_settings = {.level = settings.level, .mode = settings.mode, .subject = subject},
-    };
-    if (settings.level != 0 || settings.mode != 0) {
+    const struct esk_catalogue_change change = esk_schema_settings_entry(subject, settings);
+    if (settings.level != 0 || settings.mode != 0 || settings.normalize != 0) {
         write_change(writer, &change);
     }
 }

@@ -214,10 +214,16 @@ static void a_snapshot_makes_the_same_state(void **state) {
     assert_int_equal(drop(&schemas, "z", 0, true), ESK_OK);
     set_level(&schemas, "", ESK_SCHEMA_LEVEL_FULL);
     set_level(&schemas, "none yet", ESK_SCHEMA_LEVEL_NONE);
+    const struct esk_catalogue_change config = esk_schema_settings_entry(
+        esk_slice_text("n"), (struct esk_schema_settings){.normalize = ESK_SCHEMA_NORMALIZE_TRUE});
+    assert_int_equal(esk_schemas_apply(&schemas, &config, NULL), ESK_OK);
     esk_schemas_init(&again);
     esk_schemas_snapshot(&schemas, copy, &again);
     assert_same(&schemas, &again);
     assert_int_equal(again.next_id, 6); /* Id 5 is not reused. */
+    assert_int_equal(esk_schemas_subject(&again, esk_slice_text("n"))->settings.normalize,
+                     ESK_SCHEMA_NORMALIZE_TRUE);
+    assert_int_equal(esk_schemas_with_guid(&again, find(&schemas, "d", 1)->guid)->id, 1);
     assert_true(says(find(&again, "c", 1), "\"int\""));
     assert_true(says(find(&again, "d", 1), " \"int\""));
     assert_string_equal(esk_schemas_find(&again, 1)->subject->name, "c");

@@ -284,7 +284,8 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
     for (; esk_record_next(&iterator, &record); number++) {
         uint64_t size = (uint64_t)record.key.size + record.value.size;
         int64_t timestamp;
-        if (record.header_count > 0 && !headers_valid(&record, &size)) {
+        bool has_headers = record.header_count > 0;
+        if (has_headers && !headers_valid(&record, &size)) {
             return malformed(number, "malformed headers", error);
         }
         if (size > limits->record_bytes) {
@@ -305,7 +306,7 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
         seen.newest_ms = timestamp > seen.newest_ms ? timestamp : seen.newest_ms;
         seen.has_keyless |= record.key.data == NULL;
         if (compares_prefixes && record.value.data != NULL) {
-            uint64_t prefix = prefix_of(record.value);
+            uint64_t prefix = has_headers ? UINT64_MAX : prefix_of(record.value);
             bits_of_any |= prefix;
             bits_of_all &= prefix;
         }

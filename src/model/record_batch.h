@@ -112,8 +112,8 @@ struct esk_batch_stats {
     int64_t oldest_ms; /* The smallest of the records' own timestamps. */
     int64_t newest_ms;
     bool has_keyless;
-    /* The first five bytes, big-endian, that all values except nulls share; otherwise UINT64_MAX.
-     */
+    /* The first five bytes, big-endian, that all values except nulls share. UINT64_MAX if they
+     * differ, or if such a record has headers, which may name another schema. */
     uint64_t value_prefix;
 };
 /* Validates decompressed records as esk_batch_check does, and collects their statistics. */

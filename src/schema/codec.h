@@ -4,25 +4,27 @@
  * message indexes. docs/guides/schema-records.md defines the JSON form of each type.
  *
  * Payloads and schemas are untrusted. Nesting, output and work are limited, and the limits grow
- * with the size of the input. One call can still take milliseconds, so use a helper thread. */
+ * with the sizes of the input and the schema. They never depend on earlier calls. One call can
+ * still take a second, so use a helper thread. */
 #ifndef ESK_SCHEMA_CODEC_H
 #define ESK_SCHEMA_CODEC_H
 
+#include "schema/frame.h"
 #include "schema/schema.h"
 
-#define ESK_SCHEMA_FRAME_BYTES 5 /* The magic byte 0 and a big-endian schema id. */
 /* The deepest nesting of a value. A response that contains it stays within ESK_JSON_DEPTH_MAX. */
 #define ESK_SCHEMA_DEPTH_MAX 60
 
-/* Returns whether the bytes begin with Confluent's framing, and reads the schema id. */
-static inline bool esk_schema_frame_read(struct esk_slice bytes, uint32_t *id) {
-    bool is_framed = bytes.size >= ESK_SCHEMA_FRAME_BYTES && bytes.data[0] == 0;
-    *id = is_framed ? esk_load_u32(bytes.data + 1) : 0;
-    return is_framed;
-}
-static inline struct esk_slice esk_schema_frame_payload(struct esk_slice framed) {
-    return esk_slice(framed.data + ESK_SCHEMA_FRAME_BYTES, framed.size - ESK_SCHEMA_FRAME_BYTES);
-}
+/* After this much work, a request lets the other requests use its helper thread. */
+#define ESK_SCHEMA_TURN_STEPS 250000
+
+/* The JSON form of an Avro union. */
+enum esk_schema_unions {
+    ESK_UNIONS_PLAIN, /* The bare value, which is encoded as the first branch that fits. */
+    ESK_UNIONS_NAMED, /* {"BRANCH":value} wherever the bare value would get another branch. */
+    /* The bare value, which is refused if it may have been decoded from another branch. */
+    ESK_UNIONS_STRICT,
+};
 
 /* A compiled schema. It never changes, so any number of threads may use it at once. */
 struct esk_schema_codec;
@@ -36,19 +38,24 @@ void esk_schema_codec_destroy(struct esk_schema_codec *codec); /* Accepts NULL. 
 /* The memory that a series of calls reuses, and their account of work. A zeroed workspace is ready.
  * One thread at a time may use it. */
 struct esk_schema_workspace {
-    /* The calls share one allowance of steps, instead of getting one each. Set this where the first
-     * failure ends the request. */
-    bool shares_allowance;
+    enum esk_schema_unions unions; /* esk_schema_workspace_fini keeps this. */
     uint64_t steps; /* The work of all calls so far. A step takes tens of nanoseconds. */
+    /* The Protobuf message of the last decoded payload; empty if it is the schema's first. */
+    struct esk_slice message;
     /* Internal state: */
-    uint64_t earned_steps;
     struct esk_json_document *document;
     struct esk_buffer padded;
     struct eski_json_matcher *matcher;
 };
 void esk_schema_workspace_fini(struct esk_schema_workspace *workspace);
 
-/* The next three functions return ESK_ERR_SCHEMA_VIOLATION with the field and the reason if the
+/* Returns the name from which serializers derive a subject: the full name of the Avro type or of
+ * the frame's Protobuf message, or a JSON Schema's title. It is empty if there is none. */
+struct esk_slice esk_schema_record_name(const struct esk_schema_codec *codec,
+                                        struct esk_schema_workspace *workspace,
+                                        const struct esk_schema_frame *frame);
+
+/* The next four functions return ESK_ERR_SCHEMA_VIOLATION with the field and the reason if the
  * input does not fit or exceeds a limit. They then leave `out` as it was. */
 
 /* Appends the payload as JSON without white space. */
@@ -60,6 +67,11 @@ enum esk_err esk_schema_decode(const struct esk_schema_codec *codec,
 enum esk_err esk_schema_validate(const struct esk_schema_codec *codec,
                                  struct esk_schema_workspace *workspace, struct esk_slice payload,
                                  struct esk_error *error);
+/* Decodes a frame's payload or, if `out` is NULL, validates it. */
+enum esk_err esk_schema_read(const struct esk_schema_codec *codec,
+                             struct esk_schema_workspace *workspace,
+                             const struct esk_schema_frame *frame, struct esk_buffer *out,
+                             struct esk_error *error);
 /* Appends the payload for a JSON text. `message` is the name of a Protobuf message; if it is empty,
  * the schema's first message is used. */
 enum esk_err esk_schema_encode(const struct esk_schema_codec *codec,

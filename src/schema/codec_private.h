@@ -31,6 +31,9 @@ struct eski_conversion {
     struct esk_slice json; /* When encoding: the JSON text. */
     struct esk_slice message;   /* When encoding: the name of the Protobuf message. */
     struct esk_u64_map numbers; /* When encoding: see avro/decimal.c. */
+    struct esk_slice indexes;   /* When decoding: see struct esk_schema_frame. */
+    bool has_named_branch;      /* When decoding: a union's value was given its branch's name. */
+    struct esk_slice rivals[2]; /* With ESK_UNIONS_STRICT: two branches that one value fits. */
     struct eski_refusal refusal;
 };
 
@@ -43,6 +46,9 @@ struct eski_codec_kind {
     bool (*decode)(const void *state, struct eski_conversion *conversion, struct esk_slice payload);
     bool (*encode)(const void *state, struct eski_conversion *conversion,
                    const struct esk_json_value *value);
+    /* Implements esk_schema_record_name, and adds its work to *steps. */
+    struct esk_slice (*record_name)(const void *state, const struct esk_schema_frame *frame,
+                                    uint64_t *steps);
 };
 extern const struct eski_codec_kind eski_avro_codec, eski_proto_codec, eski_json_codec;
 
@@ -80,6 +86,8 @@ static inline bool eski_spend(struct eski_conversion *conversion, uint64_t steps
 }
 /* Increments conversion->depth, or fails at ESK_SCHEMA_DEPTH_MAX. */
 bool eski_descend(struct eski_conversion *conversion);
+/* Checks that the nesting of a valid JSON text is within ESK_SCHEMA_DEPTH_MAX. */
+bool eski_check_depth(struct eski_conversion *conversion, struct esk_slice text);
 /* Parses a JSON text whose nesting is within ESK_SCHEMA_DEPTH_MAX. */
 bool eski_parse_json(struct eski_conversion *conversion, struct esk_slice text,
                      struct esk_json_value *value);
@@ -113,6 +121,8 @@ void eski_append_little_endian(struct esk_buffer *out, uint64_t bits, size_t siz
 bool eski_parse_number(struct esk_slice text, struct esk_json_value *number);
 /* Returns whether the value is a number. A long double holds every 64-bit integer exactly. */
 bool eski_number_of(const struct esk_json_value *value, long double *number);
+/* Returns whether the word is NaN, Infinity or -Infinity. */
+bool eski_real_of_word(struct esk_slice word, long double *number);
 /* Reads a whole number from `low` to `high` as two's complement. 1.0 and 1e3 are whole numbers. */
 bool eski_read_integer(struct eski_conversion *conversion, const struct esk_json_value *value,
                        int64_t low, uint64_t high, uint64_t *bits);

@@ -46,7 +46,8 @@ static struct esk_slice from_hex(struct esk_arena *arena, const char *hex) {
     return esk_slice(bytes, size);
 }
 
-static void check_action(const struct example *example, enum action action) {
+/* Returns the steps that the action took. */
+static uint64_t check_action(const struct example *example, enum action action) {
     struct esk_schema_workspace workspace = {0};
     struct esk_schema_codec *codec;
     struct esk_buffer out = {0};
@@ -71,10 +72,12 @@ static void check_action(const struct example *example, enum action action) {
     if (!is_right) {
         fail_msg("%s, %s, action %d: %s", example->schema, example->json, action, error.text);
     }
+    uint64_t steps = workspace.steps;
     esk_schema_codec_destroy(codec);
     esk_schema_workspace_fini(&workspace);
     esk_buffer_fini(&out);
     esk_arena_fini(&arena);
+    return steps;
 }
 
 static void check_all(const struct example *examples, size_t count) {
@@ -229,19 +232,22 @@ static void work_that_grows_with_the_schema_is_counted(void **state) {
         {AVRO, VALIDATE,
          repeated(&arena, "{'type':'array','items':{'type':'enum','name':'E','symbols':['", "A",
                   64000, "']}}"),
-         "", repeated(&arena, "a01f", "00", 2001, ""), "limit on work"},
-        {JSON, VALIDATE, large_class, repeated(&arena, "'", "\\u3999", 200, "'"), "",
-         "limit on work"},
-        {JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", NULL},
+         "", repeated(&arena, "a01f", "00", 2001, ""), NULL},
+        {JSON, VALIDATE, large_class, repeated(&arena, "'", "\\u3999", 200, "'"), "", "pattern"},
         {JSON, VALIDATE,
          repeated(&arena, "{", "'k#':0,", 8000,
                   "'$dynamicAnchor':'a','items':{'$dynamicRef':'#a'}}"),
-         repeated(&arena, "[", "0,", 2000, "0]"), "", "limit on work"},
+         repeated(&arena, "[", "0,", 2000, "0]"), "", NULL},
         {JSON, VALIDATE, repeated(&arena, "{'allOf':[", "{'uniqueItems':true},", 2000, "true]}"),
-         repeated(&arena, "[1,{'", "k", 64000, "':1}]"), "", "limit on work"},
+         repeated(&arena, "[1,{'", "k", 64000, "':1}]"), "", NULL},
     };
+    const struct example cheap = {
+        JSON, VALIDATE, large_class, repeated(&arena, "'", "a", 50000, "z'"), "", NULL};
     (void)state;
-    CHECK_ALL(examples);
+    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
+        assert_true(check_action(&examples[i], VALIDATE) > 1000000);
+    }
+    assert_true(check_action(&cheap, VALIDATE) < 1000000);
     esk_arena_fini(&arena);
 }
 

@@ -89,6 +89,10 @@ bool eski_parse_json(struct eski_conversion *conversion, struct esk_slice text,
     if (eski_workspace_parse(conversion->workspace, text, value, &error) != ESK_OK) {
         return ESKI_REFUSE(conversion, "%.200s", error.text);
     }
+    return eski_check_depth(conversion, text);
+}
+
+bool eski_check_depth(struct eski_conversion *conversion, struct esk_slice text) {
     int depth = 0;
     for (size_t at = 0; at < text.size; at = skip_token(text.data, at)) {
         depth += depth_change(text.data[at]);

@@ -76,22 +76,26 @@ bool eski_read_integer(struct eski_conversion *conversion, const struct esk_json
     return true;
 }
 
-bool eski_read_real(struct eski_conversion *conversion, const struct esk_json_value *value,
-                    size_t size, uint64_t *bits) {
+bool eski_real_of_word(struct esk_slice word, long double *number) {
     static const struct {
         const char *name;
         double real;
     } words[] = {{"NaN", NAN}, {"Infinity", INFINITY}, {"-Infinity", -INFINITY}};
-    long double number;
-    bool is_word = false;
-    bool is_number = eski_number_of(value, &number);
-    *bits = 0;
-    for (size_t i = 0; value->type == ESK_JSON_STRING && i < 3; i++) {
-        if (esk_slice_equal(value->string, esk_slice_text(words[i].name))) {
-            number = words[i].real;
-            is_word = true;
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (esk_slice_equal(word, esk_slice_text(words[i].name))) {
+            *number = words[i].real;
+            return true;
         }
     }
+    return false;
+}
+
+bool eski_read_real(struct eski_conversion *conversion, const struct esk_json_value *value,
+                    size_t size, uint64_t *bits) {
+    long double number;
+    bool is_number = eski_number_of(value, &number);
+    bool is_word = value->type == ESK_JSON_STRING && eski_real_of_word(value->string, &number);
+    *bits = 0;
     if (!is_number && !is_word) {
         return eski_refuse_type(conversion, "a number", value);
     }

@@ -10,14 +10,14 @@ static const struct {
     enum esk_schema_type type;
     const char *name;
     const char *label;
-    enum esk_err (*canonical)(const struct esk_schema_source *source, struct esk_buffer *canonical,
-                              struct esk_error *error);
+    enum esk_err (*identify)(const struct esk_schema_source *source, bool is_lenient,
+                             struct esk_schema_identity *identity, struct esk_error *error);
     enum esk_err (*backward)(const struct esk_schema_source *newer,
                              const struct esk_schema_source *older, struct esk_error *error);
 } kinds[] = {
-    {ESK_SCHEMA_JSON, "json_schema", "JSON", eski_json_schema_canonical, eski_json_schema_backward},
-    {ESK_SCHEMA_AVRO, "avro", "AVRO", eski_avro_canonical, eski_avro_backward},
-    {ESK_SCHEMA_PROTOBUF, "protobuf", "PROTOBUF", eski_protobuf_canonical, eski_protobuf_backward},
+    {ESK_SCHEMA_JSON, "json_schema", "JSON", eski_json_schema_identify, eski_json_schema_backward},
+    {ESK_SCHEMA_AVRO, "avro", "AVRO", eski_avro_identify, eski_avro_backward},
+    {ESK_SCHEMA_PROTOBUF, "protobuf", "PROTOBUF", eski_protobuf_identify, eski_protobuf_backward},
 };
 #define KIND_COUNT (sizeof kinds / sizeof kinds[0])
 
@@ -66,14 +66,32 @@ static bool is_utf16(struct esk_slice text) {
             memcmp(text.data, "\xfe\xff", 2) == 0);
 }
 
+void esk_schema_identity_fini(struct esk_schema_identity *identity) {
+    esk_buffer_fini(&identity->canonical);
+    esk_buffer_fini(&identity->details);
+}
+
 enum esk_err esk_schema_canonical(enum esk_schema_type type, struct esk_schema_source source,
                                   struct esk_buffer *canonical, struct esk_error *error) {
+    struct esk_schema_identity identity = {0};
+    enum esk_err err = esk_schema_identify(type, source, false, &identity, error);
+    if (err == ESK_OK) {
+        eski_append(canonical, esk_buffer_slice(&identity.canonical));
+    }
+    esk_schema_identity_fini(&identity);
+    return err;
+}
+
+enum esk_err esk_schema_identify(enum esk_schema_type type, struct esk_schema_source source,
+                                 bool is_lenient, struct esk_schema_identity *identity,
+                                 struct esk_error *error) {
+    identity->canonical.size = identity->details.size = 0;
     if (is_utf16(source.text)) {
         return esk_fail(error, ESK_ERR_INVALID, "schema: the text is UTF-16 and must be UTF-8");
     }
     for (size_t i = 0; i < KIND_COUNT; i++) {
         if (kinds[i].type == type) {
-            return kinds[i].canonical(&source, canonical, error);
+            return kinds[i].identify(&source, is_lenient, identity, error);
         }
     }
     return esk_fail(error, ESK_ERR_INVALID, "unknown kind of schema %d", (int)type);

@@ -52,6 +52,32 @@ static inline struct esk_schema_source esk_schema_standalone(struct esk_slice te
 enum esk_err esk_schema_canonical(enum esk_schema_type type, struct esk_schema_source source,
                                   struct esk_buffer *canonical, struct esk_error *error);
 
+/* Schemas with equal canonical forms are equivalent. They are the same schema, and may share an id,
+ * only if their details are equal too. A zeroed struct is ready. */
+struct esk_schema_identity {
+    struct esk_buffer canonical;
+    /* Avro's `doc` and `order`, and the indexes by which records name Protobuf messages. */
+    struct esk_buffer details;
+};
+/* Works like esk_schema_canonical, and replaces *identity. With is_lenient it also accepts faults
+ * that do not prevent reading records, such as a default of the wrong type. */
+enum esk_err esk_schema_identify(enum esk_schema_type type, struct esk_schema_source source,
+                                 bool is_lenient, struct esk_schema_identity *identity,
+                                 struct esk_error *error);
+void esk_schema_identity_fini(struct esk_schema_identity *identity);
+
+/* If Confluent's registry would read a text that is not strict JSON, puts it into the empty `out`
+ * as strict JSON. Otherwise `out` stays empty. */
+void esk_schema_repair_json(enum esk_schema_type type, struct esk_slice text,
+                            struct esk_buffer *out);
+/* If a .proto text declares map entries before other nested messages, puts it into the empty `out`
+ * with the entries last, where they shift no message index. Otherwise `out` stays empty. */
+void esk_schema_move_map_entries(struct esk_schema_source source, struct esk_buffer *out);
+
+/* Appends an Avro schema in which each referenced type is defined where it is first used. */
+enum esk_err esk_schema_avro_resolved(struct esk_schema_source source, struct esk_buffer *out,
+                                      struct esk_error *error);
+
 /* Appends a protobuf schema, given as .proto text or as a descriptor, as a FileDescriptorProto in
  * base64. Returns the same errors as esk_schema_canonical. */
 enum esk_err esk_schema_descriptor(struct esk_schema_source source, struct esk_buffer *out,

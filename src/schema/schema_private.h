@@ -53,17 +53,18 @@ struct esk_buffer *eski_forms_add(struct eski_forms *forms, struct esk_slice nam
 void eski_forms_append(struct eski_forms *forms, struct esk_buffer *canonical);
 void eski_forms_fini(struct eski_forms *forms);
 
-enum esk_err eski_json_schema_canonical(const struct esk_schema_source *source,
-                                        struct esk_buffer *canonical, struct esk_error *error);
+enum esk_err eski_json_schema_identify(const struct esk_schema_source *source, bool is_lenient,
+                                       struct esk_schema_identity *identity,
+                                       struct esk_error *error);
 enum esk_err eski_json_schema_backward(const struct esk_schema_source *newer,
                                        const struct esk_schema_source *older,
                                        struct esk_error *error);
-enum esk_err eski_avro_canonical(const struct esk_schema_source *source,
-                                 struct esk_buffer *canonical, struct esk_error *error);
+enum esk_err eski_avro_identify(const struct esk_schema_source *source, bool is_lenient,
+                                struct esk_schema_identity *identity, struct esk_error *error);
 enum esk_err eski_avro_backward(const struct esk_schema_source *newer,
                                 const struct esk_schema_source *older, struct esk_error *error);
-enum esk_err eski_protobuf_canonical(const struct esk_schema_source *source,
-                                     struct esk_buffer *canonical, struct esk_error *error);
+enum esk_err eski_protobuf_identify(const struct esk_schema_source *source, bool is_lenient,
+                                    struct esk_schema_identity *identity, struct esk_error *error);
 enum esk_err eski_protobuf_backward(const struct esk_schema_source *newer,
                                     const struct esk_schema_source *older, struct esk_error *error);
 

@@ -38,6 +38,18 @@ static inline bool check_one(enum esk_schema_type type, struct esk_slice text, b
         ESK_ASSERT(esk_schema_proto_text(esk_schema_standalone(text), &again, &error) == ESK_OK ||
                    err != ESK_OK);
     }
+    struct esk_schema_identity identity = {0};
+    again.size = 0;
+    if (type == ESK_SCHEMA_PROTOBUF) {
+        esk_schema_move_map_entries(esk_schema_standalone(text), &again);
+    } else {
+        esk_schema_repair_json(type, text, &again);
+    }
+    text = again.size > 0 ? esk_buffer_slice(&again) : text;
+    ESK_ASSERT(esk_schema_identify(type, esk_schema_standalone(text), true, &identity, NULL) ==
+                   ESK_OK ||
+               err != ESK_OK);
+    esk_schema_identity_fini(&identity);
     esk_buffer_fini(&canonical);
     esk_buffer_fini(&again);
     return err == ESK_OK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Fuzzes the record codecs. An input is a letter for the schema type (a, p or j), a schema, a NUL
  * byte and a record. The record is used both as a payload and as a JSON text. Whatever decodes must
- * be valid JSON, and whatever encodes must decode. */
+ * be valid JSON, and whatever encodes must decode. With named unions, a value must survive both. */
 #include "base/assert.h"
 #include "fuzz.h"
 #include "schema/codec.h"
@@ -44,6 +44,37 @@ static void check_record(const struct esk_schema_codec *codec, struct esk_slice 
     esk_schema_workspace_fini(&workspace);
 }
 
+static void check_named_unions(const struct esk_schema_codec *codec, struct esk_slice record) {
+    struct esk_schema_workspace workspace = {.unions = ESK_UNIONS_NAMED};
+    struct esk_buffer json = {0}, payload = {0}, again = {0};
+    if (esk_schema_decode(codec, &workspace, record, &json, NULL) == ESK_OK) {
+        check_is_json(&json);
+        if (esk_schema_encode(codec, &workspace, esk_buffer_slice(&json), esk_slice(NULL, 0),
+                              &payload, NULL) == ESK_OK &&
+            esk_schema_decode(codec, &workspace, esk_buffer_slice(&payload), &again, NULL) ==
+                ESK_OK) {
+            ESK_ASSERT(esk_slice_equal(esk_buffer_slice(&json), esk_buffer_slice(&again)));
+        }
+    }
+    workspace.unions = ESK_UNIONS_STRICT;
+    (void)esk_schema_encode(codec, &workspace, record, esk_slice(NULL, 0), &payload, NULL);
+    esk_buffer_fini(&json);
+    esk_buffer_fini(&payload);
+    esk_buffer_fini(&again);
+    esk_schema_workspace_fini(&workspace);
+}
+
+static void check_as_header(const struct esk_schema_codec *codec, struct esk_slice record) {
+    struct esk_schema_workspace workspace = {0};
+    struct esk_schema_frame frame;
+    if (esk_schema_frame_read((struct esk_schema_part){false, record, record}, &frame, NULL) ==
+        ESK_OK) {
+        (void)esk_schema_record_name(codec, &workspace, &frame);
+        (void)esk_schema_read(codec, &workspace, &frame, NULL, NULL);
+    }
+    esk_schema_workspace_fini(&workspace);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const uint8_t *end = size > 1 ? memchr(data + 1, 0, size - 1) : NULL;
     struct esk_schema_codec *codec;
@@ -56,7 +87,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                                  : ESK_SCHEMA_JSON;
     struct esk_slice text = esk_slice(data + 1, (size_t)(end - data) - 1);
     if (esk_schema_codec_create(type, esk_schema_standalone(text), &codec, &error) == ESK_OK) {
-        check_record(codec, esk_slice(end + 1, size - text.size - 2));
+        struct esk_slice record = esk_slice(end + 1, size - text.size - 2);
+        check_record(codec, record);
+        check_as_header(codec, record);
+        if (type == ESK_SCHEMA_AVRO) {
+            check_named_unions(codec, record);
+        }
         esk_schema_codec_destroy(codec);
     }
     return 0;

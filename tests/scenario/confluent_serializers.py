@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Round trips through the serializers of confluent-kafka, with references, and what its registry
 client offers besides: confluent_serializers.py URL"""
+import base64
 import json
 import sys
+import urllib.request
 
 from confluent_kafka.schema_registry import (
     Schema,
     SchemaReference,
     SchemaRegistryClient,
+    header_schema_id_serializer,
 )
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.error import SchemaRegistryError
@@ -128,6 +131,41 @@ def protobuf():
     fails(lambda: registry.delete_subject("common/money.proto"), 422, 42206)
 
 
+def call(path, body=None):
+    request = urllib.request.Request(url + path, body and json.dumps(body).encode(),
+                                     {"Content-Type": "application/json"})
+    with urllib.request.urlopen(request) as answer:
+        return json.load(answer)
+
+
+def nested_message_with_guid():
+    """A message that is nested after a map, whose schema was first registered as a text."""
+    registry.register_schema("paid-value", Schema("""syntax = "proto3"; package p; message Order {
+        map<string, string> tags = 1;
+        message Paid { int32 paid = 1; } message Refunded { int32 refunded = 1; } }""", "PROTOBUF"))
+    file = proto_file("paid.proto", "p")
+    order = file.message_type.add(name="Order")
+    order.field.add(name="tags", number=1, type=11, label=3, type_name=".p.Order.TagsEntry")
+    entry = order.nested_type.add(name="TagsEntry", options={"map_entry": True})
+    for number, name in enumerate(["Paid", "Refunded"], 1):
+        entry.field.add(name=["key", "value"][number - 1], number=number, type=9, label=1)
+        order.nested_type.add(name=name).field.add(name=name.lower(), number=1, type=5, label=1)
+    pool = descriptor_pool.DescriptorPool()
+    pool.Add(file)
+    Paid = message_factory.GetMessageClass(pool.FindMessageTypeByName("p.Order.Paid"))
+    call("/topics", {"name": "paid", "partitions": 1, "config": {"schema_validation": "full"}})
+    for config in ({}, {"schema.id.serializer": header_schema_id_serializer}):
+        context = SerializationContext("paid", MessageField.VALUE, {})
+        data = ProtobufSerializer(Paid, fresh(), config)(Paid(paid=5), context)
+        assert ProtobufDeserializer(Paid, {}, fresh())(data, context).paid == 5
+        headers = {name: base64.b64encode(part).decode() for name, part in context.headers.items()}
+        assert len(headers) == len(config)
+        call("/topics/paid/produce", {"encoding": "base64", "records": [
+            {"value": base64.b64encode(data).decode(), "headers": headers}]})
+    records = call("/topics/paid/records?decode=schema")["records"]
+    assert [record["value"] for record in records] == [{"paid": 5}] * 2
+
+
 def administration():
     first = Schema('"string"', "AVRO")
     number = registry.register_schema("one", first)
@@ -165,5 +203,6 @@ def administration():
 avro()
 json_schema()
 protobuf()
+nested_message_with_guid()
 administration()
 print("all round")

@@ -89,7 +89,7 @@ def test_a_registration_never_gets_another_id_than_it_names(client):
     own = client.post("/schemas", {"subject": "s", "type": "avro", "schema": '"int"', "id": 500})
     assert own.status == 403 and not listed(client)
     for none in (None, -1, 0, 1):
-        assert register(client, "s", record("R"), id=none, version=none).json == {"id": 1}
+        assert register(client, "s", record("R"), id=none, version=none).json["id"] == 1
     assert register(client, "s", record("R"), id=500).json["error_code"] == NOT_PERMITTED
 
 
@@ -100,8 +100,7 @@ def test_an_import_keeps_ids_and_versions(broker, client):
             (7, "u", 4, '{"type": "int"}'), (8, "u", 5, '"long"')]
     for _ in range(2):  # an import can be repeated
         for number, subject, version, text in rows:
-            assert register(client, subject, text, id=number, version=version).json == {
-                "id": number}
+            assert register(client, subject, text, id=number, version=version).json["id"] == number
         client.delete("/subjects/u/versions/5")
     for more, reason in [({}, "needs an id"), ({"id": 500}, "belongs to another schema"),
                          ({"id": 9, "version": 2}, "already has a version 2")]:
@@ -114,8 +113,8 @@ def test_an_import_keeps_ids_and_versions(broker, client):
         assert client.get("/subjects/s/versions").json == [2, 7]
         assert client.get("/schemas/ids/2000000000").json["schema"] == '"string"'
     client.put("/mode", {"mode": "READWRITE"})
-    assert register(client, "u", '"int"').json == {"id": 7}
-    assert register(client, "s", '"bytes"').json == {"id": 2_000_000_001}
+    assert register(client, "u", '"int"').json["id"] == 7
+    assert register(client, "s", '"bytes"').json["id"] == 2_000_000_001
     assert client.get("/subjects/s/versions/latest").json["version"] == 8
 
 
@@ -142,7 +141,7 @@ def test_import_mode_needs_force_where_there_are_schemas(client):
         assert client.put(path, {"mode": "IMPORT"}).json["error_code"] == NOT_PERMITTED
     assert client.put("/mode/new", {"mode": "IMPORT"}).status == 200
     assert client.put("/mode/s?force=true", {"mode": "IMPORT"}).status == 200
-    assert register(client, "s", '"int"').json == {"id": 1}  # running producers go on
+    assert register(client, "s", '"int"').json["id"] == 1  # running producers go on
     assert register(client, "s", '"long"', id=2**31 - 2).status == 200
     assert "highest schema id" in register(client, "other", '"float"').error
 
@@ -157,7 +156,7 @@ def test_import_mode_waits_for_the_feature_level(make_cluster):
         node.environment = {}
         node.restart()
     cluster.until(lambda: nodes[1].client().put("/mode", {"mode": "IMPORT"}).status == 200)
-    assert register(nodes[1].client(), "s", '"int"', id=500).json == {"id": 500}
+    assert register(nodes[1].client(), "s", '"int"', id=500).json["id"] == 500
     assert listed(nodes[0].client()) == [(500, "s", 1)]
 
 
@@ -208,7 +207,7 @@ def field(number, value):
 def test_a_descriptor_is_shown_as_text(broker, client):
     register(client, "text", PROTO + "// as it was sent\n", schemaType="PROTOBUF")
     descriptor = client.get("/schemas/ids/1/schema?format=serialized").body.decode()
-    assert register(client, "s", descriptor, schemaType="PROTOBUF").json == {"id": 1}
+    assert register(client, "s", descriptor, schemaType="PROTOBUF").json["id"] == 1
     assert broker.esk("schema", "latest", "s").stdout == PROTO
     assert broker.esk("schema", "show", "1").stdout.endswith("// as it was sent\n")
     assert json.loads(broker.esk("schema", "latest", "s", "--json").stdout)["schema"] == descriptor

@@ -58,6 +58,7 @@ def test_versions_and_ids(broker):
     assert answer.error == "backward-incompatible: new schema removes property 'phone'"
     newest = client.get("/subjects/orders-value/versions/latest")
     assert newest.json == {
+        "guid": "988736d8-142a-9d06-73eb-a261505f097e",
         "id": 2, "subject": "orders-value", "version": 2, "type": "json_schema",
         "schemaType": "JSON", "schema": json.dumps(second)}
     assert client.get("/schemas/2").json == newest.json
@@ -219,11 +220,11 @@ AVRO_LESS = json.dumps({"type": "record", "name": "R", "fields": [
 
 def test_registry_register_and_look_up(broker):
     client = broker.client()
-    assert client.post("/subjects/r-value/versions", {"schema": AVRO}).json == {"id": 1}
+    assert client.post("/subjects/r-value/versions", {"schema": AVRO}).json["id"] == 1
     assert client.post("/subjects/r-value/versions",
-                       {"schema": AVRO_MORE, "schemaType": "AVRO"}).json == {"id": 2}
+                       {"schema": AVRO_MORE, "schemaType": "AVRO"}).json["id"] == 2
     # An older version again is that version: its programs still run.
-    assert client.post("/subjects/r-value/versions", {"schema": AVRO}).json == {"id": 1}
+    assert client.post("/subjects/r-value/versions", {"schema": AVRO}).json["id"] == 1
     answer = client.post("/subjects/r-value/versions", {"schema": AVRO_LESS})
     assert answer.status == 409
     assert answer.json["error_code"] == 409
@@ -232,6 +233,7 @@ def test_registry_register_and_look_up(broker):
 
     answer = client.post("/subjects/r-value", {"schema": AVRO})
     assert answer.json == {"id": 1, "subject": "r-value", "version": 1, "type": "avro",
+                           "guid": "8399055a-b1aa-6288-cf0e-82990eae78a1",
                            "schemaType": "AVRO", "schema": AVRO}
     answer = client.post("/subjects/r-value", {"schema": AVRO_LESS})
     assert (answer.status, answer.json["error_code"]) == (404, 40403)
@@ -309,7 +311,7 @@ def test_a_descriptor_in_base64(broker):
     text = descriptor()
     client = broker.client()
     body = {"schema": text, "schemaType": "PROTOBUF"}
-    assert client.post("/subjects/p/versions", body).json == {"id": 1}
+    assert client.post("/subjects/p/versions", body).json["id"] == 1
     assert client.get("/schemas/ids/1").json["schema"] == text
     answer = client.post("/subjects/p/versions", {
         "schema": 'syntax = "proto3"; message M { string a = 1; }', "schemaType": "PROTOBUF"})
@@ -383,22 +385,22 @@ def test_levels_of_the_registry_and_of_subjects(broker):
             "compatibility must be NONE, BACKWARD, FORWARD or FULL, or one of the last three with "
             "_TRANSITIVE")
     refused(client.put("/config/s", {"compatibility": "FULL", "alias": "t"}), 400, 400,
-            "'alias' is not supported; compatibility is")
+            "'alias' is not supported; compatibility and normalize are")
 
 
 def test_modes(broker):
     client = broker.client()
     register = "/subjects/m/versions"
     assert client.get("/mode").json == {"mode": "READWRITE"}
-    assert client.post(register, {"schema": AVRO}).json == {"id": 1}
+    assert client.post(register, {"schema": AVRO}).json["id"] == 1
     assert client.put("/mode/m", {"mode": "READONLY"}).json == {"mode": "READONLY"}
-    assert client.post(register, {"schema": AVRO}).json == {"id": 1}  # it is there
+    assert client.post(register, {"schema": AVRO}).json["id"] == 1  # it is there
     read_only = (422, 42205, "subject 'm' is read-only: see its mode")
     refused(client.post(register, {"schema": AVRO_MORE}), *read_only)
     refused(client.delete("/subjects/m"), *read_only)
-    assert client.post("/subjects/other/versions", {"schema": AVRO_MORE}).json == {"id": 2}
+    assert client.post("/subjects/other/versions", {"schema": AVRO_MORE}).json["id"] == 2
     assert client.delete("/mode/m").json == {"mode": "READONLY"}
-    assert client.post(register, {"schema": AVRO_MORE}).json == {"id": 2}
+    assert client.post(register, {"schema": AVRO_MORE}).json["id"] == 2
     client.put("/mode", {"mode": "READONLY"})
     refused(client.post(register, {"schema": '"int"'}), *read_only)
     client.put("/mode/m", {"mode": "READWRITE"})
@@ -433,7 +435,7 @@ def test_deletion_softly_and_for_good(broker):
     assert (answer.status, answer.json["error_code"]) == (404, 40403)
     assert client.post("/subjects/d?deleted=true", {"schema": AVRO_MORE}).json["version"] == 2
     # The same schema again is a new version with its old id.
-    assert client.post(register, {"schema": AVRO_MORE}).json == {"id": 2}
+    assert client.post(register, {"schema": AVRO_MORE}).json["id"] == 2
     assert client.get(register).json == [1, 3]
     assert client.delete("/subjects/d").json == [1, 3]
     refused(client.delete("/subjects/d"), 404, 40404,
@@ -451,7 +453,7 @@ def test_deletion_softly_and_for_good(broker):
     broker.restart("--shards", "3")
     client = broker.client()
     assert client.get("/subjects?deleted=true").json == []
-    assert client.post(register, {"schema": AVRO}).json == {"id": 3}  # no id is used again
+    assert client.post(register, {"schema": AVRO}).json["id"] == 3  # no id is used again
     assert client.get(register).json == [1]
 
 
@@ -470,11 +472,11 @@ def test_references(broker):
     def reference(name, version=1):
         return {"name": name, "subject": name, "version": version}
 
-    assert add("common%2Funit.proto", unit).json == {"id": 1}
-    assert add("common%2Fmoney.proto", money, reference("common/unit.proto", -1)).json == {"id": 2}
+    assert add("common%2Funit.proto", unit).json["id"] == 1
+    assert add("common%2Fmoney.proto", money, reference("common/unit.proto", -1)).json["id"] == 2
     refused(add("orders-value", order, reference("common/money.proto", 2)), 422, 42201,
             "reference 'common/money.proto': subject 'common/money.proto' has no version 2")
-    assert add("orders-value", order, reference("common/money.proto")).json == {"id": 3}
+    assert add("orders-value", order, reference("common/money.proto")).json["id"] == 3
     shown = client.get("/subjects/common%2Fmoney.proto/versions/latest").json
     assert shown["references"] == [reference("common/unit.proto")]
     assert client.get("/schemas/3").json["references"] == [reference("common/money.proto")]
@@ -550,8 +552,8 @@ def test_one_schema_in_other_spellings(broker):
              '{"type":"record","name":"n.R","fields":[]}'),
             ("JSON", '{"type":"object","title":"T"}', '{ "title": "T", "type": "object" }'),
             ("PROTOBUF", 'syntax = "proto3"; message M { int32 a = 1; }', descriptor())], 1):
-        assert add(f"a{number}", kind, one).json == {"id": number}
-        assert add(f"b{number}", kind, other).json == {"id": number}
+        assert add(f"a{number}", kind, one).json["id"] == number
+        assert add(f"b{number}", kind, other).json["id"] == number
         answer = client.post(f"/subjects/a{number}", {"schema": other, "schemaType": kind})
         assert (answer.json["version"], answer.json["schema"]) == (1, one)
         # As it was sent there.
@@ -572,13 +574,13 @@ def test_protobuf_for_clients_without_a_parser(broker):
     for number, (subject, text, references) in enumerate([
             ("common%2Fmoney.proto", money, []), ("orders-value", order, imports)], 1):
         body = {"schema": text, "schemaType": "PROTOBUF", "references": references}
-        assert client.post(f"/subjects/{subject}/versions", body).json == {"id": number}
+        assert client.post(f"/subjects/{subject}/versions", body).json["id"] == number
         for path in (f"/subjects/{subject}/versions/1", f"/schemas/ids/{number}"):
             shown = client.get(path + "?format=serialized").json
             base64.b64decode(shown["schema"], validate=True)
             assert shown.get("references", []) == references
             answer = client.post("/subjects/again/versions", body | {"schema": shown["schema"]})
-            assert answer.json == {"id": number}
+            assert answer.json["id"] == number
             client.delete("/subjects/again")
     # A descriptor that was sent, and what is no protobuf, is shown in one form, too.
     client.post("/subjects/a/versions", {"schema": AVRO})
@@ -588,7 +590,7 @@ def test_protobuf_for_clients_without_a_parser(broker):
 def test_unknown_paths_of_the_registry(broker):
     """JavaScript's client 1.9.0 ends when an error has no error_code."""
     client = broker.client()
-    for path in ("/schemas/guids/1", "/subjects/a/metadata", "/dek-registry/v1/keks"):
+    for path in ("/schemas/tags/1", "/subjects/a/metadata", "/dek-registry/v1/keks"):
         refused(client.get(path), 404, 404, "no such path")
     answer = client.put("/subjects", {})
     refused(answer, 405, 405, "method not allowed; allowed: GET, HEAD")

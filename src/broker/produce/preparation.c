@@ -52,10 +52,8 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     job->partition_count = topic->partition_count;
     job->partitioner = topic->config.partitioner;
     job->is_compacted = (topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
-    if (topic->config.schema_validation != ESK_VALIDATION_OFF) {
-        job->validator = esk_schema_validator_acquire(shard, produce->topic);
-        job->checks_payloads = topic->config.schema_validation == ESK_VALIDATION_FULL;
-    }
+    job->validator = esk_schema_validator_acquire(shard, produce->topic, &topic->config);
+    job->checks_payloads = esk_schema_validator_needs_helper(job->validator);
     job->cursor = topic->cursor;
     esk_topic_cursor_retain(job->cursor);
     job->guess_bytes = first_bytes;
@@ -266,7 +264,7 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     uint32_t partition = 0;
     enum esk_err err = check_sequence(produce, job->record_count, record);
     if (err == ESK_OK && job->validator != NULL) {
-        err = eski_produce_check_id(job, record->key, record->value, &produce->error);
+        err = eski_produce_check_id(job, record, &produce->error);
     }
     if (err == ESK_OK) {
         err = route(job, record, &partition);

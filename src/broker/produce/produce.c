@@ -295,12 +295,32 @@ static void prepared(struct esk_mail *mail) {
     }
 }
 
+static void validate_run(struct esk_mail *mail);
+
+/* Queues the next turn of a validation behind the other work of the helper threads. */
+static void continue_validation(struct esk_mail *mail) {
+    struct preparation *preparation = ESK_CONTAINER(mail, struct preparation, mail);
+    struct esk_produce *produce = preparation->produce;
+    if (preparation->home->stopping ||
+        (produce->is_abandoned != NULL && produce->is_abandoned(produce))) {
+        preparation->err =
+            esk_fail(&produce->error, ESK_ERR_UNAVAILABLE,
+                     "the connection ended during schema validation: nothing was written");
+        prepared(mail);
+        return;
+    }
+    preparation->err = ESK_OK;
+    mail->run = validate_run;
+    esk_post(preparation->home->broker->helpers, mail);
+}
+
 static void validate_run(struct esk_mail *mail) {
     struct preparation *preparation = ESK_CONTAINER(mail, struct preparation, mail);
     if (preparation->err == ESK_OK && preparation->produce->job->checks_payloads) {
         preparation->err = eski_produce_check_payloads(preparation->produce->job);
     }
-    eski_post(preparation->home, mail, prepared);
+    eski_post(preparation->home, mail,
+              preparation->err == ESK_ERR_AGAIN ? continue_validation : prepared);
 }
 
 static void prepare_run(struct esk_mail *mail) {

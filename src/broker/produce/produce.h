@@ -76,6 +76,9 @@ struct esk_produce {
      * a quarter of the outstanding partitions have finished but others have not. In each call,
      * esk_produce_next_run starts again from the first record. Never called with a producer_id. */
     void (*advanced)(struct esk_produce *produce);
+    /* Optional. Runs in the same loop between the turns of a long schema validation. If it returns
+     * true, the produce fails with nothing written. */
+    bool (*is_abandoned)(struct esk_produce *produce);
     struct esk_error error; /* Output; names the record and field at fault, if any. */
     uint32_t retry_after_s; /* Output, set with ESK_ERR_THROTTLED. */
     void *internal;

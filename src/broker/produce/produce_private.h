@@ -24,6 +24,7 @@ struct eski_produce_part {
     bool has_own_times;   /* At least one record has a client-supplied timestamp. */
     int64_t timestamp_ms; /* The wall-clock time at which the batch was sealed. */
     struct esk_batch_builder builder;
+    struct esk_record_iterator unchecked; /* The records that await schema validation. */
     struct esk_submit submit;
     struct eski_sequenced_part *sequenced; /* NULL without a producer_id */
     /* While results are read: the next offset or, with a producer_id, the next sequence item's
@@ -42,7 +43,8 @@ struct eski_produce_job {
     enum esk_partitioner partitioner;
     bool is_compacted;
     struct esk_schema_validator *validator; /* NULL if schema_validation is off. */
-    bool checks_payloads;                   /* schema_validation is full. */
+    bool checks_payloads;                   /* The validator needs a helper thread. */
+    uint32_t checked_count;                 /* The records that a helper thread has validated. */
     struct esk_topic_cursor *cursor; /* A retained reference to the topic's round-robin counter. */
 
     bool is_array;         /* The records came as an array, which receives the results. */
@@ -129,10 +131,12 @@ void eski_produce_refuse(struct eski_produce_job *job, enum esk_err err);
 
 /* --- The topic setting schema_validation (schema_validation.c) --- */
 
-/* Checks the schema id of the record that is added next. `error` may be NULL. */
-enum esk_err eski_produce_check_id(const struct eski_produce_job *job, struct esk_slice key,
-                                   struct esk_slice value, struct esk_error *error);
-/* Checks the payloads of a sealed produce. Call it on a helper thread. */
+/* Checks the schema ids of the record that is added next. `error` may be NULL. */
+enum esk_err eski_produce_check_id(const struct eski_produce_job *job,
+                                   const struct esk_produce_record *record,
+                                   struct esk_error *error);
+/* Checks the payloads of a sealed produce for one turn, and returns ESK_ERR_AGAIN if some remain.
+ * Call it on a helper thread. */
 enum esk_err eski_produce_check_payloads(struct eski_produce_job *job);
 
 /* --- Sequence checks for a produce with a producer_id (sequences.c) --- */

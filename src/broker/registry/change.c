@@ -170,16 +170,26 @@ static enum esk_err decide_settings(struct esk_change *change,
         check_import(operation, schemas, subject, error) != ESK_OK) {
         return error->code;
     }
+    if (operation->set.normalize != 0 &&
+        !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_3)) {
+        operation->set.normalize = 0; /* Older releases ignore it next to a compatibility level. */
+        if (operation->set.level == 0) {
+            operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
+            return esk_fail(error, ESK_ERR_FORBIDDEN,
+                            "normalize needs feature level %d: upgrade all nodes first",
+                            ESK_LEVEL_3);
+        }
+    }
     struct esk_schema_settings now = {
         .level = operation->clear.level ? 0 : own.level,
         .mode = operation->clear.mode ? 0 : own.mode,
+        .normalize = operation->clear.normalize ? 0 : own.normalize,
     };
     now.level = operation->set.level ? operation->set.level : now.level;
     now.mode = operation->set.mode ? operation->set.mode : now.mode;
-    if (now.level != own.level || now.mode != own.mode) {
-        entry->kind = ESK_CATALOGUE_SCHEMA_SETTINGS;
-        entry->schema_settings = (struct esk_catalogue_schema_settings){
-            .level = now.level, .mode = now.mode, .subject = operation->subject};
+    now.normalize = operation->set.normalize ? operation->set.normalize : now.normalize;
+    if (now.level != own.level || now.mode != own.mode || now.normalize != own.normalize) {
+        *entry = esk_schema_settings_entry(operation->subject, now);
     }
     return ESK_OK;
 }

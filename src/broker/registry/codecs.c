@@ -77,11 +77,11 @@ static struct eski_shared_schema *share(const struct esk_schemas *schemas,
 struct eski_shared_schema *eski_shared_schema_acquire(struct esk_broker_shard *shard,
                                                       const struct esk_schema *version) {
     struct eski_shared_schema *schema =
-        esk_u64_map_get(&eski_codec_cache_of(shard, false)->schemas, version->id);
+        esk_u64_map_get(&eski_codec_cache_of(shard, false)->schemas, (uintptr_t)version->text);
     if (schema == NULL) {
         struct eski_codec_cache *cache = eski_codec_cache_of(shard, true);
         schema = share(&shard->catalogue.schemas, version, &cache->bytes);
-        esk_u64_map_put(&cache->schemas, version->id, schema);
+        esk_u64_map_put(&cache->schemas, (uintptr_t)version->text, schema);
     }
     atomic_fetch_add(&schema->references, 1);
     return schema;
@@ -112,16 +112,16 @@ const struct esk_schema_codec *eski_shared_schema_codec(struct eski_shared_schem
 
 static void destroy_cache(struct esk_schemas_cache *base) {
     struct eski_codec_cache *cache = ESK_CONTAINER(base, struct eski_codec_cache, base);
-    uint64_t id;
+    uint64_t key;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&cache->schemas, &at, &id, &value);) {
+    for (size_t at = 0; esk_u64_map_next(&cache->schemas, &at, &key, &value);) {
         eski_shared_schema_release(value);
     }
-    for (size_t at = 0; esk_map_next(&cache->validators, &at, NULL, &value);) {
-        esk_schema_validator_release(value);
+    for (size_t at = 0; esk_map_next(&cache->allowed, &at, NULL, &value);) {
+        eski_allowed_schemas_release(value);
     }
     esk_u64_map_fini(&cache->schemas);
-    esk_map_fini(&cache->validators);
+    esk_map_fini(&cache->allowed);
     free(cache);
 }
 
@@ -136,7 +136,7 @@ struct eski_codec_cache *eski_codec_cache_of(struct esk_broker_shard *shard, boo
         struct eski_codec_cache *cache = esk_alloc_zeroed(1, sizeof *cache);
         cache->base.destroy = destroy_cache;
         esk_u64_map_init(&cache->schemas);
-        esk_map_init(&cache->validators);
+        esk_map_init(&cache->allowed);
         schemas->cache = &cache->base;
     }
     return ESK_CONTAINER(schemas->cache, struct eski_codec_cache, base);

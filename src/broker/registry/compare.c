@@ -176,36 +176,55 @@ static struct esk_schema_source source_of(const struct eski_schema_candidate *ca
                                       candidate->reference_count};
 }
 
-static bool is_same(const struct esk_schema_operation *operation,
-                    const struct eski_schema_candidate *candidate) {
-    const struct eski_schema_work *work = operation->work;
-    struct esk_schema *schema = candidate->schema;
-    struct esk_buffer canonical;
-    if (schema->fingerprint != 0 && schema->fingerprint != work->fingerprint) {
-        return false;
-    }
-    esk_buffer_init(&canonical);
-    /* A text that an older release accepted may be invalid now; it then equals no other schema. */
-    bool is_schema =
-        esk_schema_canonical(schema->type, source_of(candidate), &canonical, NULL) == ESK_OK;
-    uint64_t fingerprint = is_schema ? esk_hash64(canonical.data, canonical.size) : 0;
-    schema->fingerprint = fingerprint != 0 ? fingerprint : 1;
-    bool same = is_schema &&
-                esk_slice_equal(esk_buffer_slice(&canonical), esk_buffer_slice(&work->canonical));
-    esk_buffer_fini(&canonical);
-    return same;
+uint64_t eski_schema_fingerprint(const struct esk_schema_identity *identity) {
+    uint64_t hash = esk_hash64(identity->canonical.data, identity->canonical.size);
+    return hash != 0 ? hash : 1;
 }
 
-/* Returns a candidate that equals the new schema, or NULL. After an import one schema may have
- * several ids; the id that the request specifies is preferred. */
-static const struct esk_schema *find_same(const struct esk_schema_operation *operation,
-                                          const struct eski_schema_candidates *candidates) {
+enum likeness { DIFFERENT, EQUIVALENT, SAME }; /* See struct esk_schema_identity. */
+
+static bool is_equal(const struct esk_buffer *one, const struct esk_buffer *other) {
+    return esk_slice_equal(esk_buffer_slice(one), esk_buffer_slice(other));
+}
+
+static enum likeness likeness_of(const struct eski_schema_work *work,
+                                 const struct eski_schema_candidate *candidate) {
+    struct esk_schema *schema = candidate->schema;
+    struct esk_schema_identity identity = {0};
+    enum likeness likeness = DIFFERENT;
+    if (schema->fingerprint != 0 && schema->fingerprint != work->fingerprint) {
+        return DIFFERENT;
+    }
+    /* A text that an older release accepted may be invalid now; it then equals no other schema. */
+    bool is_schema =
+        esk_schema_identify(schema->type, source_of(candidate), true, &identity, NULL) == ESK_OK;
+    schema->fingerprint = is_schema ? eski_schema_fingerprint(&identity) : 1;
+    if (is_schema && is_equal(&identity.canonical, &work->identity.canonical)) {
+        likeness = is_equal(&identity.details, &work->identity.details) ? SAME : EQUIVALENT;
+    }
+    esk_schema_identity_fini(&identity);
+    return likeness;
+}
+
+/* Returns the candidate that is most like the new schema, and at least as much as `least`, or NULL.
+ * After an import one schema may have several ids; the id that the request specifies is preferred.
+ */
+static const struct esk_schema *find_like(const struct esk_schema_operation *operation,
+                                          const struct eski_schema_candidates *candidates,
+                                          enum likeness least) {
     const struct esk_schema *found = NULL;
+    enum likeness best = DIFFERENT;
     for (size_t i = 0; i < candidates->count; i++) {
         const struct esk_schema *schema = candidates->list[i].schema;
-        bool is_better =
-            found == NULL || (schema->id == operation->wanted_id && found->id != schema->id);
-        found = is_better && is_same(operation, &candidates->list[i]) ? schema : found;
+        bool is_preferred =
+            found != NULL && schema->id == operation->wanted_id && found->id != schema->id;
+        enum likeness likeness = best < SAME || is_preferred
+                                     ? likeness_of(operation->work, &candidates->list[i])
+                                     : DIFFERENT;
+        if (likeness >= least && (likeness > best || (likeness == best && is_preferred))) {
+            found = schema;
+            best = likeness;
+        }
     }
     return found;
 }
@@ -271,7 +290,14 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
     struct eski_schema_work *work = operation->work;
     work->err = ESK_OK;
     work->same_id = 0;
-    work->match = find_same(operation, &work->own);
+    /* In a read-only subject, a registration can only find a version. */
+    bool only_finds =
+        operation->act == ESK_SCHEMA_LOOK_UP || esk_schema_mode_is_read_only(work->settings.mode);
+    work->match = find_like(operation, &work->own, only_finds ? EQUIVALENT : SAME);
+    if (work->match == NULL && work->flaw.code != ESK_OK && !is_import(operation)) {
+        operation->error = work->flaw;
+        work->err = work->flaw.code;
+    }
     if (work->match != NULL || operation->act == ESK_SCHEMA_LOOK_UP) {
         return;
     }
@@ -279,7 +305,10 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
         work->err = check_compatibility(operation, &work->older.list[i]);
     }
     if (work->err == ESK_OK) {
-        const struct esk_schema *same = find_same(operation, &work->others);
+        /* Older releases gave one id to texts with different `doc`. An import keeps each text. */
+        bool may_differ = is_import(operation) && operation->type == ESK_SCHEMA_AVRO;
+        const struct esk_schema *same =
+            find_like(operation, &work->others, may_differ ? EQUIVALENT : SAME);
         work->same_id = same != NULL ? same->id : 0;
     }
 }

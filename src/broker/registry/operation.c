@@ -11,7 +11,8 @@ void eski_schema_finish(struct esk_schema_operation *operation, enum esk_err err
     eski_schema_candidates_clear(&work->own);
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
-    esk_buffer_fini(&work->canonical);
+    esk_buffer_fini(&work->rewritten);
+    esk_schema_identity_fini(&work->identity);
     free(work->references);
     free(work);
     operation->work = NULL;

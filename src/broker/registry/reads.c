@@ -19,6 +19,7 @@ static void view_schema(const struct esk_schema *schema, const struct esk_schema
         .schema = schema,
         .readers = (struct esk_schemas_readers *)&schemas->readers,
     };
+    memcpy(view->guid, schema->guid, sizeof view->guid);
 }
 
 bool esk_broker_schema_next(struct esk_schema_view *view) {
@@ -148,4 +149,28 @@ bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
     may = may || may_read_via_referrer(&shard->catalogue.schemas, caller, &seen);
     esk_map_fini(&seen);
     return may;
+}
+
+bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
+                                 const struct esk_caller *caller, const uint8_t *guid,
+                                 struct esk_schema_view *view) {
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
+    const struct esk_schema *found = NULL;
+    uint32_t checked_id = 0;
+    bool may = false;
+    /* The oldest version counts, so that a later registration cannot change the result. */
+    for (const struct esk_schema *at = esk_schemas_with_guid(schemas, guid); at != NULL;
+         at = at->next_with_guid) {
+        if (at->id != checked_id) {
+            checked_id = at->id;
+            view_schema(esk_schemas_find(schemas, at->id), schemas, view);
+            may = esk_broker_schema_may_read_id(shard, caller, view);
+        }
+        struct esk_slice subject = esk_slice(at->subject->name, at->subject->name_size);
+        found = may && esk_authorize_subject(caller, subject) != ESK_RULE_DENY ? at : found;
+    }
+    if (found != NULL) {
+        view_schema(found, schemas, view);
+    }
+    return found != NULL;
 }

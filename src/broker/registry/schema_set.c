@@ -5,26 +5,29 @@
 #include "broker/registry/codecs_private.h"
 #include "broker/registry/schemas.h"
 
+#include <stdlib.h>
+
 /* Refusing a schema searches all references of the registry, in the loop. After this many refusals,
  * a set takes only the schemas of its topic's subjects. */
 #define REFUSALS_MAX 100
 
-/* The set's map has the set itself as the value of a refused id. */
-static struct eski_shared_schema *find(const struct esk_schema_set *set, uint32_t id) {
-    void *found = esk_u64_map_get(&set->schemas, id);
-    return found != set ? found : NULL;
-}
+struct member {
+    uint32_t id;
+    struct eski_shared_schema *schema; /* NULL if the caller may not use it. */
+};
 
 void esk_schema_set_clear(struct esk_schema_set *set) {
-    uint64_t id;
     void *value;
-    for (size_t at = 0; esk_u64_map_next(&set->schemas, &at, &id, &value);) {
-        if (value != set) {
-            eski_shared_schema_release(value);
+    for (size_t is_key = 0; is_key < 2; is_key++) {
+        for (size_t at = 0; esk_map_next(&set->schemas[is_key], &at, NULL, &value);) {
+            struct member *member = value;
+            if (member->schema != NULL) {
+                eski_shared_schema_release(member->schema);
+            }
+            free(member);
         }
+        esk_map_fini(&set->schemas[is_key]);
     }
-    esk_u64_map_fini(&set->schemas);
-    esk_u64_map_init(&set->schemas);
     esk_schema_workspace_fini(&set->workspace);
     set->refused_count = 0;
 }
@@ -43,29 +46,60 @@ static bool may_use(struct esk_schema_set *set, const struct esk_schema_view *vi
     return may;
 }
 
-bool esk_schema_set_add(struct esk_schema_set *set, uint32_t id) {
-    struct esk_schema_view view;
-    if (esk_u64_map_get(&set->schemas, id) == NULL &&
-        esk_broker_schema_find(set->shard, id, &view)) {
-        esk_u64_map_put(&set->schemas, id,
-                        may_use(set, &view)
-                            ? (void *)eski_shared_schema_acquire(set->shard, view.schema)
-                            : set);
+/* Returns the version that a frame names, or NULL. The spelling in the topic's subject is
+ * preferred, because the message indexes of the topic's records count its messages. */
+static const struct esk_schema *find_version(const struct esk_schema_set *set, bool is_key,
+                                             const struct esk_schema_frame *frame) {
+    const struct esk_schemas *schemas = &set->shard->catalogue.schemas;
+    const struct esk_schema *found = frame->guid != NULL
+                                         ? esk_schemas_with_guid(schemas, frame->guid)
+                                         : esk_schemas_find(schemas, frame->id);
+    const struct esk_subject *own =
+        found != NULL ? eski_topic_subject(set->shard, set->topic, is_key) : NULL;
+    for (uint32_t i = 0; own != NULL && i < own->count; i++) {
+        const struct esk_schema *version = own->versions[i];
+        if (frame->guid != NULL ? memcmp(version->guid, frame->guid, sizeof version->guid) == 0
+                                : version->id == frame->id) {
+            return version;
+        }
     }
-    return find(set, id) != NULL;
+    while (frame->guid != NULL && found != NULL && found->next_with_guid != NULL) {
+        found = found->next_with_guid;
+    }
+    return found;
 }
 
-void esk_schema_set_add_framed(struct esk_schema_set *set, struct esk_slice bytes) {
-    uint32_t id;
-    if (esk_schema_frame_read(bytes, &id)) {
-        (void)esk_schema_set_add(set, id);
+static bool add(struct esk_schema_set *set, bool is_key, const struct esk_schema_frame *frame) {
+    struct member *member = esk_map_get(&set->schemas[is_key], frame->name);
+    const struct esk_schema *version = member == NULL ? find_version(set, is_key, frame) : NULL;
+    struct esk_schema_view view;
+    if (version != NULL && esk_broker_schema_find(set->shard, version->id, &view)) {
+        member = esk_alloc(sizeof *member);
+        member->id = version->id;
+        member->schema =
+            may_use(set, &view) ? eski_shared_schema_acquire(set->shard, version) : NULL;
+        esk_map_put(&set->schemas[is_key], frame->name, member);
+    }
+    return member != NULL && member->schema != NULL;
+}
+
+bool esk_schema_set_add(struct esk_schema_set *set, bool is_key, uint32_t id) {
+    uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
+    const struct esk_schema_frame frame = {.name = esk_schema_name_of_id(id, name), .id = id};
+    return add(set, is_key, &frame);
+}
+
+void esk_schema_set_add_framed(struct esk_schema_set *set, struct esk_schema_part part) {
+    struct esk_schema_frame frame;
+    if (esk_schema_frame_read(part, &frame, NULL) == ESK_OK) {
+        (void)add(set, part.is_key, &frame);
     }
 }
 
 uint32_t esk_schema_set_add_newest(struct esk_schema_set *set, bool is_key) {
     const struct esk_schema *newest =
         esk_subject_version(eski_topic_subject(set->shard, set->topic, is_key), 0, false);
-    return newest != NULL && esk_schema_set_add(set, newest->id) ? newest->id : 0;
+    return newest != NULL && esk_schema_set_add(set, is_key, newest->id) ? newest->id : 0;
 }
 
 /* --- On a helper thread --- */
@@ -91,43 +125,48 @@ void esk_schema_set_run(struct esk_schema_set *set, void (*work)(struct esk_sche
     esk_post(set->shard->broker->helpers, &set->mail);
 }
 
-static const struct esk_schema_codec *codec_of(const struct esk_schema_set *set, uint32_t id,
+static const struct esk_schema_codec *codec_of(const struct esk_schema_set *set, bool is_key,
+                                               const struct esk_schema_frame *frame, uint32_t *id,
                                                struct esk_error *error) {
-    struct eski_shared_schema *schema = find(set, id);
-    if (schema == NULL) {
-        (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "unknown schema id %u", id);
+    const struct member *member = esk_map_get(&set->schemas[is_key], frame->name);
+    char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
+    if (member == NULL || member->schema == NULL) {
+        (void)esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "unknown schema %s",
+                       esk_schema_frame_text(frame, name));
         return NULL;
     }
-    return eski_shared_schema_codec(schema, error);
+    *id = member->id;
+    return eski_shared_schema_codec(member->schema, error);
 }
 
-enum esk_err esk_schema_set_decode(struct esk_schema_set *set, struct esk_slice bytes,
-                                   struct esk_buffer *out, struct esk_error *error) {
-    uint32_t id;
-    if (!esk_schema_frame_read(bytes, &id)) {
-        return ESK_ERR_NOT_FOUND;
+enum esk_err esk_schema_set_decode(struct esk_schema_set *set, struct esk_schema_part part,
+                                   struct esk_buffer *out, uint32_t *id, struct esk_error *error) {
+    struct esk_schema_frame frame;
+    enum esk_err err = esk_schema_frame_read(part, &frame, error);
+    if (err) {
+        return err;
     }
-    const struct esk_schema_codec *codec = codec_of(set, id, error);
+    const struct esk_schema_codec *codec = codec_of(set, part.is_key, &frame, id, error);
     if (codec == NULL) {
         return ESK_ERR_SCHEMA_VIOLATION;
     }
-    enum esk_err err =
-        esk_schema_decode(codec, &set->workspace, esk_schema_frame_payload(bytes), out, error);
+    err = esk_schema_read(codec, &set->workspace, &frame, out, error);
     if (err) {
-        esk_wrap(error, "does not fit schema %u", id);
+        esk_wrap(error, "does not fit schema %u", *id);
     }
     return err;
 }
 
-enum esk_err esk_schema_set_encode(struct esk_schema_set *set, uint32_t id, struct esk_slice json,
-                                   struct esk_slice message, struct esk_buffer *out,
-                                   struct esk_error *error) {
-    const struct esk_schema_codec *codec = codec_of(set, id, error);
+enum esk_err esk_schema_set_encode(struct esk_schema_set *set, bool is_key, uint32_t id,
+                                   struct esk_slice json, struct esk_slice message,
+                                   struct esk_buffer *out, struct esk_error *error) {
+    uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
+    const struct esk_schema_frame frame = {.name = esk_schema_name_of_id(id, name), .id = id};
+    const struct esk_schema_codec *codec = codec_of(set, is_key, &frame, &id, error);
     if (codec == NULL) {
         return ESK_ERR_SCHEMA_VIOLATION;
     }
-    esk_buffer_u8(out, 0);
-    esk_buffer_u32(out, id);
+    esk_buffer_append(out, frame.name.data, frame.name.size);
     enum esk_err err = esk_schema_encode(codec, &set->workspace, json, message, out, error);
     if (err) {
         out->size -= ESK_SCHEMA_FRAME_BYTES;

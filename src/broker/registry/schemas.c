@@ -7,7 +7,6 @@
  * schemas throughout, which keeps their texts in memory. */
 #include "broker/registry/schemas_private.h"
 
-#include "base/hash.h"
 #include "observe/limits.h"
 
 #include <stdlib.h>
@@ -230,7 +229,9 @@ static bool find_stored_text(struct esk_schema_operation *operation) {
 
 static void read(struct esk_mail *mail) {
     struct esk_schema_operation *operation = ESK_CONTAINER(mail, struct esk_schema_operation, mail);
-    if (operation->work->err == ESK_ERR_INVALID && find_stored_text(operation)) {
+    bool is_invalid = operation->work->err == ESK_ERR_INVALID ||
+                      (operation->work->flaw.code != ESK_OK && operation->wanted_id == 0);
+    if (is_invalid && find_stored_text(operation)) {
         compared(mail);
     } else if (operation->work->err != ESK_OK) {
         eski_schema_finish(operation, operation->work->err);
@@ -239,21 +240,42 @@ static void read(struct esk_mail *mail) {
     }
 }
 
-/* Computes the canonical form and fingerprint of the new text. Runs on a helper thread. */
+static enum esk_err check_size(struct esk_schema_operation *operation) {
+    return operation->text.size <= ESK_SCHEMA_BYTES_MAX
+               ? ESK_OK
+               : esk_fail(&operation->error, ESK_ERR_TOO_LARGE, "schema is over %u bytes",
+                          ESK_SCHEMA_BYTES_MAX);
+}
+
+static enum esk_err identify(struct esk_schema_operation *operation) {
+    struct eski_schema_work *work = operation->work;
+    struct esk_schema_source source = {operation->text, work->references, work->reference_count};
+    if (operation->type == ESK_SCHEMA_PROTOBUF && operation->moves_map_entries) {
+        esk_schema_move_map_entries(source, &work->rewritten);
+    } else {
+        esk_schema_repair_json(operation->type, source.text, &work->rewritten);
+    }
+    if (work->rewritten.size > 0) {
+        source.text = operation->text = esk_buffer_slice(&work->rewritten);
+    }
+    enum esk_err err =
+        esk_schema_identify(operation->type, source, false, &work->identity, &operation->error);
+    /* In an entry, an empty text means that the text is shared. */
+    if (err == ESK_ERR_INVALID && source.text.size > 0 &&
+        esk_schema_identify(operation->type, source, true, &work->identity, NULL) == ESK_OK) {
+        work->flaw = operation->error;
+        err = ESK_OK;
+    }
+    work->fingerprint = eski_schema_fingerprint(&work->identity);
+    return err ? err : check_size(operation);
+}
+
+/* Computes the identity and fingerprint of the new text. Runs on a helper thread. */
 static void read_run(struct esk_mail *mail) {
     struct esk_schema_operation *operation = ESK_CONTAINER(mail, struct esk_schema_operation, mail);
     struct eski_schema_work *work = operation->work;
-    if (operation->text.size > ESK_SCHEMA_BYTES_MAX) {
-        work->err = esk_fail(&operation->error, ESK_ERR_TOO_LARGE, "schema is over %u bytes",
-                             ESK_SCHEMA_BYTES_MAX);
-    } else if (work->err == ESK_OK) {
-        const struct esk_schema_source source = {operation->text, work->references,
-                                                 work->reference_count};
-        work->err =
-            esk_schema_canonical(operation->type, source, &work->canonical, &operation->error);
-        work->fingerprint = esk_hash64(work->canonical.data, work->canonical.size);
-        work->fingerprint = work->fingerprint != 0 ? work->fingerprint : 1;
-    }
+    work->err = work->err ? work->err : check_size(operation);
+    work->err = work->err ? work->err : identify(operation);
     eski_post(operation->shard, mail, read);
 }
 
@@ -286,7 +308,6 @@ static void start_schema_job(struct esk_broker_shard *shard,
     operation->shard = shard;
     operation->fault = ESK_SCHEMA_FAULT_NONE;
     operation->work = esk_alloc_zeroed(1, sizeof(*operation->work));
-    esk_buffer_init(&operation->work->canonical);
     esk_buffer_init(&operation->deleted);
     if (operation->act == ESK_SCHEMA_DELETE || operation->act == ESK_SCHEMA_SET) {
         eski_schema_change(operation);

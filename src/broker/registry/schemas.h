@@ -16,6 +16,7 @@ struct esk_schema_view {
     uint32_t version;
     enum esk_schema_type type;
     bool is_deleted;
+    uint8_t guid[ESK_SCHEMA_GUID_BYTES];
     struct esk_slice subject;
     struct esk_slice text;
     struct esk_slice links; /* The encoded references; iterate with esk_schema_link_next. */
@@ -37,6 +38,10 @@ static inline void esk_schema_view_release(const struct esk_schema_view *view) {
  * is none. */
 bool esk_broker_schema_find(const struct esk_broker_shard *shard, uint32_t id,
                             struct esk_schema_view *view);
+/* Finds a version with this GUID that the caller may read. Returns false if there is none. */
+bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
+                                 const struct esk_caller *caller, const uint8_t *guid,
+                                 struct esk_schema_view *view);
 /* Advances the view to the next version with the same schema id. Returns false if there is none. */
 bool esk_broker_schema_next(struct esk_schema_view *view);
 /* Resolves a version's references in the form that esk_schema_source needs. The caller must free()
@@ -114,6 +119,7 @@ struct esk_schema_operation {
     bool any_version;
     /* When registering: the id and version that the request specifies, or 0. */
     uint32_t wanted_id, wanted_version;
+    bool moves_map_entries;   /* Register and look up: see esk_schema_move_map_entries. */
     bool has_confluent_rules; /* Register and check: see esk_schema_backward_confluent. */
     bool is_forced;    /* When changing settings: allows IMPORT mode even if schemas exist. */
     bool with_deleted; /* Look up: includes deleted versions. */
@@ -153,8 +159,8 @@ struct esk_schema_operation {
  * The function runs whichever action `act` selects; the inline functions below rely on that. */
 void esk_broker_schema_register(struct esk_broker_shard *shard,
                                 struct esk_schema_operation *operation);
-/* Finds the subject's version that equals the given schema. Fails with ESK_ERR_NOT_FOUND if there
- * is none. */
+/* Finds the subject's version that is the same as the given schema, or else one that is equivalent
+ * (see struct esk_schema_identity). Fails with ESK_ERR_NOT_FOUND if there is none. */
 void esk_broker_schema_look_up(struct esk_broker_shard *shard,
                                struct esk_schema_operation *operation);
 /* Checks whether the schema could be registered. Fails with ESK_ERR_CONFLICT and the reason if it

@@ -49,8 +49,11 @@ struct eski_schema_work {
     /* The resolved references of the operation's text; owned. */
     struct esk_schema_reference *references;
     size_t reference_count;
-    struct esk_buffer canonical;
-    uint64_t fingerprint;
+    struct esk_buffer rewritten; /* The operation's text, if it is not the one that was sent. */
+    struct esk_schema_identity identity;
+    uint64_t fingerprint; /* The hash of the canonical form, without the details. */
+    /* If its code is not ESK_OK, why the schema can only be imported or looked up. */
+    struct esk_error flaw;
     struct eski_schema_candidates own; /* Versions of this subject that may equal the new schema. */
     /* Versions of any subject that may equal the new schema. */
     struct eski_schema_candidates others;
@@ -69,6 +72,7 @@ struct eski_schema_work {
     const struct esk_schema *match;
     uint32_t same_id; /* The id of an equal schema among `others`; 0 if there is none. */
 };
+uint64_t eski_schema_fingerprint(const struct esk_schema_identity *identity); /* Never 0. */
 void eski_schema_candidates_clear(struct eski_schema_candidates *candidates);
 /* Collects the candidates and records the registry's state. Runs in the loop. */
 enum esk_err eski_schema_collect(struct esk_schema_operation *operation);

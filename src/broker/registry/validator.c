@@ -1,110 +1,141 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks record values for the topic setting schema_validation. A validator never changes, and is
- * cached, so a produce request pays one lookup, and a record one search among the subject's ids. */
+/* Checks keys and values for the topic settings schema_validation and key_schema_validation. */
 #include "broker/registry/codecs_private.h"
+
+#include "broker/access/caller.h"
 
 #include <stdlib.h>
 
-struct version {
-    uint32_t id;
-    struct eski_shared_schema *schema;
+struct rule {
+    struct eski_allowed_schemas *allowed; /* NULL if validation is off. */
+    bool is_full;
+    /* The schema may be another tenant's, whose field names a reason would reveal. */
+    bool hides_reasons;
 };
 
 struct esk_schema_validator {
-    atomic_uint references;
-    char *subject;
-    size_t count;
-    struct version versions[]; /* Sorted by id. */
+    struct rule rules[2]; /* Indexed by is_key. */
 };
 
-static int compare_versions(const void *a, const void *b) {
-    uint32_t one = ((const struct version *)a)->id, other = ((const struct version *)b)->id;
-    return (one > other) - (one < other);
-}
-
-static struct esk_schema_validator *create(struct esk_broker_shard *shard, struct esk_slice topic) {
-    const struct esk_subject *subject = eski_topic_subject(shard, topic, false);
-    uint32_t count = subject != NULL ? subject->count : 0;
-    struct esk_schema_validator *validator =
-        esk_alloc_zeroed(1, sizeof *validator + count * sizeof(struct version));
-    atomic_init(&validator->references, 1);
-    validator->subject = esk_text_format("%.*s-value", (int)topic.size, (const char *)topic.data);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct esk_schema *version = subject->versions[i];
-        if (!version->is_deleted) {
-            validator->versions[validator->count++] =
-                (struct version){version->id, eski_shared_schema_acquire(shard, version)};
+struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shard *shard,
+                                                          struct esk_slice topic,
+                                                          const struct esk_topic_config *config) {
+    const unsigned modes[] = {config->schema_validation, config->key_schema_validation};
+    const unsigned strategies[] = {config->subject_name_strategy,
+                                   config->key_subject_name_strategy};
+    if (modes[0] == ESK_VALIDATION_OFF && modes[1] == ESK_VALIDATION_OFF) {
+        return NULL;
+    }
+    struct esk_schema_validator *validator = esk_alloc_zeroed(1, sizeof *validator);
+    for (size_t is_key = 0; is_key < 2; is_key++) {
+        if (modes[is_key] != ESK_VALIDATION_OFF) {
+            validator->rules[is_key] = (struct rule){
+                .allowed = eski_allowed_schemas_acquire(shard, topic, strategies[is_key], is_key),
+                .is_full = modes[is_key] == ESK_VALIDATION_FULL,
+                .hides_reasons =
+                    strategies[is_key] == ESKI_BY_RECORD && esk_broker_auth_required(shard),
+            };
         }
     }
-    qsort(validator->versions, validator->count, sizeof(struct version), compare_versions);
-    return validator;
-}
-
-struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shard *shard,
-                                                          struct esk_slice topic) {
-    struct esk_schema_validator *validator =
-        esk_map_get(&eski_codec_cache_of(shard, false)->validators, topic);
-    if (validator == NULL) {
-        (void)eski_codec_cache_of(shard, true);
-        validator = create(shard, topic); /* This may replace the cache. */
-        struct eski_codec_cache *cache = eski_codec_cache_of(shard, false);
-        cache->bytes +=
-            sizeof *validator + 2 * topic.size + validator->count * sizeof(struct version);
-        esk_map_put(&cache->validators, topic, validator);
-    }
-    atomic_fetch_add_explicit(&validator->references, 1, memory_order_relaxed);
     return validator;
 }
 
 void esk_schema_validator_release(struct esk_schema_validator *validator) {
-    if (validator == NULL || atomic_fetch_sub(&validator->references, 1) > 1) {
-        return;
+    if (validator != NULL) {
+        eski_allowed_schemas_release(validator->rules[0].allowed);
+        eski_allowed_schemas_release(validator->rules[1].allowed);
+        free(validator);
     }
-    for (size_t i = 0; i < validator->count; i++) {
-        eski_shared_schema_release(validator->versions[i].schema);
-    }
-    free(validator->subject);
-    free(validator);
 }
 
-static const struct version *find(const struct esk_schema_validator *validator, uint32_t id) {
-    const struct version *first = validator->versions;
-    for (size_t count = validator->count; count > 1; count -= count / 2) {
-        first += first[count / 2].id <= id ? count / 2 : 0;
-    }
-    return validator->count > 0 && first->id == id ? first : NULL;
+static bool needs_codec(const struct rule *rule) {
+    return rule->allowed != NULL && (rule->is_full || rule->allowed->needs_record_name);
 }
 
-bool esk_schema_validator_has_id(const struct esk_schema_validator *validator, uint32_t id) {
-    return find(validator, id) != NULL;
+bool esk_schema_validator_needs_helper(const struct esk_schema_validator *validator) {
+    return validator != NULL &&
+           (needs_codec(&validator->rules[0]) || needs_codec(&validator->rules[1]));
+}
+
+bool esk_schema_validator_accepts_id(const struct esk_schema_validator *validator, uint32_t id) {
+    const struct rule *values = &validator->rules[0];
+    uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
+    return validator->rules[1].allowed == NULL && !needs_codec(values) &&
+           esk_map_get(&values->allowed->versions, esk_schema_name_of_id(id, name)) != NULL;
+}
+
+/* Without a workspace, the record's name is not checked. */
+static const struct eski_allowed_version *find(const struct eski_allowed_schemas *allowed,
+                                               struct esk_schema_workspace *workspace,
+                                               const struct esk_schema_frame *frame) {
+    const struct eski_allowed_version *version = esk_map_get(&allowed->versions, frame->name);
+    for (; version != NULL && allowed->needs_record_name && workspace != NULL;
+         version = version->next) {
+        const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, NULL);
+        if (codec != NULL && esk_slice_equal(esk_schema_record_name(codec, workspace, frame),
+                                             version->record_name)) {
+            break;
+        }
+    }
+    return version;
+}
+
+static enum esk_err check_payload(const struct rule *rule,
+                                  const struct eski_allowed_version *version,
+                                  struct esk_schema_workspace *workspace,
+                                  const struct esk_schema_frame *frame, struct esk_error *error) {
+    const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, error);
+    if (codec != NULL && esk_schema_read(codec, workspace, frame, NULL, error) == ESK_OK) {
+        return ESK_OK;
+    }
+    if (rule->hides_reasons) {
+        return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "does not fit schema %u", version->id);
+    }
+    esk_wrap(error, "does not fit schema %u", version->id);
+    return ESK_ERR_SCHEMA_VIOLATION;
 }
 
 enum esk_err esk_schema_validator_check(const struct esk_schema_validator *validator,
                                         struct esk_schema_workspace *workspace,
-                                        struct esk_slice value, struct esk_error *error) {
-    uint32_t id;
-    if (value.data == NULL) {
+                                        struct esk_schema_part part, struct esk_error *error) {
+    const struct rule *rule = &validator->rules[part.is_key];
+    struct esk_schema_frame frame;
+    char name[ESK_SCHEMA_FRAME_TEXT_BYTES];
+    if (rule->allowed == NULL || part.bytes.data == NULL) {
         return ESK_OK;
     }
-    if (!esk_schema_frame_read(value, &id)) {
-        return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
-                        "has no schema id, but schema_validation requires one of the subject '%s'",
-                        validator->subject);
+    const char *suffix = rule->allowed->needs_record_name ? "<record name>" : "";
+    enum esk_err err = esk_schema_frame_read(part, &frame, error);
+    if (err == ESK_ERR_NOT_FOUND) {
+        return esk_fail(
+            error, ESK_ERR_SCHEMA_VIOLATION,
+            "has no schema id, but %sschema_validation requires one of the subject '%s%s'",
+            part.is_key ? "key_" : "", rule->allowed->prefix, suffix);
     }
-    const struct version *version = find(validator, id);
+    if (err) {
+        return err;
+    }
+    const struct eski_allowed_version *version = find(rule->allowed, workspace, &frame);
     if (version == NULL) {
         return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
-                        "the schema id %u is not registered under the subject '%s'", id,
-                        validator->subject);
+                        "the schema %s is not registered under the subject '%s%s'",
+                        esk_schema_frame_text(&frame, name), rule->allowed->prefix, suffix);
     }
-    if (workspace == NULL) {
-        return ESK_OK;
+    return workspace != NULL && rule->is_full
+               ? check_payload(rule, version, workspace, &frame, error)
+               : ESK_OK;
+}
+
+const char *esk_schema_validator_refused_part(const struct esk_schema_validator *validator,
+                                              struct esk_schema_workspace *workspace,
+                                              const struct esk_record *record,
+                                              struct esk_error *error) {
+    for (size_t is_key = 2; is_key-- > 0;) {
+        if (validator->rules[is_key].allowed != NULL &&
+            esk_schema_validator_check(validator, workspace, esk_schema_part_of(record, is_key),
+                                       error) != ESK_OK) {
+            return is_key ? "key" : "value";
+        }
     }
-    const struct esk_schema_codec *codec = eski_shared_schema_codec(version->schema, error);
-    if (codec == NULL ||
-        esk_schema_validate(codec, workspace, esk_schema_frame_payload(value), error) != ESK_OK) {
-        esk_wrap(error, "does not fit schema %u", id);
-        return ESK_ERR_SCHEMA_VIOLATION;
-    }
-    return ESK_OK;
+    return NULL;
 }

@@ -134,6 +134,7 @@ static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogu
         return entry->broker_settings.node == ESK_WHOLE_CLUSTER;
     default:
         return entry->kind == ESK_CATALOGUE_SCHEMA_SETTINGS ||
+               entry->kind == ESK_CATALOGUE_SCHEMA_CONFIG ||
                entry->kind == ESK_CATALOGUE_ACLS_ADDED ||
                entry->kind == ESK_CATALOGUE_GROUP_SETTINGS;
     }

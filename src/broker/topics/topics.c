@@ -147,15 +147,26 @@ static enum esk_err place_partitions(struct topic_job *job, const struct esk_top
 
 /* Nodes of an older release could not read the setting's name, and would not validate records. */
 static enum esk_err check_validation_level(const struct topic_job *job, struct esk_error *error) {
+    static const struct {
+        unsigned id;
+        enum esk_feature_level level;
+        const char *name;
+    } needs[] = {
+        {ESK_SETTING_SCHEMA_VALIDATION, ESK_LEVEL_RECORDS, "schema_validation"},
+        {ESK_SETTING_KEY_SCHEMA_VALIDATION, ESK_LEVEL_3, "key_schema_validation"},
+        {ESK_SETTING_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "subject_name_strategy"},
+        {ESK_SETTING_KEY_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "key_subject_name_strategy"},
+    };
     const struct esk_topic_config_change *change = job->operation.config;
-    if (change == NULL ||
-        !(change->values.given & ESK_SETTING_BIT(ESK_SETTING_SCHEMA_VALIDATION)) ||
-        esk_broker_has_level(job->shard0->broker, ESK_LEVEL_RECORDS)) {
-        return ESK_OK;
+    for (size_t i = 0; change != NULL && i < sizeof needs / sizeof *needs; i++) {
+        if ((change->values.given & ESK_SETTING_BIT(needs[i].id)) &&
+            !esk_broker_has_level(job->shard0->broker, needs[i].level)) {
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "%s needs feature level %d: upgrade all nodes first", needs[i].name,
+                            (int)needs[i].level);
+        }
     }
-    return esk_fail(error, ESK_ERR_CONFLICT,
-                    "schema_validation needs feature level %d: upgrade all nodes first",
-                    ESK_LEVEL_RECORDS);
+    return ESK_OK;
 }
 
 /* Applies the operation's change to the stored settings `before`, which are NULL for a new topic.

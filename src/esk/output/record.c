@@ -85,6 +85,25 @@ static bool is_word(const struct esk_json_value *value, const char *word) {
     return value->type == ESK_JSON_STRING && esk_slice_equal(value->string, esk_slice_text(word));
 }
 
+/* Applies a member such as "value_encoding" to the reader, if the object has it. */
+static enum esk_err read_encoding(const struct esk_json_value *object, const char *name,
+                                  struct reader *reader) {
+    struct esk_json_value value;
+    if (!esk_json_find(object, name, &value)) {
+        return ESK_OK;
+    }
+    reader->is_base64 = is_word(&value, "base64");
+    if (is_word(&value, "schema")) {
+        return esk_fail(reader->error, ESK_ERR_INVALID,
+                        "%s is schema, so the record's bytes are unknown; copy records with esk "
+                        "consume --json --encoding base64",
+                        name);
+    }
+    return reader->is_base64 || is_word(&value, "utf8")
+               ? ESK_OK
+               : esk_fail(reader->error, ESK_ERR_INVALID, "%s must be utf8 or base64", name);
+}
+
 /* Reads everything but the key and the value. */
 static enum esk_err read_rest(const struct reader *reader, const struct esk_json_value *object,
                               struct esk_tool_record *record) {
@@ -101,18 +120,23 @@ enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_b
     struct reader reader = {is_base64, arena, error};
     struct esk_json_value value;
     *record = ESK_TOOL_RECORD_EMPTY;
-    if (esk_json_find(object, "encoding", &value)) {
-        reader.is_base64 = is_word(&value, "base64");
-        if (!reader.is_base64 && !is_word(&value, "utf8")) {
-            return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8 or base64");
-        }
+    enum esk_err err = read_encoding(object, "encoding", &reader);
+    struct reader values = reader, keys = reader, headers = reader;
+    err = err ? err : read_encoding(object, "value_encoding", &values);
+    err = err ? err : read_encoding(object, "key_encoding", &keys);
+    err = err ? err : read_encoding(object, "headers_encoding", &headers);
+    if (err) {
+        return err;
+    }
+    if (esk_json_find(object, "headers_error", &value)) {
+        return esk_fail(error, ESK_ERR_INVALID, "the record was printed without its headers");
     }
     if (!esk_json_find(object, "value", &value)) {
         return esk_fail(error, ESK_ERR_INVALID, "a record is an object with a value");
     }
-    enum esk_err err = read_bytes(&reader, "value", value, &record->value);
-    err = err ? err : read_bytes(&reader, "key", field_or_null(object, "key"), &record->key);
-    return err ? err : read_rest(&reader, object, record);
+    err = read_bytes(&values, "value", value, &record->value);
+    err = err ? err : read_bytes(&keys, "key", field_or_null(object, "key"), &record->key);
+    return err ? err : read_rest(&headers, object, record);
 }
 
 /* Decoded JSON is copied from the response, so that its numbers keep every digit. */

@@ -158,6 +158,31 @@ static void warn_of_undecoded(const struct esk_json_value *object,
     }
 }
 
+/* Warns once of each kind of value whose line lacks what `esk produce --encode` needs to know. */
+static void warn_of_loss(struct esk_printer *printer, const struct esk_json_value *object,
+                         const struct esk_tool_record *record) {
+    struct esk_slice message = esk_json_field_text(object, "value_schema_message");
+    struct esk_json_value id;
+    if (message.size > 0 && !printer->has_warned_of_message) {
+        printer->has_warned_of_message = true;
+        (void)esk_print_error(0,
+                              "partition %" PRId64 ", offset %" PRId64
+                              ": the value is not the schema's first message; writing it back "
+                              "needs --schema-message %.*s",
+                              record->partition, record->offset, (int)message.size,
+                              (const char *)message.data);
+    }
+    if (!printer->has_warned_of_null && esk_slice_equal(record->value, esk_slice_text("null")) &&
+        esk_json_find(object, "value_schema_id", &id)) {
+        printer->has_warned_of_null = true;
+        (void)esk_print_error(
+            0,
+            "partition %" PRId64 ", offset %" PRId64
+            ": the value is an encoded null, which would be written back as a tombstone",
+            record->partition, record->offset);
+    }
+}
+
 int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *object,
                      struct esk_slice source, struct esk_tool_record *record) {
     struct esk_error error;
@@ -169,6 +194,7 @@ int esk_printer_read(struct esk_printer *printer, const struct esk_json_value *o
                                    &error);
     if (err == ESK_OK && printer->decodes && !printer->session->is_json) {
         warn_of_undecoded(object, record);
+        warn_of_loss(printer, object, record);
     }
     return err == ESK_OK
                ? ESK_EXIT_DONE
@@ -210,7 +236,12 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
 int esk_printer_set_decoding(struct esk_printer *printer) {
     const struct esk_arguments *arguments = printer->session->arguments;
     printer->decodes = esk_arguments_number(arguments, "decode") != 0;
-    printer->encoding = printer->decodes ? "schema" : printer->encoding;
+    if (printer->decodes) {
+        printer->encoding =
+            esk_arguments_number(arguments, "unions") ? "schema&unions=named" : "schema";
+    } else if (esk_arguments_given(arguments, "unions")) {
+        return esk_print_error(ESK_EXIT_USAGE, "--unions needs --decode");
+    }
     return printer->decodes && printer->form != ESK_PRINT_TEXT
                ? esk_print_error(ESK_EXIT_USAGE, "--decode and --encoding exclude each other")
                : ESK_EXIT_DONE;

@@ -15,11 +15,12 @@ enum esk_print_form { /* in the order of --encoding's choices */
 struct esk_printer {
     struct esk_session *session;
     enum esk_print_form form;
-    const char *encoding;  /* The encoding to request from the broker. */
+    const char *encoding;  /* The encoding to request, with any further query parameter. */
     const char *format;    /* The --format pattern; NULL for plain lines. */
     const char *separator; /* NULL if plain lines omit the key. */
     bool decodes;          /* The broker decodes the records with their schemas. */
     bool shows_position;   /* Plain lines begin with the time, partition and offset. */
+    bool has_warned_of_message, has_warned_of_null;
     struct esk_arena arena;
 };
 

@@ -45,9 +45,16 @@ struct eski_avro {
     size_t branch_count;               /* Only for a union. */
     struct esk_slice logical; /* The logical type, such as "decimal"; empty if absent or invalid. */
     uint64_t precision, scale; /* Only for a decimal. */
+    size_t text_number;        /* Which of the schema's texts defines this named type, from 1. */
     /* The JSON object that defined the type; JSON null if there is none. */
     struct esk_json_value source;
 };
+
+/* Returns the name that identifies a type within a union. */
+static inline struct esk_slice eski_avro_name_of(const struct eski_avro *type) {
+    return type->full_name.size > 0 ? type->full_name
+                                    : esk_slice_text(eski_avro_kind_names[type->kind]);
+}
 
 struct eski_avro_field {
     struct esk_slice name;
@@ -67,7 +74,7 @@ struct eski_avro_schema {
     struct esk_map named; /* full name -> struct eski_avro */
     struct eski_avro_field *defaults;
     const struct eski_avro *root;
-    bool is_lenient; /* Also accepts invalid schemas that older Esker releases accepted. */
+    bool is_lenient; /* See esk_schema_identify. */
 };
 
 /* Parses and validates a schema. Call eski_avro_fini even if this fails. */

@@ -3,15 +3,22 @@
  * Form. Primitive types are bare names, full names replace namespaces, `doc` and `order` are
  * dropped, attributes have a fixed order, and a named type is defined once and then referenced by
  * name. Unlike in the specification, attributes that clients use are kept: defaults, aliases,
- * logical types and custom attributes. */
+ * logical types and custom attributes. The same form with `doc` and `order` serves as the details
+ * of a schema's identity, and as its resolved form. */
 #include "schema/avro/avro_private.h"
 #include "wire/json/copy.h"
 
 #include <stdlib.h>
 
+/* A type is defined where it is first used, so a chain of names nests deeper than the text. */
+#define DEPTH_MAX 500
+
 struct canonical {
     struct esk_json_writer writer;
     struct esk_map written; /* The full names of the types already defined in the output. */
+    bool has_details;
+    unsigned depth;
+    bool is_too_deep;
 };
 
 struct attribute {
@@ -62,6 +69,24 @@ static void write_attributes(struct canonical *canonical, const struct attribute
     }
 }
 
+static bool find_detail(const struct canonical *canonical, const struct esk_json_value *object,
+                        const char *key, struct esk_json_value *value) {
+    const char *implied = strcmp(key, "order") == 0 ? "ascending" : "";
+    return canonical->has_details && esk_json_find(object, key, value) &&
+           value->type == ESK_JSON_STRING &&
+           !esk_slice_equal(value->string, esk_slice_text(implied));
+}
+
+/* Writes `doc` or `order` if details are wanted and the attribute says anything. */
+static void write_detail(struct canonical *canonical, const struct esk_json_value *object,
+                         const char *key) {
+    struct esk_json_value value;
+    if (find_detail(canonical, object, key, &value)) {
+        esk_json_write_key(&canonical->writer, key);
+        esk_json_write_string(&canonical->writer, value.string);
+    }
+}
+
 static void write_names(struct canonical *canonical, const char *key,
                         const struct eski_avro_names *names) {
     esk_json_write_key(&canonical->writer, key);
@@ -83,6 +108,8 @@ static void write_field(struct canonical *canonical, const struct eski_avro_fiel
     esk_json_write_string(writer, field->name);
     esk_json_write_key(writer, "type");
     write_type(canonical, field->type, space);
+    write_detail(canonical, &field->source, "doc");
+    write_detail(canonical, &field->source, "order");
     if (field->has_default) {
         esk_json_write_key(writer, "default");
         esk_json_copy(writer, &field->default_value, ESK_JSON_BY_KEY);
@@ -138,11 +165,12 @@ static void write_object(struct canonical *canonical, const struct eski_avro *ty
         "type", "name",  "namespace", "doc",     "aliases", "fields", "symbols",
         "size", "items", "values",    "default", "scale",   NULL};
     struct esk_json_writer *writer = &canonical->writer;
-    struct esk_json_value kind;
+    struct esk_json_value kind, doc;
     size_t count;
     struct attribute *attributes = read_attributes(
         &type->source, type->precision > 0 && type->scale == 0 ? known_and_scale : known, &count);
-    if (type->kind <= ESKI_AVRO_STRING && count == 0) {
+    if (type->kind <= ESKI_AVRO_STRING && count == 0 &&
+        !find_detail(canonical, &type->source, "doc", &doc)) {
         esk_json_write_string(writer, esk_slice_text(eski_avro_kind_names[type->kind]));
         free(attributes);
         return;
@@ -151,6 +179,7 @@ static void write_object(struct canonical *canonical, const struct eski_avro *ty
     esk_json_write_key(writer, "type");
     (void)esk_json_find(&type->source, "type", &kind); /* Keep "error" distinct from "record". */
     esk_json_write_string(writer, kind.string);
+    write_detail(canonical, &type->source, "doc");
     if (type->kind == ESKI_AVRO_ARRAY || type->kind == ESKI_AVRO_MAP) {
         esk_json_write_key(writer, type->kind == ESKI_AVRO_ARRAY ? "items" : "values");
         write_type(canonical, type->element, space);
@@ -176,29 +205,51 @@ static void write_type(struct canonical *canonical, const struct eski_avro *type
     } else if (type->full_name.size > 0 &&
                esk_map_put(&canonical->written, type->full_name, canonical) != NULL) {
         esk_json_write_string(writer, type->full_name);
+    } else if (canonical->depth == DEPTH_MAX) {
+        canonical->is_too_deep = true;
     } else {
+        canonical->depth++;
         write_object(canonical, type, space);
+        canonical->depth--;
     }
 }
 
-enum esk_err eski_avro_canonical(const struct esk_schema_source *source,
-                                 struct esk_buffer *canonical, struct esk_error *error) {
-    struct eski_avro_schema schema;
-    struct canonical state;
+/* Writes the root type. The types of `apart` stay in their references, whose forms follow. */
+static enum esk_err write_schema(const struct eski_avro_schema *schema,
+                                 const struct esk_schema_source *apart, bool has_details,
+                                 struct esk_buffer *out, struct esk_error *error) {
+    struct canonical state = {.has_details = has_details};
     struct eski_forms forms = {0};
-    enum esk_err err = eski_avro_init(&schema, source, false, error);
     esk_map_init(&state.written);
-    if (err == ESK_OK) {
-        for (size_t i = 0; i < source->reference_count; i++) {
-            state.writer = esk_json_writer(eski_forms_add(&forms, source->references[i].name));
-            write_type(&state, schema.roots[i], esk_slice(NULL, 0));
-        }
-        state.writer = esk_json_writer(canonical);
-        write_type(&state, schema.root, esk_slice(NULL, 0));
-        eski_forms_append(&forms, canonical);
+    for (size_t i = 0; apart != NULL && i < apart->reference_count; i++) {
+        state.writer = esk_json_writer(eski_forms_add(&forms, apart->references[i].name));
+        write_type(&state, schema->roots[i], esk_slice(NULL, 0));
     }
+    state.writer = esk_json_writer(out);
+    write_type(&state, schema->root, esk_slice(NULL, 0));
+    eski_forms_append(&forms, out);
     esk_map_fini(&state.written);
     eski_forms_fini(&forms);
+    return state.is_too_deep ? esk_fail(error, ESK_ERR_INVALID,
+                                        "schema: its types nest more than %d deep", DEPTH_MAX)
+                             : ESK_OK;
+}
+
+enum esk_err eski_avro_identify(const struct esk_schema_source *source, bool is_lenient,
+                                struct esk_schema_identity *identity, struct esk_error *error) {
+    struct eski_avro_schema schema;
+    enum esk_err err = eski_avro_init(&schema, source, is_lenient, error);
+    err = err ? err : write_schema(&schema, source, false, &identity->canonical, error);
+    err = err ? err : write_schema(&schema, source, true, &identity->details, error);
+    eski_avro_fini(&schema);
+    return err;
+}
+
+enum esk_err esk_schema_avro_resolved(struct esk_schema_source source, struct esk_buffer *out,
+                                      struct esk_error *error) {
+    struct eski_avro_schema schema;
+    enum esk_err err = eski_avro_init(&schema, &source, true, error);
+    err = err ? err : write_schema(&schema, NULL, true, out, error);
     eski_avro_fini(&schema);
     return err;
 }

@@ -6,8 +6,22 @@
 #include "schema/avro/avro_private.h"
 #include "schema/codec_private.h"
 
+#define ESKI_COMPARISONS_PER_STEP 8
+
 bool eski_avro_encode(const void *state, struct eski_conversion *conversion,
                       const struct esk_json_value *value);
+/* Appends one value. encode.c explains is_default. */
+bool eski_avro_encode_value(struct eski_conversion *conversion, const struct eski_avro *type,
+                            const struct esk_json_value *value, bool is_default);
+
+/* --- Unions (union.c) --- */
+
+bool eski_avro_encode_union(struct eski_conversion *conversion, const struct eski_avro *type,
+                            const struct esk_json_value *value, bool is_default);
+/* Wraps the output after `start`, a value of the branch `index`, in the branch's name if
+ * ESK_UNIONS_NAMED requires that. */
+void eski_avro_name_branch(struct eski_conversion *conversion, const struct eski_avro *type,
+                           size_t index, size_t start);
 
 /* --- Logical types (logical.c) --- */
 

@@ -83,6 +83,18 @@ static bool decode_blocks(struct eski_conversion *conversion, const struct eski_
            (is_map ? eski_put_close_map(conversion, start) : eski_put_close(conversion, ']'));
 }
 
+static bool decode_union(struct eski_conversion *conversion, const struct eski_avro *type,
+                         struct esk_reader *reader) {
+    size_t start = eski_output_size(conversion);
+    size_t index;
+    if (!read_index(conversion, reader, type->branch_count, &index) ||
+        !decode(conversion, type->branches[index], reader)) {
+        return false;
+    }
+    eski_avro_name_branch(conversion, type, index, start);
+    return true;
+}
+
 static bool decode_number(struct eski_conversion *conversion, const struct eski_avro *type,
                           struct esk_reader *reader) {
     int64_t number = esk_read_varint(reader);
@@ -129,8 +141,7 @@ static bool decode(struct eski_conversion *conversion, const struct eski_avro *t
         return read_index(conversion, reader, type->symbols.count, &index) &&
                eski_put_string(conversion, type->symbols.names[index]);
     case ESKI_AVRO_UNION:
-        return read_index(conversion, reader, type->branch_count, &index) &&
-               decode(conversion, type->branches[index], reader);
+        return decode_union(conversion, type, reader);
     case ESKI_AVRO_RECORD:
         return decode_record(conversion, type, reader);
     case ESKI_AVRO_ARRAY:
@@ -147,9 +158,24 @@ static bool decode_payload(const void *state, struct eski_conversion *conversion
     if (root->kind == ESKI_AVRO_BYTES) { /* Confluent's serializers omit the size here. */
         return eski_avro_put_bytes(conversion, root, payload);
     }
-    return decode(conversion, root, &reader) &&
-           (esk_reader_left(&reader) == 0 ||
-            ESKI_REFUSE(conversion, "%zu bytes follow the value", esk_reader_left(&reader)));
+    size_t start = eski_output_size(conversion);
+    if (!decode(conversion, root, &reader)) {
+        return false;
+    }
+    if (esk_reader_left(&reader) > 0) {
+        return ESKI_REFUSE(conversion, "%zu bytes follow the value", esk_reader_left(&reader));
+    }
+    /* The names of branches add levels of nesting that have not been counted. */
+    const struct esk_buffer *out = conversion->out;
+    return out == NULL || !conversion->has_named_branch ||
+           eski_check_depth(conversion, esk_slice(out->data + start, out->size - start));
+}
+
+static struct esk_slice record_name(const void *state, const struct esk_schema_frame *frame,
+                                    uint64_t *steps) {
+    (void)frame;
+    ++*steps;
+    return ((const struct eski_avro_schema *)state)->root->full_name;
 }
 
 static enum esk_err create(const struct esk_schema_source *source, void **state,
@@ -163,4 +189,5 @@ static void destroy(void *state) {
     free(state);
 }
 
-const struct eski_codec_kind eski_avro_codec = {create, destroy, decode_payload, eski_avro_encode};
+const struct eski_codec_kind eski_avro_codec = {create, destroy, decode_payload, eski_avro_encode,
+                                                record_name};

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks that the JSON default of each Avro field is a value of the field's type. Defaults of bytes
- * and fixed are strings of the characters U+0000 to U+00FF. As in newer Avro libraries, a union's
- * default may match any branch. Trying branches could take exponential time, so the steps for each
+/* Checks that the JSON default of each Avro field is a value of the field's type. As in Avro's Java
+ * library, any string passes for bytes, a fixed or an enum, and a union's default may match any
+ * branch. Trying branches could take exponential time, so the steps for each
  * schema are limited. */
-#include "schema/avro/avro_private.h"
+#include "schema/avro/codec_private.h"
 
 #define STEPS_MAX 1000000
 
@@ -14,20 +14,13 @@ struct check {
 static bool fits(struct check *check, const struct eski_avro *type,
                  const struct esk_json_value *value);
 
-/* Returns whether all characters are at most U+00FF, and stores their number in *count. */
-static bool is_latin1(struct esk_slice text, uint64_t *count) {
-    *count = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        if ((c & 0xc0) == 0x80) {
-            continue; /* A continuation byte; its leading byte has been checked. */
-        }
-        if (c > 0xc3) {
-            return false;
-        }
-        (*count)++;
-    }
-    return true;
+/* A float or double may be written as a string. */
+static bool fits_real(const struct esk_json_value *value) {
+    struct esk_json_value parsed;
+    long double number;
+    return value->type == ESK_JSON_STRING ? eski_real_of_word(value->string, &number) ||
+                                                eski_parse_number(value->string, &parsed)
+                                          : eski_number_of(value, &number);
 }
 
 static bool fits_integer(const struct esk_json_value *value, int64_t low, int64_t high) {
@@ -55,19 +48,6 @@ static bool fits_record(struct check *check, const struct eski_avro *record,
     return value->type == ESK_JSON_OBJECT;
 }
 
-static bool fits_symbol(struct check *check, const struct eski_avro *type,
-                        const struct esk_json_value *value) {
-    for (size_t i = 0; value->type == ESK_JSON_STRING && i < type->symbols.count; i++) {
-        if (++check->steps > STEPS_MAX) {
-            return false;
-        }
-        if (esk_slice_equal(value->string, type->symbols.names[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool fits_elements(struct check *check, const struct eski_avro *type,
                           const struct esk_json_value *value) {
     bool is_map = type->kind == ESKI_AVRO_MAP;
@@ -88,7 +68,6 @@ static bool fits_elements(struct check *check, const struct eski_avro *type,
 
 static bool fits(struct check *check, const struct eski_avro *type,
                  const struct esk_json_value *value) {
-    uint64_t count;
     if (++check->steps > STEPS_MAX) {
         return false;
     }
@@ -103,17 +82,12 @@ static bool fits(struct check *check, const struct eski_avro *type,
         return fits_integer(value, INT64_MIN, INT64_MAX);
     case ESKI_AVRO_FLOAT:
     case ESKI_AVRO_DOUBLE:
-        return value->type == ESK_JSON_REAL || value->type == ESK_JSON_INT64 ||
-               value->type == ESK_JSON_UINT64;
+        return fits_real(value);
     case ESKI_AVRO_STRING:
-        return value->type == ESK_JSON_STRING;
     case ESKI_AVRO_BYTES:
-        return value->type == ESK_JSON_STRING && is_latin1(value->string, &count);
     case ESKI_AVRO_FIXED:
-        return value->type == ESK_JSON_STRING && is_latin1(value->string, &count) &&
-               count == type->size_bytes;
     case ESKI_AVRO_ENUM:
-        return fits_symbol(check, type, value);
+        return value->type == ESK_JSON_STRING;
     case ESKI_AVRO_RECORD:
         return fits_record(check, type, value);
     case ESKI_AVRO_ARRAY:

@@ -1,17 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Encodes plain JSON in Avro's binary encoding. A union's value has no wrapper, so its branches are
- * tried in turn, within the limit on work.
+/* Encodes plain JSON in Avro's binary encoding. union.c chooses the branches of unions.
  *
  * `is_default` means that the value is a field's default from the schema. A default is in Avro's
  * own JSON form, in which bytes are a string of the characters U+0000 to U+00FF. */
 #include "schema/avro/codec_private.h"
 
 #include <inttypes.h>
-
-#define COMPARISONS_PER_STEP 8
-
-static bool encode(struct eski_conversion *conversion, const struct eski_avro *type,
-                   const struct esk_json_value *value, bool is_default);
 
 /* --- Records, arrays and maps --- */
 
@@ -26,7 +20,7 @@ static bool find_member(struct eski_conversion *conversion, const struct esk_jso
             *iterator = esk_json_each(object);
             (void)esk_json_next_field(iterator, &key, member);
         }
-        conversion->steps += (seen % COMPARISONS_PER_STEP == 0) + eski_long_name_steps(key, 1);
+        conversion->steps += (seen % ESKI_COMPARISONS_PER_STEP == 0) + eski_long_name_steps(key, 1);
         if (esk_slice_equal(key, name)) {
             return true;
         }
@@ -41,7 +35,7 @@ static bool refuse_unknown_member(struct eski_conversion *conversion, const stru
     struct esk_slice key = {0};
     bool is_known = true;
     while (is_known && esk_json_next_field(&iterator, &key, &member) &&
-           eski_spend(conversion, 1 + type->field_count / COMPARISONS_PER_STEP +
+           eski_spend(conversion, 1 + type->field_count / ESKI_COMPARISONS_PER_STEP +
                                       eski_long_name_steps(key, type->field_count))) {
         is_known = false;
         for (size_t i = 0; i < type->field_count; i++) {
@@ -55,9 +49,10 @@ static bool refuse_unknown_member(struct eski_conversion *conversion, const stru
 static bool encode_absent(struct eski_conversion *conversion, const struct eski_avro_field *field) {
     static const struct esk_json_value null = {.type = ESK_JSON_NULL};
     if (field->has_default) {
-        return encode(conversion, field->type, &field->default_value, true);
+        return eski_avro_encode_value(conversion, field->type, &field->default_value, true);
     }
-    return encode(conversion, field->type, &null, false) || ESKI_REFUSE(conversion, "is required");
+    return eski_avro_encode_value(conversion, field->type, &null, false) ||
+           ESKI_REFUSE(conversion, "is required");
 }
 
 static bool encode_record(struct eski_conversion *conversion, const struct eski_avro *type,
@@ -72,7 +67,7 @@ static bool encode_record(struct eski_conversion *conversion, const struct eski_
         struct esk_json_value member;
         bool is_found = find_member(conversion, value, &iterator, field->name, &member);
         found_count += is_found;
-        if (!(is_found ? encode(conversion, field->type, &member, is_default)
+        if (!(is_found ? eski_avro_encode_value(conversion, field->type, &member, is_default)
                        : encode_absent(conversion, field))) {
             return eski_in_field(conversion, field->name);
         }
@@ -101,76 +96,17 @@ static bool encode_block(struct eski_conversion *conversion, const struct eski_a
     }
     while (esk_json_next_field(&iterator, &key, &item)) {
         append_sized(conversion, key);
-        if (!encode(conversion, type->element, &item, is_default)) {
+        if (!eski_avro_encode_value(conversion, type->element, &item, is_default)) {
             return eski_in_field(conversion, key);
         }
     }
     for (size_t i = 0; esk_json_next_element(&iterator, &item); i++) {
-        if (!encode(conversion, type->element, &item, is_default)) {
+        if (!eski_avro_encode_value(conversion, type->element, &item, is_default)) {
             return eski_in_element(conversion, i);
         }
     }
     esk_buffer_u8(conversion->out, 0);
     return true;
-}
-
-/* --- Unions --- */
-
-enum { RANK_NATURAL, RANK_CONVERTED, RANK_LOSSY, RANK_COUNT };
-
-/* Orders the branches that might take a value. For example, "abcd" is a string before it is base64,
- * and 1 is an int before it is a date or a double. */
-static unsigned rank_of(const struct eski_avro *branch, const struct esk_json_value *value) {
-    bool is_string = value->type == ESK_JSON_STRING;
-    switch (branch->kind) {
-    case ESKI_AVRO_FLOAT:
-        return RANK_LOSSY;
-    case ESKI_AVRO_DOUBLE:
-        return value->type == ESK_JSON_REAL ? RANK_NATURAL : RANK_CONVERTED;
-    case ESKI_AVRO_INT:
-    case ESKI_AVRO_LONG:
-        return value->type == ESK_JSON_REAL || is_string != eski_avro_has_text_form(branch)
-                   ? RANK_CONVERTED
-                   : RANK_NATURAL;
-    case ESKI_AVRO_BYTES:
-    case ESKI_AVRO_FIXED:
-        return is_string && eski_avro_has_text_form(branch) ? RANK_NATURAL : RANK_CONVERTED;
-    default:
-        return RANK_NATURAL;
-    }
-}
-
-static bool encode_union(struct eski_conversion *conversion, const struct eski_avro *type,
-                         const struct esk_json_value *value, bool is_default) {
-    size_t start = conversion->out->size;
-    size_t tried_count = 0;
-    struct eski_refusal deepest; /* The failure with the longest path is the most helpful one. */
-    deepest.path_size = 0;
-    for (unsigned rank = 0; rank < RANK_COUNT; rank++) {
-        conversion->steps += type->branch_count / COMPARISONS_PER_STEP;
-        for (size_t i = 0; i < type->branch_count; i++) {
-            const struct eski_avro *branch = type->branches[i];
-            if ((is_default ? RANK_NATURAL : rank_of(branch, value)) != rank ||
-                (branch->kind == ESKI_AVRO_NULL) != (value->type == ESK_JSON_NULL)) {
-                continue;
-            }
-            conversion->out->size = start;
-            esk_buffer_varint(conversion->out, (int64_t)i);
-            bool fits = encode(conversion, branch, value, is_default);
-            if (fits || conversion->is_aborted) {
-                return fits;
-            }
-            if (tried_count++ == 0 || conversion->refusal.path_size > deepest.path_size) {
-                deepest = conversion->refusal;
-            }
-        }
-    }
-    if (tried_count == 1 || deepest.path_size > 0) {
-        conversion->refusal = deepest;
-        return false;
-    }
-    return ESKI_REFUSE(conversion, "this %s fits no type of the union",
-                       esk_json_type_name(value->type));
 }
 
 /* --- Scalars --- */
@@ -182,7 +118,7 @@ static bool encode_symbol(struct eski_conversion *conversion, const struct eski_
     }
     for (size_t i = 0; i < type->symbols.count; i++) {
         conversion->steps +=
-            (i % COMPARISONS_PER_STEP == 0) + eski_long_name_steps(value->string, 1);
+            (i % ESKI_COMPARISONS_PER_STEP == 0) + eski_long_name_steps(value->string, 1);
         if (esk_slice_equal(value->string, type->symbols.names[i])) {
             esk_buffer_varint(conversion->out, (int64_t)i);
             return true;
@@ -224,9 +160,10 @@ static bool encode_bytes(struct eski_conversion *conversion, const struct eski_a
                        conversion->out->size - start);
 }
 
-static bool encode(struct eski_conversion *conversion, const struct eski_avro *type,
-                   const struct esk_json_value *value, bool is_default) {
+bool eski_avro_encode_value(struct eski_conversion *conversion, const struct eski_avro *type,
+                            const struct esk_json_value *value, bool is_default) {
     size_t size = type->kind == ESKI_AVRO_FLOAT ? 4 : 8;
+    struct esk_json_value parsed;
     int64_t number = 0;
     uint64_t bits;
     bool fits;
@@ -246,6 +183,10 @@ static bool encode(struct eski_conversion *conversion, const struct eski_avro *t
         return fits;
     case ESKI_AVRO_FLOAT:
     case ESKI_AVRO_DOUBLE:
+        if (is_default && value->type == ESK_JSON_STRING &&
+            eski_parse_number(value->string, &parsed)) {
+            value = &parsed;
+        }
         fits = eski_read_real(conversion, value, size, &bits);
         eski_append_little_endian(conversion->out, bits, size);
         return fits;
@@ -261,7 +202,7 @@ static bool encode(struct eski_conversion *conversion, const struct eski_avro *t
     case ESKI_AVRO_ENUM:
         return encode_symbol(conversion, type, value);
     case ESKI_AVRO_UNION:
-        return encode_union(conversion, type, value, is_default);
+        return eski_avro_encode_union(conversion, type, value, is_default);
     case ESKI_AVRO_RECORD:
     case ESKI_AVRO_ARRAY:
     case ESKI_AVRO_MAP:
@@ -278,6 +219,13 @@ bool eski_avro_encode(const void *state, struct eski_conversion *conversion,
                       const struct esk_json_value *value) {
     const struct eski_avro *root = ((const struct eski_avro_schema *)state)->root;
     /* Confluent's deserializers expect no size before a payload of the type bytes. */
-    return root->kind == ESKI_AVRO_BYTES ? eski_avro_append_bytes(conversion, root, value)
-                                         : encode(conversion, root, value, false);
+    if (root->kind == ESKI_AVRO_BYTES) {
+        return eski_avro_append_bytes(conversion, root, value);
+    }
+    const struct esk_slice *rivals = conversion->rivals;
+    return eski_avro_encode_value(conversion, root, value, false) &&
+           (rivals[0].size == 0 || ESKI_REFUSE(conversion,
+                                               "a value fits both %.*s and %.*s of a union; set "
+                                               "unions to named, or to plain for the first",
+                                               ESKI_SHOWN(rivals[0]), ESKI_SHOWN(rivals[1])));
 }

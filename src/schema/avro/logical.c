@@ -4,13 +4,9 @@
  * stays a number. */
 #include "schema/avro/codec_private.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-
 #define DAY_SECONDS 86400
 #define NANOS 1000000000
 #define UUID_BYTES 16
-#define UUID_TEXT_BYTES 36
 #define LOCAL (ESKI_TIME_DATE | ESKI_TIME_CLOCK)
 
 static const struct time_type {
@@ -98,20 +94,10 @@ bool eski_avro_read_number(struct eski_conversion *conversion, const struct eski
 
 /* --- UUIDs, durations and decimals --- */
 
-static bool has_hyphen_before(size_t byte) {
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
-}
-
 static bool parse_uuid(struct eski_conversion *conversion, struct esk_slice text,
                        uint8_t bytes[UUID_BYTES]) {
-    bool is_valid = text.size == UUID_TEXT_BYTES;
-    for (size_t i = 0, at = 0; is_valid && i < UUID_BYTES; i++, at += 2) {
-        is_valid = (!has_hyphen_before(i) || text.data[at++] == '-') && isxdigit(text.data[at]) &&
-                   isxdigit(text.data[at + 1]);
-        const char digits[] = {(char)text.data[at], (char)text.data[at + 1], '\0'};
-        bytes[i] = (uint8_t)strtoul(digits, NULL, 16);
-    }
-    return is_valid || ESKI_REFUSE(conversion, "must be a UUID of 36 characters");
+    return esk_schema_guid_parse(text, bytes) ||
+           ESKI_REFUSE(conversion, "must be a UUID of 36 characters");
 }
 
 bool eski_avro_check_string(struct eski_conversion *conversion, const struct eski_avro *type,
@@ -165,13 +151,9 @@ bool eski_avro_put_bytes(struct eski_conversion *conversion, const struct eski_a
         eski_put_base64(conversion, bytes);
         return true;
     }
-    eski_put_text(conversion, "\"");
-    for (size_t i = 0; i < UUID_BYTES; i++) {
-        esk_buffer_format(conversion->out, "%s%02x", has_hyphen_before(i) ? "-" : "",
-                          bytes.data[i]);
-    }
-    eski_put_text(conversion, "\"");
-    return true;
+    char text[ESK_SCHEMA_GUID_TEXT_BYTES];
+    esk_schema_guid_text(bytes.data, text);
+    return eski_put_string(conversion, esk_slice_text(text));
 }
 
 bool eski_avro_append_bytes(struct eski_conversion *conversion, const struct eski_avro *type,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses Avro schemas from JSON and enforces the specification's rules for names and structure. The
- * JSON parser limits the depth. A name may refer to a type that is still being parsed, which
- * creates a cycle. */
+/* Parses Avro schemas from JSON, by the rules of Avro's Java library as Confluent's registry uses
+ * it. Unlike in the specification, namespaces and aliases may be any text, a name may be used
+ * before its definition, and a reference's definition may be repeated. The JSON parser limits the
+ * depth. */
 #include "schema/avro/avro_private.h"
 
 #include <stdlib.h>
@@ -25,6 +26,7 @@ static const struct eski_avro primitives[] = {
 struct parser {
     struct eski_avro_schema *schema;
     struct esk_error *error;
+    size_t undefined_count; /* The names that were used, but have no definition yet. */
 };
 
 static enum esk_err refuse_schema(const struct parser *parser, const char *what,
@@ -47,21 +49,16 @@ static void *allocate(struct parser *parser, size_t count, size_t size) {
 
 /* --- Parsing names and namespaces --- */
 
-static bool is_name(struct esk_slice name, bool dotted) {
-    bool begins = true;
+/* Every character outside of ASCII counts as a letter. */
+static bool is_name(struct esk_slice name) {
     for (size_t i = 0; i < name.size; i++) {
         uint8_t c = name.data[i];
-        if (c == '.' && dotted && !begins) {
-            begins = true;
-            continue;
-        }
-        bool is_letter = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_';
-        if (!is_letter && (begins || c < '0' || c > '9')) {
+        bool is_letter = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_' || c >= 0x80;
+        if (!is_letter && (i == 0 || c < '0' || c > '9')) {
             return false;
         }
-        begins = false;
     }
-    return !begins;
+    return name.size > 0;
 }
 
 size_t eski_avro_last_part(struct esk_slice name) {
@@ -80,8 +77,9 @@ static struct esk_slice space_of(struct esk_slice full_name) {
 /* Qualifies a name with a namespace. A name that contains a dot is already a full name. */
 static enum esk_err full_name(struct parser *parser, struct esk_slice name, struct esk_slice space,
                               struct esk_slice *full) {
-    if (!is_name(name, true)) {
-        return refuse_schema(parser, "not a name:", name);
+    if (eski_avro_last_part(name) == 1) { /* ".Name" is in the empty namespace. */
+        *full = esk_slice(name.data + 1, name.size - 1);
+        return ESK_OK;
     }
     if (space.size == 0 || eski_avro_last_part(name) > 0) {
         *full = name;
@@ -113,7 +111,8 @@ static enum esk_err read_names(struct parser *parser, const struct esk_json_valu
         return ESK_ERR_TOO_LARGE;
     }
     while (esk_json_next_element(&iterator, &element)) {
-        if (element.type != ESK_JSON_STRING || !is_name(element.string, space != NULL)) {
+        if (element.type != ESK_JSON_STRING ||
+            (strcmp(what, "symbols") == 0 && !is_name(element.string))) {
             return esk_fail(parser->error, ESK_ERR_INVALID,
                             "schema: '%s' must be an array of names", what);
         }
@@ -127,8 +126,7 @@ static enum esk_err read_names(struct parser *parser, const struct esk_json_valu
     return ESK_OK;
 }
 
-/* Parses the name, namespace and aliases of a named type, and registers the type so that later
- * references can find it. */
+/* Parses the name, namespace and aliases of a named type. */
 static enum esk_err read_head(struct parser *parser, const struct esk_json_value *object,
                               struct esk_slice space, struct eski_avro *type) {
     struct esk_json_value value;
@@ -139,9 +137,6 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     struct esk_slice name = value.string;
     if (esk_json_find(object, "namespace", &value) && value.type == ESK_JSON_STRING) {
         space = value.string;
-        if (space.size > 0 && !is_name(space, true)) {
-            return refuse_schema(parser, "not a namespace:", space);
-        }
     }
     enum esk_err err = full_name(parser, name, space, &type->full_name);
     if (err) {
@@ -149,15 +144,14 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     }
     size_t dot = eski_avro_last_part(type->full_name);
     type->name = esk_slice(type->full_name.data + dot, type->full_name.size - dot);
+    if (!is_name(type->name)) {
+        return refuse_schema(parser, "not a name:", name);
+    }
     for (size_t i = 0; dot == 0 && i < sizeof primitives / sizeof primitives[0]; i++) {
         if (esk_slice_equal(type->name, esk_slice_text(eski_avro_kind_names[i]))) {
             return refuse_schema(parser, "a primitive type's name is taken:", type->name);
         }
     }
-    if (esk_map_get(&parser->schema->named, type->full_name) != NULL) {
-        return refuse_schema(parser, "defined twice:", type->full_name);
-    }
-    esk_map_put(&parser->schema->named, type->full_name, type);
     if (esk_json_find(object, "aliases", &value)) {
         const struct esk_slice own = space_of(type->full_name);
         err = read_names(parser, &value, "aliases", &own, &type->aliases);
@@ -187,7 +181,33 @@ static enum esk_err find_named(struct parser *parser, struct esk_slice name, str
     if (*type == NULL) {
         *type = esk_map_get(&parser->schema->named, name);
     }
-    return *type != NULL ? ESK_OK : refuse_schema(parser, "unknown type", name);
+    if (*type != NULL) {
+        return ESK_OK;
+    }
+    struct eski_avro *undefined = allocate(parser, 1, sizeof *undefined);
+    if (undefined == NULL) {
+        return ESK_ERR_TOO_LARGE;
+    }
+    *undefined = (struct eski_avro){.kind = ESKI_AVRO_RECORD, .full_name = full, .name = name};
+    esk_map_put(&parser->schema->named, full, undefined);
+    parser->undefined_count++;
+    *type = undefined;
+    return ESK_OK;
+}
+
+static bool is_defined(const struct eski_avro *named) {
+    return named->source.type == ESK_JSON_OBJECT;
+}
+
+static enum esk_err check_all_defined(const struct parser *parser) {
+    void *type;
+    for (size_t at = 0;
+         parser->undefined_count > 0 && esk_map_next(&parser->schema->named, &at, NULL, &type);) {
+        if (!is_defined(type)) {
+            return refuse_schema(parser, "unknown type", ((const struct eski_avro *)type)->name);
+        }
+    }
+    return ESK_OK;
 }
 
 static enum esk_err parse_field(struct parser *parser, const struct esk_json_value *object,
@@ -200,7 +220,7 @@ static enum esk_err parse_field(struct parser *parser, const struct esk_json_val
     }
     field->name = value.string;
     field->source = *object;
-    if (!is_name(field->name, false)) {
+    if (!is_name(field->name)) {
         return refuse_schema(parser, "not a field's name:", field->name);
     }
     if (!esk_json_find(object, "type", &value)) {
@@ -258,8 +278,9 @@ static enum esk_err parse_enum(struct parser *parser, const struct esk_json_valu
             err = refuse_schema(parser, "an enum has twice the symbol", type->symbols.names[i]);
         }
     }
-    if (err == ESK_OK && esk_json_find(object, "default", &value)) {
-        if (value.type != ESK_JSON_STRING || esk_map_get(&seen, value.string) == NULL) {
+    if (err == ESK_OK && esk_json_find(object, "default", &value) &&
+        value.type == ESK_JSON_STRING) {
+        if (esk_map_get(&seen, value.string) == NULL) {
             err = refuse_schema(parser, "the default is no symbol of enum", type->full_name);
         } else {
             type->default_symbol = value.string;
@@ -287,9 +308,7 @@ static enum esk_err parse_union(struct parser *parser, const struct esk_json_val
         if (err) {
             break;
         }
-        struct esk_slice name = branch->full_name.size > 0
-                                    ? branch->full_name
-                                    : esk_slice_text(eski_avro_kind_names[branch->kind]);
+        struct esk_slice name = eski_avro_name_of(branch);
         if (branch->kind == ESKI_AVRO_UNION) {
             err = esk_fail(parser->error, ESK_ERR_INVALID,
                            "schema: a union must not hold another directly");
@@ -359,6 +378,71 @@ static void read_logical(struct eski_avro *type, const struct esk_json_value *ob
     }
 }
 
+static bool is_same_definition(const struct eski_avro *one, const struct eski_avro *other);
+
+/* All uses of a name lead to its first definition, so named types are compared by address. */
+static bool is_same_type(const struct eski_avro *one, const struct eski_avro *other) {
+    return one == other ||
+           (one != NULL && other != NULL && one->full_name.size + other->full_name.size == 0 &&
+            is_same_definition(one, other));
+}
+
+static bool is_same_definition(const struct eski_avro *one, const struct eski_avro *other) {
+    bool is_same =
+        one->kind == other->kind && one->field_count == other->field_count &&
+        one->symbols.count == other->symbols.count && one->branch_count == other->branch_count &&
+        one->size_bytes == other->size_bytes && esk_slice_equal(one->logical, other->logical) &&
+        one->precision == other->precision && one->scale == other->scale &&
+        is_same_type(one->element, other->element);
+    for (size_t i = 0; is_same && i < one->field_count; i++) {
+        is_same = esk_slice_equal(one->fields[i].name, other->fields[i].name) &&
+                  is_same_type(one->fields[i].type, other->fields[i].type);
+    }
+    for (size_t i = 0; is_same && i < one->symbols.count; i++) {
+        is_same = esk_slice_equal(one->symbols.names[i], other->symbols.names[i]);
+    }
+    for (size_t i = 0; is_same && i < one->branch_count; i++) {
+        is_same = is_same_type(one->branches[i], other->branches[i]);
+    }
+    return is_same;
+}
+
+/* Parses a record, enum or fixed, whose kind and source are set. */
+static enum esk_err parse_named(struct parser *parser, struct esk_slice space,
+                                struct eski_avro *type, const struct eski_avro **found) {
+    const struct esk_json_value *object = &type->source;
+    struct esk_json_value size;
+    enum esk_err err = read_head(parser, object, space, type);
+    if (err) {
+        return err;
+    }
+    type->text_number = parser->schema->text_count;
+    struct eski_avro *first = esk_map_get(&parser->schema->named, type->full_name);
+    if (first == NULL) {
+        first = type;
+        esk_map_put(&parser->schema->named, type->full_name, type);
+    } else if (!is_defined(first)) {
+        *first = *type;
+        type = first;
+        parser->undefined_count--;
+    }
+    *found = first;
+    if (type->kind == ESKI_AVRO_RECORD) {
+        err = parse_record(parser, object, type);
+    } else if (type->kind == ESKI_AVRO_ENUM) {
+        err = parse_enum(parser, object, type);
+    } else if (esk_json_find(object, "size", &size) && esk_json_uint64(&size, &type->size_bytes)) {
+        read_logical(type, object);
+    } else {
+        err = refuse_schema(parser, "no size from 0 in fixed", type->full_name);
+    }
+    if (err == ESK_OK && first != type &&
+        (first->text_number == type->text_number || !is_same_definition(first, type))) {
+        err = refuse_schema(parser, "defined twice:", type->full_name);
+    }
+    return err;
+}
+
 static enum esk_err parse_object(struct parser *parser, const struct esk_json_value *object,
                                  struct esk_slice space, const struct eski_avro **found) {
     static const enum eski_avro_kind kinds[] = {
@@ -406,18 +490,7 @@ static enum esk_err parse_object(struct parser *parser, const struct esk_json_va
                    : esk_fail(parser->error, ESK_ERR_INVALID, "schema: no '%s' in %s", key,
                               eski_avro_kind_names[kind]);
     }
-    enum esk_err err = read_head(parser, object, space, type);
-    if (err == ESK_OK && kind == ESKI_AVRO_RECORD) {
-        err = parse_record(parser, object, type);
-    } else if (err == ESK_OK && kind == ESKI_AVRO_ENUM) {
-        err = parse_enum(parser, object, type);
-    } else if (err == ESK_OK && (!esk_json_find(object, "size", &value) ||
-                                 !esk_json_uint64(&value, &type->size_bytes))) {
-        err = refuse_schema(parser, "no size from 0 in fixed", type->full_name);
-    } else if (err == ESK_OK) {
-        read_logical(type, object);
-    }
-    return err;
+    return parse_named(parser, space, type, found);
 }
 
 static enum esk_err parse(struct parser *parser, const struct esk_json_value *value,
@@ -448,6 +521,7 @@ static enum esk_err parse_text(struct parser *parser, const struct esk_schema_so
     if (err == ESK_OK) {
         err = parse(parser, &text->root, esk_slice(NULL, 0), &parser->schema->roots[index]);
     }
+    err = err ? err : check_all_defined(parser);
     return eski_wrap_reference(source, index, parser->error, err);
 }
 
@@ -460,13 +534,13 @@ enum esk_err eski_avro_init(struct eski_avro_schema *schema, const struct esk_sc
     esk_map_init(&schema->named);
     schema->texts = esk_alloc_zeroed(count, sizeof *schema->texts);
     schema->roots = esk_alloc_zeroed(count, sizeof *schema->roots);
-    struct parser parser = {schema, error};
+    struct parser parser = {.schema = schema, .error = error};
     enum esk_err err = ESK_OK;
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         err = parse_text(&parser, source, i);
     }
     schema->root = schema->roots[count - 1];
-    return err ? err : eski_avro_check_defaults(schema, error);
+    return err || is_lenient ? err : eski_avro_check_defaults(schema, error);
 }
 
 void eski_avro_fini(struct eski_avro_schema *schema) {

@@ -106,6 +106,8 @@ bool eski_json_member(struct eski_conversion *conversion, const struct esk_json_
 
 /* --- Regular expressions (regex.c) --- */
 
+/* Appends a pattern in PCRE2's syntax (regex_dialect.c). */
+void eski_json_pattern_translate(struct esk_slice text, struct esk_buffer *out);
 /* Compiles a pattern, which the graph owns. An invalid pattern fails when it is first matched. */
 const struct eski_json_pattern *eski_json_pattern_add(struct eski_json_graph *graph,
                                                       struct esk_slice text);

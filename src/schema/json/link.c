@@ -118,18 +118,30 @@ static bool step_into(struct eski_json_schema *schema, struct esk_json_value *va
     return false;
 }
 
-/* Moves *value along a JSON pointer such as "/a/b". Overwrites `pointer`. */
+/* Moves *value along a JSON pointer such as "/a/b". Overwrites `pointer`. As in Confluent's
+ * registry, a name that the document's `$defs` lacks is taken from its `definitions`, and the
+ * reverse. */
 static bool follow_pointer(struct eski_json_schema *schema, uint8_t *pointer, size_t size,
                            struct esk_json_value *value) {
-    bool found = true;
-    for (size_t at = 0; found && at < size;) {
+    const struct esk_slice buckets[] = {esk_slice_text("$defs"), esk_slice_text("definitions")};
+    struct esk_json_value other = *value;
+    bool found = true, is_in_other = false;
+    for (size_t at = 0; (found || is_in_other) && at < size;) {
         size_t begin = ++at;
         while (at < size && pointer[at] != '/') {
             at++;
         }
-        found = step_into(schema, value, untilde(pointer + begin, at - begin));
+        struct esk_slice step = untilde(pointer + begin, at - begin);
+        found = found && step_into(schema, value, step);
+        if (begin == 1) {
+            bool is_defs = esk_slice_equal(step, buckets[0]);
+            is_in_other = is_defs || esk_slice_equal(step, buckets[1]);
+            step = buckets[is_defs];
+        }
+        is_in_other = is_in_other && step_into(schema, &other, step);
     }
-    return found;
+    *value = found ? *value : other;
+    return found || is_in_other;
 }
 
 /* --- Resolving references --- */

@@ -34,35 +34,6 @@ struct eski_json_matcher {
     size_t class_steps; /* For each character of this text. */
 };
 
-/* Copies a pattern, and shortens the common Unicode categories that PCRE2 knows by letter only. */
-static void translate(struct esk_slice text, struct esk_buffer *out) {
-    static const char *const names[][2] = {
-        {"{Letter}", "{L}"},
-        {"{Lowercase_Letter}", "{Ll}"},
-        {"{Number}", "{N}"},
-        {"{Decimal_Number}", "{Nd}"},
-        {"{Uppercase_Letter}", "{Lu}"},
-        {"{digit}", "{Nd}"},
-        {"{Punctuation}", "{P}"},
-        {"{Symbol}", "{S}"},
-        {"{Mark}", "{M}"},
-    };
-    for (size_t at = 0; at < text.size;) {
-        size_t size = text.data[at] == '\\' && at + 1 < text.size ? 2 : 1;
-        bool is_property = size == 2 && (text.data[at + 1] | 0x20) == 'p';
-        esk_buffer_append(out, text.data + at, size);
-        at += size;
-        for (size_t i = 0; is_property && i < sizeof names / sizeof names[0]; i++) {
-            size = strlen(names[i][0]);
-            if (size <= text.size - at && memcmp(text.data + at, names[i][0], size) == 0) {
-                esk_buffer_append_text(out, names[i][1]);
-                at += size;
-                break;
-            }
-        }
-    }
-}
-
 /* Returns the largest minimum of a repetition such as a{5,}, or SIZE_MAX for a backreference. */
 static size_t unseen_max_of(struct esk_slice text) {
     size_t most = 0;
@@ -118,9 +89,15 @@ const struct eski_json_pattern *eski_json_pattern_add(struct eski_json_graph *gr
         size_t size = 0;
         int code;
         (void)esk_buffer_grow(&translated, text.size + 1);
-        translate(text, &translated);
+        eski_json_pattern_translate(text, &translated);
+        pcre2_compile_context *context = pcre2_compile_context_create(NULL);
+        if (context != NULL) {
+            (void)pcre2_set_compile_extra_options(context, PCRE2_EXTRA_ALT_BSUX |
+                                                               PCRE2_EXTRA_ALLOW_SURROGATE_ESCAPES);
+        }
         pattern->code =
-            pcre2_compile(translated.data, translated.size, options, &code, &position, NULL);
+            pcre2_compile(translated.data, translated.size, options, &code, &position, context);
+        pcre2_compile_context_free(context);
         (void)pcre2_pattern_info(pattern->code, PCRE2_INFO_SIZE, &size);
         graph->pattern_bytes += size;
         esk_buffer_fini(&translated);

@@ -118,18 +118,19 @@ void eski_json_schema_fini(struct eski_json_schema *schema) {
     free(schema->texts);
 }
 
-enum esk_err eski_json_schema_canonical(const struct esk_schema_source *source,
-                                        struct esk_buffer *canonical, struct esk_error *error) {
+enum esk_err eski_json_schema_identify(const struct esk_schema_source *source, bool is_lenient,
+                                       struct esk_schema_identity *identity,
+                                       struct esk_error *error) {
     struct eski_json_schema schema;
     struct eski_forms forms = {0};
-    enum esk_err err = eski_json_schema_init(&schema, source, false, error);
+    enum esk_err err = eski_json_schema_init(&schema, source, is_lenient, error);
     if (err == ESK_OK) {
         for (size_t i = 0; i < source->reference_count; i++) {
             eski_json_canonical(eski_forms_add(&forms, source->references[i].name),
                                 &schema.texts[i].root);
         }
-        eski_json_canonical(canonical, &schema.root);
-        eski_forms_append(&forms, canonical);
+        eski_json_canonical(&identity->canonical, &schema.root);
+        eski_forms_append(&forms, &identity->canonical);
         eski_forms_fini(&forms);
     }
     eski_json_schema_fini(&schema);

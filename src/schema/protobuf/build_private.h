@@ -119,6 +119,11 @@ enum esk_err eski_proto_check_all(struct eski_proto_set *set);
 /* Rewrites custom options so that text and descriptors yield the same canonical form. */
 enum esk_err eski_proto_normalize_all(struct eski_proto_set *set);
 
+/* Returns the file whose messages the indexes in records count (indexes.c). */
+const struct eski_proto_file *eski_proto_indexed_file(const struct eski_proto_set *set);
+/* Appends the name and index of each message below `scope` that a map's entry precedes. */
+void eski_proto_write_shifted(const struct eski_proto_message *scope, struct esk_buffer *out);
+
 /* Returns the extension with this name, searching from `scope` outwards, or NULL. */
 const struct eski_proto_field *eski_proto_extension_called(const struct eski_proto_set *set,
                                                            const struct eski_proto_message *scope,

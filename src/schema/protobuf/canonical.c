@@ -226,12 +226,12 @@ void eski_proto_write(const struct eski_proto_file *file, struct esk_buffer *out
     write_enums(out, file->services, true, file->edition);
 }
 
-enum esk_err eski_protobuf_canonical(const struct esk_schema_source *source,
-                                     struct esk_buffer *canonical, struct esk_error *error) {
+enum esk_err eski_protobuf_identify(const struct esk_schema_source *source, bool is_lenient,
+                                    struct esk_schema_identity *identity, struct esk_error *error) {
     struct eski_proto_set set;
     struct eski_forms forms = {0};
     struct esk_error own;
-    enum esk_err err = eski_proto_init(&set, source, false, error != NULL ? error : &own);
+    enum esk_err err = eski_proto_init(&set, source, is_lenient, error != NULL ? error : &own);
     err = err ? err : eski_proto_normalize_all(&set);
     if (err == ESK_OK) {
         for (const struct eski_proto_file *file = set.files; file != NULL; file = file->next) {
@@ -239,8 +239,9 @@ enum esk_err eski_protobuf_canonical(const struct esk_schema_source *source,
                 eski_proto_write(file, eski_forms_add(&forms, file->name));
             }
         }
-        eski_proto_write(set.main, canonical);
-        eski_forms_append(&forms, canonical);
+        eski_proto_write(set.main, &identity->canonical);
+        eski_forms_append(&forms, &identity->canonical);
+        eski_proto_write_shifted(&eski_proto_indexed_file(&set)->top, &identity->details);
         eski_forms_fini(&forms);
     }
     eski_proto_fini(&set);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Validates .proto files after their types are resolved. Also converts the map fields of
- * descriptors, which are repeated messages with a key and a value, into maps. */
+/* Validates .proto files after their types are resolved. Also converts repeated fields of
+ * entry messages into maps. Descriptors spell maps that way, and so do the texts that Java sends.
+ */
 #include "schema/protobuf/build_private.h"
 
 /* The field numbers from SPARE_FIRST to SPARE_LAST, inclusive, are reserved for the protobuf

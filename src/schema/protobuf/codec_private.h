@@ -60,6 +60,9 @@ struct eski_proto_tables {
     struct esk_map by_name; /* full name -> table */
 };
 
+/* The built-in types (builtin_types.c). The main text has those with JSON forms of their own. */
+extern const struct esk_schema_source eski_proto_builtin_types;
+
 /* Returns the first member with this number, or NULL. */
 const struct eski_proto_member *eski_proto_member_of(const struct eski_proto_table *table,
                                                      int64_t number);
@@ -73,6 +76,8 @@ bool eski_proto_refuse_unresolved(struct eski_conversion *conversion,
 
 bool eski_proto_decode(const void *state, struct eski_conversion *conversion,
                        struct esk_slice payload);
+struct esk_slice eski_proto_record_name(const void *state, const struct esk_schema_frame *frame,
+                                        uint64_t *steps);
 bool eski_proto_encode(const void *state, struct eski_conversion *conversion,
                        const struct esk_json_value *value);
 

@@ -337,26 +337,45 @@ static bool put_message(const struct decoder *decoder, const struct eski_proto_t
     return fits;
 }
 
-/* The payload begins with a count and that many indexes, which lead from the file to a nested
- * message. The count 0 stands for the first message. */
-bool eski_proto_decode(const void *state, struct eski_conversion *conversion,
-                       struct esk_slice payload) {
-    const struct decoder decoder = {conversion, state};
-    const struct eski_proto_message *message = &decoder.tables->own.main->top;
-    struct esk_reader reader = esk_reader(payload);
-    int64_t count = esk_read_varint(&reader);
+/* Reads a count and that many indexes, which lead from the file to a nested message. The count 0
+ * stands for the first message. Returns NULL if there is no such message. */
+static const struct eski_proto_message *read_indexes(const struct eski_proto_tables *tables,
+                                                     struct esk_reader *reader, uint64_t *steps) {
+    const struct eski_proto_message *message = &eski_proto_indexed_file(&tables->own)->top;
+    int64_t count = esk_read_varint(reader);
     for (int64_t level = 0; message != NULL && level < (count > 0 ? count : 1); level++) {
-        int64_t index = count > 0 ? esk_read_varint(&reader) : 0;
-        reader.failed |= count < 0 || index < 0;
+        int64_t index = count > 0 ? esk_read_varint(reader) : 0;
+        reader->failed |= count < 0 || index < 0;
         for (message = message->messages; message != NULL && index > 0; index--) {
-            conversion->steps += index % 16 == 0;
+            *steps += index % 16 == 0;
             message = message->next;
         }
     }
+    return reader->failed ? NULL : message;
+}
+
+struct esk_slice eski_proto_record_name(const void *state, const struct esk_schema_frame *frame,
+                                        uint64_t *steps) {
+    struct esk_reader reader =
+        esk_reader(frame->indexes.data != NULL ? frame->indexes : frame->payload);
+    const struct eski_proto_message *message = read_indexes(state, &reader, steps);
+    return message != NULL ? message->full_name : esk_slice("", 0);
+}
+
+bool eski_proto_decode(const void *state, struct eski_conversion *conversion,
+                       struct esk_slice payload) {
+    const struct decoder decoder = {conversion, state};
+    bool has_header = conversion->indexes.data != NULL;
+    struct esk_reader reader = esk_reader(has_header ? conversion->indexes : payload);
+    const struct eski_proto_message *message = read_indexes(state, &reader, &conversion->steps);
     const struct eski_proto_table *table =
         message != NULL ? esk_map_get(&decoder.tables->by_name, message->full_name) : NULL;
-    if (reader.failed || table == NULL || table->message == NULL) {
+    if (table == NULL || table->message == NULL) {
         return ESKI_REFUSE(conversion, "the message indexes name no message of the schema");
     }
-    return put_message(&decoder, table, esk_read_bytes(&reader, esk_reader_left(&reader)));
+    if (message != message->file->top.messages) {
+        conversion->workspace->message = message->full_name;
+    }
+    return put_message(&decoder, table,
+                       has_header ? payload : esk_read_bytes(&reader, esk_reader_left(&reader)));
 }

@@ -76,7 +76,7 @@ static bool is_name(struct esk_slice name) {
     for (size_t i = 0; i < name.size; i++) {
         uint8_t c = name.data[i];
         if (!((c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_' ||
-              (i > 0 && c >= '0' && c <= '9'))) {
+              (i > 0 && ((c >= '0' && c <= '9') || c == '-')))) {
             return false;
         }
     }
@@ -86,7 +86,7 @@ static bool is_name(struct esk_slice name) {
 static bool is_dotted(struct esk_slice name) {
     for (size_t i = 0; i < name.size; i++) {
         uint8_t c = name.data[i];
-        if (c != '.' && !is_name(esk_slice(&c, 1)) && (c < '0' || c > '9')) {
+        if (c != '.' && c != '-' && !is_name(esk_slice(&c, 1)) && (c < '0' || c > '9')) {
             return false;
         }
     }

@@ -410,20 +410,21 @@ bool eski_proto_encode(const void *state, struct eski_conversion *conversion,
                        const struct esk_json_value *value) {
     const struct encoder encoder = {conversion, state, conversion->out};
     const struct eski_proto_set *set = &encoder.tables->own;
-    const struct eski_proto_message *message = set->main->top.messages;
+    const struct eski_proto_file *file = eski_proto_indexed_file(set);
+    const struct eski_proto_message *message = file->top.messages;
     struct esk_slice name = conversion->message;
     if (name.size > 0) {
-        message = eski_proto_message_of(set, set->main->package, name);
+        message = eski_proto_message_of(set, file->package, name);
         message = message != NULL ? message : eski_proto_message_of(set, esk_slice("", 0), name);
     }
     const struct eski_proto_table *table =
         message != NULL ? esk_map_get(&encoder.tables->by_name, message->full_name) : NULL;
-    if (table == NULL || table->message == NULL || message->file != set->main) {
+    if (table == NULL || table->message == NULL || message->file != file) {
         return name.size > 0
                    ? ESKI_REFUSE(conversion, "the schema has no message '%.*s'", ESKI_SHOWN(name))
                    : ESKI_REFUSE(conversion, "the schema has no message");
     }
-    if (message == set->main->top.messages) {
+    if (message == file->top.messages) {
         esk_buffer_u8(encoder.out, 0);
     } else {
         put_indexes(&encoder, message, 0);

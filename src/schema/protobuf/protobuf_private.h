@@ -136,7 +136,8 @@ struct eski_proto_message {
     struct eski_proto_reserved *reserved;
     struct eski_proto_option *options;
     unsigned oneof_count, reserved_count;
-    bool is_map_entry; /* The synthetic entry message that represents a map in a descriptor. */
+    bool is_map_entry;       /* The message has the option map_entry, and represents a map. */
+    struct esk_slice source; /* The definition in a .proto text; for a group, only its body. */
 };
 
 struct eski_proto_import {
@@ -175,9 +176,7 @@ struct eski_proto_set {
     struct esk_buffer scratch; /* Holds lookup keys. */
     uint64_t work;         /* The bytes of names built for lookups, counted to limit the work. */
     uint64_t option_steps; /* The number of definitions examined for custom options. */
-    /* Also accepts invalid schemas that older Esker releases accepted, and compares unknown types
-     * by name. */
-    bool is_lenient;
+    bool is_lenient;       /* See esk_schema_identify. Unknown types are compared by name. */
 };
 
 /* Parses .proto text or a descriptor with its references, resolves types and validates the result.

@@ -1,47 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Arranges the messages and enums of a schema as tables for the record codec. The well-known types
- * always come from the definitions below, so their special JSON forms can rely on their fields. */
+ * always come from builtin_types.c, so their special JSON forms can rely on their fields. */
 #include "model/names.h"
 #include "schema/protobuf/codec_private.h"
 
 #include <stdlib.h>
-
-#define TEXT(literal)                                                                              \
-    { (const uint8_t *)(literal), sizeof(literal) - 1 }
-
-/* Confluent's serializers do not register imports from these packages. */
-static const struct esk_schema_reference common_types[] = {
-    {TEXT("google/type"),
-     TEXT("syntax = 'proto3'; package google.type;"
-          "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"
-          "message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3;"
-          "  int32 nanos = 4; }"
-          "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"
-          "message LatLng { double latitude = 1; double longitude = 2; }"
-          "message Decimal { string value = 1; }")},
-    {TEXT("confluent/type"),
-     TEXT("syntax = 'proto3'; package confluent.type;"
-          "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }")},
-};
-static const char well_known[] =
-    "syntax = 'proto3'; package google.protobuf;"
-    "message Any { string type_url = 1; bytes value = 2; }"
-    "message Duration { int64 seconds = 1; int32 nanos = 2; }"
-    "message Timestamp { int64 seconds = 1; int32 nanos = 2; }"
-    "message Empty {}"
-    "message FieldMask { repeated string paths = 1; }"
-    "message SourceContext { string file_name = 1; }"
-    "message Struct { map<string, Value> fields = 1; }"
-    "message ListValue { repeated Value values = 1; }"
-    "enum NullValue { NULL_VALUE = 0; }"
-    "message Value { oneof kind { NullValue null_value = 1; double number_value = 2;"
-    "  string string_value = 3; bool bool_value = 4; Struct struct_value = 5;"
-    "  ListValue list_value = 6; } }"
-    "message DoubleValue { double value = 1; } message FloatValue { float value = 1; }"
-    "message Int64Value { int64 value = 1; } message UInt64Value { uint64 value = 1; }"
-    "message Int32Value { int32 value = 1; } message UInt32Value { uint32 value = 1; }"
-    "message BoolValue { bool value = 1; } message StringValue { string value = 1; }"
-    "message BytesValue { bytes value = 1; }";
 
 static enum eski_proto_form form_of(struct esk_slice name) {
     static const struct {
@@ -238,12 +201,11 @@ static void finish_table(const struct eski_proto_tables *tables, struct eski_pro
 
 static enum esk_err create(const struct esk_schema_source *source, void **state,
                            struct esk_error *error) {
-    const struct esk_schema_source known = {esk_slice_text(well_known), common_types,
-                                            sizeof common_types / sizeof common_types[0]};
     struct eski_proto_tables *tables = *state = esk_alloc_zeroed(1, sizeof *tables);
     esk_arena_init(&tables->names, 0);
     esk_map_init(&tables->by_name);
-    enum esk_err known_err = eski_proto_init(&tables->known, &known, true, error);
+    enum esk_err known_err =
+        eski_proto_init(&tables->known, &eski_proto_builtin_types, true, error);
     enum esk_err err = eski_proto_init(&tables->own, source, true, error);
     if (err || known_err) {
         return err ? err : known_err;
@@ -278,7 +240,7 @@ static void destroy(void *state) {
 }
 
 const struct eski_codec_kind eski_proto_codec = {create, destroy, eski_proto_decode,
-                                                 eski_proto_encode};
+                                                 eski_proto_encode, eski_proto_record_name};
 
 /* --- Lookups --- */
 

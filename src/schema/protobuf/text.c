@@ -340,6 +340,7 @@ static enum esk_err parse_service(struct eski_proto_parser *parser) {
 
 static enum esk_err parse_message(struct eski_proto_parser *parser,
                                   struct eski_proto_message *parent, struct esk_slice visibility) {
+    const uint8_t *start = visibility.size > 0 ? visibility.data : parser->token.data;
     struct esk_slice name;
     enum esk_err err = eski_token_advance(parser);
     if (err == ESK_OK) {
@@ -353,6 +354,7 @@ static enum esk_err parse_message(struct eski_proto_parser *parser,
         return code_of(parser);
     }
     message->visibility = visibility;
+    message->source.data = start;
     return parse_body(parser, message);
 }
 
@@ -414,13 +416,20 @@ static enum esk_err parse_body(struct eski_proto_parser *parser,
     if (parser->depth == ESKI_PROTO_DEPTH_MAX) {
         return eski_token_refuse(parser, "messages nest more than %d deep", ESKI_PROTO_DEPTH_MAX);
     }
+    const uint8_t *start = message->source.data != NULL ? message->source.data : parser->token.data;
     parser->depth++;
     enum esk_err err = eski_token_expect(parser, "{");
     while (err == ESK_OK && !eski_token_is(parser, "}")) {
         err = parse_member(parser, message);
     }
     parser->depth--;
-    return err ? err : eski_token_advance(parser);
+    if (err) {
+        return err;
+    }
+    message->source = esk_slice(start, (size_t)(parser->at - start));
+    message->is_map_entry =
+        esk_slice_equal(eski_proto_option(message->options, "map_entry"), esk_slice_text("true"));
+    return eski_token_advance(parser);
 }
 
 /* --- Parsing the file's top-level statements --- */

@@ -81,6 +81,13 @@ static void scan_number(struct eski_proto_parser *parser) {
     }
 }
 
+/* Confluent's parser allows hyphens in names, as in `package my-db.orders`. In `-9 to-5`, the
+ * hyphen is a sign. */
+static bool is_inner_hyphen(const uint8_t *word, const uint8_t *at) {
+    return *at == '-' &&
+           !esk_slice_equal(esk_slice(word, (size_t)(at - word)), esk_slice_text("to"));
+}
+
 enum esk_err eski_token_advance(struct eski_proto_parser *parser) {
     enum esk_err err = ESK_OK;
     if (!skip_space(parser)) {
@@ -96,7 +103,8 @@ enum esk_err eski_token_advance(struct eski_proto_parser *parser) {
     if (is_letter(c) || (c == '.' && parser->end - start > 1 && is_letter(start[1]))) {
         parser->kind = ESKI_TOKEN_WORD;
         while (parser->at < parser->end &&
-               (is_letter(*parser->at) || is_digit(*parser->at) || *parser->at == '.')) {
+               (is_letter(*parser->at) || is_digit(*parser->at) || *parser->at == '.' ||
+                is_inner_hyphen(start, parser->at))) {
             parser->at++;
         }
     } else if (is_digit(c) || (c == '.' && parser->end - start > 1 && is_digit(start[1]))) {

@@ -161,6 +161,10 @@ void esk_connection_finish(struct esk_connection *connection);
 void esk_connection_abort(struct esk_connection *connection);
 /* Returns true until `closed` is called. */
 bool esk_connection_is_open(const struct esk_connection *connection);
+/* Returns whether the connection has closed, or the client has ended its side. */
+static inline bool esk_connection_is_abandoned(const struct esk_connection *connection) {
+    return !esk_connection_is_open(connection) || esk_connection_input_ending(connection);
+}
 /* Returns whether the connection was accepted beyond the connection limit, for health checks and
  * administration. The protocol server serves one such request, answers any other request with a
  * retriable error, and finishes the connection. */

@@ -86,6 +86,11 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
     eski_es01_respond(request);
 }
 
+static bool is_abandoned(struct esk_produce *produce) {
+    const struct eski_es01_client *client = request_of(produce)->client;
+    return client->is_closed || esk_connection_is_abandoned(client->connection);
+}
+
 /* Submits the produce to the broker. It is authorised again, because it may have waited long. */
 static void start_produce(struct eski_es01_request *request) {
     struct esk_error error;
@@ -99,6 +104,7 @@ static void start_produce(struct eski_es01_request *request) {
     eski_es01_merge_flush(request->shard, eski_es01_topic(request));
     request->state = ESKI_ES01_RUNNING;
     request->produce.done = produced;
+    request->produce.is_abandoned = is_abandoned;
     request->produce.owner = request->client->caller.owner;
     request->produce.caller = &request->client->caller;
     esk_broker_produce(request->shard->broker, &request->produce);

@@ -11,8 +11,24 @@
 #define SECRET_PREFIX "esk_"
 #define LINES_EXAMINED_MAX 100 /* Only this many plain lines are examined. */
 
-static const char *const record_fields[] = {"key",     "value",    "partition",    "offset",
-                                            "headers", "encoding", "timestamp_ms", NULL};
+static const char *const record_fields[] = {"key",
+                                            "value",
+                                            "partition",
+                                            "offset",
+                                            "headers",
+                                            "encoding",
+                                            "timestamp_ms",
+                                            "key_encoding",
+                                            "key_error",
+                                            "key_schema_id",
+                                            "key_schema_message",
+                                            "value_encoding",
+                                            "value_error",
+                                            "value_schema_id",
+                                            "value_schema_message",
+                                            "headers_encoding",
+                                            "headers_error",
+                                            NULL};
 
 /* Warns if --key looks like a record key. The value is not printed, because it may be a proxy's
  * secret. */

@@ -13,6 +13,9 @@
 
 #define LISTED_MAX 20 /* At most this many rejected lines are reported individually. */
 
+static const char *const union_forms[] = {"strict", "plain",
+                                          "named"}; /* The choices of --unions. */
+
 struct command {
     struct eski_produce_state producer;
     struct eski_produce_hints hints;
@@ -112,17 +115,28 @@ static enum esk_err read_line(struct command *command, struct esk_slice line,
                               : esk_tool_record_read(&root, false, &producer->arena, record, error);
 }
 
+/* A JSON Schema may accept any object, so a whole printed record must not pass for a value. */
+static enum esk_err check_value(struct eski_produce_state *producer, struct esk_slice json,
+                                struct esk_error *error) {
+    struct esk_json_value root, encoding;
+    enum esk_err err = esk_json_document_parse(producer->document, json, &root, error);
+    if (err == ESK_OK && is_consumed(&root) && esk_json_find(&root, "value_encoding", &encoding)) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "--encode takes values, but this is a whole record; consume without --json");
+    }
+    return err;
+}
+
 /* With --encode, checks that the value is a JSON text and that the key is text. */
 static enum esk_err check_for_encoding(struct eski_produce_state *producer,
                                        const struct esk_tool_record *record,
                                        struct esk_error *error) {
-    struct esk_json_value root;
     if (!producer->request.encodes) {
         return ESK_OK;
     }
-    return esk_utf8_valid(record->key)
-               ? esk_json_document_parse(producer->document, record->value, &root, error)
-               : esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8");
+    return esk_utf8_valid(record->key) ? check_value(producer, record->value, error)
+                                       : esk_fail(error, ESK_ERR_INVALID, "the key is not UTF-8");
 }
 
 static int take_line(struct eski_produce_state *producer, struct esk_slice line) {
@@ -175,7 +189,9 @@ static int warn_of_rest(const struct command *command) {
 }
 
 static bool wants_encoding(const struct esk_arguments *arguments) {
-    return esk_arguments_number(arguments, "encode") || esk_arguments_given(arguments, "schema-id");
+    return esk_arguments_number(arguments, "encode") ||
+           esk_arguments_given(arguments, "schema-id") ||
+           esk_arguments_given(arguments, "schema-message");
 }
 
 static int check_options(const struct esk_arguments *arguments) {
@@ -227,6 +243,9 @@ static int check_options(const struct esk_arguments *arguments) {
          esk_arguments_number(arguments, "raw"))) {
         return esk_print_error(ESK_EXIT_USAGE, "--encode excludes --records, --binary and --raw");
     }
+    if (esk_arguments_given(arguments, "unions") && !wants_encoding(arguments)) {
+        return esk_print_error(ESK_EXIT_USAGE, "--unions needs --encode");
+    }
     return esk_binary_check(arguments);
 }
 
@@ -271,6 +290,8 @@ int esk_produce(struct esk_session *session) {
     producer->request.headers = headers->texts;
     producer->request.header_count = headers->count;
     producer->request.encodes = wants_encoding(arguments);
+    producer->request.unions = union_forms[esk_arguments_number(arguments, "unions")];
+    producer->request.message = esk_arguments_text(arguments, "schema-message");
     producer->request.schema_id = esk_arguments_given(arguments, "schema-id")
                                       ? (uint32_t)esk_arguments_number(arguments, "schema-id")
                                       : 0;

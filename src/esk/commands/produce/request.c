@@ -88,6 +88,14 @@ static void write_if_given(struct esk_json_writer *writer, const char *name, int
     }
 }
 
+static void write_text_if_given(struct esk_json_writer *writer, const char *name,
+                                const char *text) {
+    if (text != NULL) {
+        esk_json_write_key(writer, name);
+        esk_json_write_text(writer, text);
+    }
+}
+
 struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
                                           const char *producer_id) {
     request->body.size = 0;
@@ -96,6 +104,8 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
     if (request->encodes) {
         esk_json_write_key(&writer, "encoding");
         esk_json_write_text(&writer, "schema");
+        write_text_if_given(&writer, "unions", request->unions);
+        write_text_if_given(&writer, "schema_message", request->message);
         write_if_given(&writer, "schema_id",
                        request->schema_id > 0 ? (int64_t)request->schema_id : -1);
     } else if (!request->is_text) {

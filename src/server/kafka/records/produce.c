@@ -9,6 +9,7 @@
 
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
+#include "server/connection/connection.h"
 #include "server/kafka/protocol/nodes.h"
 #include "server/kafka/protocol/server.h"
 #include "server/kafka/protocol/topic_lookup.h"
@@ -21,6 +22,9 @@
 #define LOOP_EFFORT (1280 * 1024)
 /* Decompression limit per request: one or two seconds on a helper thread. */
 #define INFLATED_BYTES_MAX (512u << 20)
+/* A producer with acks=0 may disconnect as soon as it has sent its records, so their validation
+ * continues for this many turns. */
+#define UNATTENDED_TURNS_MAX 1000
 #define ACKS_ALL (-1)
 #define ABORTABLE_VERSION 11
 #define IMPLICIT_ADD_VERSION 12 /* KIP-890: the client skips AddPartitionsToTxn. */
@@ -41,6 +45,7 @@ struct produce {
     struct part **end;
     size_t part_count;
     struct part *unchecked;
+    uint32_t unattended_turns; /* The turns of validation since the client disconnected. */
     uint64_t received_bytes;
     /* The size of the batches as appended to the log. Exceeds received_bytes if the topic's codec
      * compresses less. */
@@ -211,15 +216,17 @@ static void admit_parts(struct esk_kafka_call *call) {
 
 /* --- Validating and starting the Produce request --- */
 
-/* Validates the partitions' remaining batches. Returns false if *effort runs out before the last
- * batch. */
+/* Validates the partitions' remaining batches. Returns false if *effort or the turn runs out
+ * before the last batch. */
 static bool check_parts(struct produce *produce, size_t *effort) {
     for (; produce->unchecked != NULL; produce->unchecked = produce->unchecked->next) {
         struct eski_batch_validation *validation = &produce->unchecked->validation;
+        uint64_t inflated_bytes = produce->costs.inflated_bytes;
         if (produce->stored_bytes > ESK_KAFKA_REQUEST_BYTES_MAX ||
             produce->costs.inflated_bytes > INFLATED_BYTES_MAX) {
             validation->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
         } else if (!eski_batch_validate(validation, effort)) {
+            produce->costs.inflated_bytes = inflated_bytes; /* A batch counts only once. */
             return false;
         }
         produce->stored_bytes += validation->batch != NULL ? validation->batch->size : 0;
@@ -229,9 +236,26 @@ static bool check_parts(struct produce *produce, size_t *effort) {
 
 static void check_on_helper(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
-    produce->costs.workspace.shares_allowance = true;
     (void)check_parts(produce, NULL);
     esk_schema_workspace_fini(&produce->costs.workspace);
+}
+
+/* Queues the next turn of validation behind the other clients' work, unless the client has left. */
+static void on_turn_ended(struct esk_kafka_call *call) {
+    struct produce *produce = call->state;
+    if (produce->unchecked != NULL) {
+        produce->unattended_turns += esk_connection_is_abandoned(call->session->connection);
+        if (produce->unattended_turns <= (produce->acks == 0 ? UNATTENDED_TURNS_MAX : 0)) {
+            esk_kafka_defer(call, check_on_helper, on_turn_ended);
+            return;
+        }
+        static const char reason[] = "the connection ended during schema validation";
+        for (struct part *part = produce->parts; part != NULL; part = part->next) {
+            refuse_part(part, ESK_KAFKA_ERR_REQUEST_TIMED_OUT, reason);
+        }
+        esk_kafka_close_after_response(call, reason); /* Later batches must not leave a gap. */
+    }
+    admit_parts(call);
 }
 
 /* Adds one partition's batch to the produce. Returns NONE, or the Kafka error that prevents the
@@ -249,9 +273,8 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     }
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->validation = *validation;
-    if (topic->config.schema_validation != ESK_VALIDATION_OFF) {
-        part->validation.schemas = esk_schema_validator_acquire(call->broker, topic->name);
-    }
+    part->validation.schemas =
+        esk_schema_validator_acquire(call->broker, topic->name, &topic->config);
     part->append.group_id = esk_partition_group(&topic->groups, partition);
     *produce->end = part;
     produce->part_count++;
@@ -317,6 +340,6 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     if (check_parts(produce, &effort)) {
         admit_parts(call);
     } else {
-        esk_kafka_defer(call, check_on_helper, admit_parts);
+        esk_kafka_defer(call, check_on_helper, on_turn_ended);
     }
 }

@@ -27,6 +27,7 @@ struct candidate {
     enum esk_codec codec;     /* The codec in which the batch will be stored. */
     struct esk_slice records; /* The decompressed records. */
     bool needs_compressing;
+    bool is_paused; /* The turn ended during schema validation. */
     struct esk_batch_stats stats;
 };
 
@@ -144,26 +145,42 @@ static bool check_records(struct eski_batch_validation *validation, const struct
     return count == 0 || reject(validation, ESK_KAFKA_ERR_INVALID_RECORD, keyless);
 }
 
-/* Applies schema_validation. If all values begin with the same registered id, `id` needs no second
- * pass over the records. Only the first record that fails is reported. */
-static bool check_schemas(struct eski_batch_validation *validation, const struct candidate *batch) {
-    bool is_full = validation->config->schema_validation == ESK_VALIDATION_FULL;
+/* Applies schema validation. If all values begin with the same registered id, `id` needs no second
+ * pass over the records. Only the first record that fails is reported.
+ *
+ * A batch that waits for its next turn must not hold its decompressed records. Each turn therefore
+ * starts from the batch as it was received, and a large batch gets longer turns to make up for it.
+ */
+static bool check_schemas(struct eski_batch_validation *validation, struct candidate *batch) {
     uint64_t prefix = batch->stats.value_prefix;
     if (validation->schemas == NULL ||
-        (!is_full && prefix <= UINT32_MAX &&
-         esk_schema_validator_has_id(validation->schemas, (uint32_t)prefix))) {
+        (prefix <= UINT32_MAX &&
+         esk_schema_validator_accepts_id(validation->schemas, (uint32_t)prefix))) {
         return true;
     }
-    struct esk_schema_workspace *workspace = is_full ? &validation->costs->workspace : NULL;
+    struct esk_schema_workspace *workspace = esk_schema_validator_needs_helper(validation->schemas)
+                                                 ? &validation->costs->workspace
+                                                 : NULL;
     struct esk_record_iterator iterator =
         esk_record_iterator(batch->records, batch->header.record_count);
     struct esk_record record;
     struct esk_error error;
     while (esk_record_next(&iterator, &record)) {
-        if (esk_schema_validator_check(validation->schemas, workspace, record.value, &error)) {
+        if (record.offset_delta < validation->checked_count) {
+            continue;
+        }
+        if (workspace != NULL &&
+            workspace->steps > ESK_SCHEMA_TURN_STEPS + batch->records.size / 2) {
+            validation->checked_count = record.offset_delta;
+            batch->is_paused = true;
+            return false;
+        }
+        const char *refused =
+            esk_schema_validator_refused_part(validation->schemas, workspace, &record, &error);
+        if (refused != NULL) {
             struct esk_kafka_produce_response_batch_index_and_error_message *item =
                 esk_kafka_alloc(validation->call, 1, sizeof *item);
-            esk_wrap(&error, "the value of record %d", record.offset_delta);
+            esk_wrap(&error, "the %s of record %d", refused, record.offset_delta);
             error.text[esk_utf8_valid_size(esk_slice_text(error.text))] = '\0';
             (void)reject(validation, ESK_KAFKA_ERR_INVALID_RECORD, error.text);
             item->batch_index = record.offset_delta;
@@ -294,11 +311,11 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
                      error.text);
     }
     esk_inflater_keep_buffer(&inflated);
-    return is_decided;
+    return is_decided && !batch->is_paused;
 }
 
-static void take_message_set(struct eski_batch_validation *validation) {
-    struct candidate batch;
+static bool take_message_set(struct eski_batch_validation *validation) {
+    struct candidate batch = {0};
     struct esk_block *block;
     struct esk_error error;
     enum esk_err err = esk_message_set_to_batch(validation->records, ESK_INFLATED_BYTES_MAX, &block,
@@ -315,6 +332,7 @@ static void take_message_set(struct eski_batch_validation *validation) {
         (void)reject(validation, (enum esk_kafka_code)esk_err_kafka_code(err), error.text);
     }
     esk_block_release(block);
+    return !batch.is_paused;
 }
 
 bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effort) {
@@ -327,14 +345,13 @@ bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effor
     }
     if (effort != NULL) {
         if (is_message_set || batch.bytes.size > *effort ||
-            validation->config->schema_validation == ESK_VALIDATION_FULL) {
+            esk_schema_validator_needs_helper(validation->schemas)) {
             return false;
         }
         *effort -= batch.bytes.size;
     }
     if (is_message_set) {
-        take_message_set(validation);
-        return true;
+        return take_message_set(validation);
     }
     return !check_head(validation, &batch) || take_records(validation, &batch, effort);
 }

@@ -13,7 +13,7 @@
 struct eski_validation_costs {
     uint64_t inflated_bytes;
     int32_t record_errors;
-    struct esk_schema_workspace workspace; /* For schema_validation=full. */
+    struct esk_schema_workspace workspace; /* For the current turn on a helper thread. */
 };
 
 struct eski_batch_validation {
@@ -23,6 +23,7 @@ struct eski_batch_validation {
     struct esk_schema_validator *schemas;  /* NULL if schema_validation is off. */
     int64_t now_ms;
     struct esk_slice records;
+    int32_t checked_count; /* The records that passed schema validation in earlier turns. */
     /* Output: either `result` has an error, or `batch` is ready for esk_broker_append. */
     struct esk_kafka_produce_response_partition_produce_response *result;
     struct esk_block *batch;
@@ -30,7 +31,7 @@ struct eski_batch_validation {
 
 /* Validates one batch. *effort is roughly the number of bytes that may still be examined, and is
  * reduced by the work done; NULL means no limit. Returns false, with no result, if the batch needs
- * more effort than is left. */
+ * more effort than is left, or another turn for its schema validation. */
 bool eski_batch_validate(struct eski_batch_validation *validation, size_t *effort);
 
 #endif

@@ -23,8 +23,8 @@ struct take_call {
 
 enum esk_err eski_take_read(struct esk_request *request, const struct esk_json_value *body,
                             struct esk_error *error) {
-    static const char *const known[] = {"topic",    "max_records", "max_bytes", "wait_ms",
-                                        "lease_ms", "from",        "encoding",  NULL};
+    static const char *const known[] = {"topic", "max_records", "max_bytes", "wait_ms", "lease_ms",
+                                        "from",  "encoding",    "unions",    NULL};
     struct take_call *call = esk_request_call(request, sizeof *call);
     struct esk_queue_take *take = &call->take;
     struct eski_body_reader reader = {request, body, error, esk_request_group(request, error)};
@@ -42,6 +42,9 @@ enum esk_err eski_take_read(struct esk_request *request, const struct esk_json_v
     unsigned encoding = eski_body_reader_choice(&reader, "encoding", "base64, utf8, schema");
     call->view.is_base64 = encoding == 1;
     call->view.decodes = encoding == 3;
+    if (eski_body_reader_choice(&reader, "unions", "plain, named") == 2) {
+        call->view.decoder.schemas.workspace.unions = ESK_UNIONS_NAMED;
+    }
     call->view.deferred_out = &take->records;
     eski_decoder_init(&call->view.decoder, request, call->topic);
     call->view.preview_bytes = ESK_ENTRY_BYTES_MAX;

@@ -38,6 +38,7 @@ enum {
     MAX_BYTES,
     WAIT_MS,
     ENCODING,
+    UNIONS,
     ISOLATION,
     PARAMETER_COUNT
 };
@@ -64,11 +65,13 @@ static enum esk_err read_parameters(struct esk_request *request,
                        .high = INT64_MAX,
                        .number = ESK_FETCH_BYTES_DEFAULT},
         [WAIT_MS] = {.name = "wait_ms", .high = ESK_FETCH_WAIT_MS_MAX},
+        [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     memcpy(given, parameters, sizeof parameters);
     enum esk_err err = esk_query_read(request, given, PARAMETER_COUNT, error);
+    err = err ? err : eski_decoder_read_unions(&call->decoder, &given[UNIONS], error);
     if (err) {
         return err;
     }

@@ -14,6 +14,16 @@ void eski_decoder_init(struct eski_decoder *decoder, struct esk_request *request
     decoder->schemas.topic = topic;
 }
 
+enum esk_err eski_decoder_read_unions(struct eski_decoder *decoder,
+                                      const struct esk_query_parameter *given,
+                                      struct esk_error *error) {
+    bool is_named = esk_slice_equal(given->text, esk_slice_text("named"));
+    decoder->schemas.workspace.unions = is_named ? ESK_UNIONS_NAMED : ESK_UNIONS_PLAIN;
+    return is_named || !given->is_given || esk_slice_equal(given->text, esk_slice_text("plain"))
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "unions must be plain or named");
+}
+
 void eski_decoder_clear(struct eski_decoder *decoder) {
     esk_schema_set_clear(&decoder->schemas);
     esk_buffer_fini(&decoder->json);
@@ -28,8 +38,8 @@ void eski_decoder_collect(struct eski_decoder *decoder, const struct esk_consume
     bool found;
     esk_consume_walk_begin(&walk, consume);
     while (esk_consume_walk_next(&walk, &found, &ignored) == ESK_OK && found) {
-        esk_schema_set_add_framed(&decoder->schemas, walk.record.key);
-        esk_schema_set_add_framed(&decoder->schemas, walk.record.value);
+        esk_schema_set_add_framed(&decoder->schemas, esk_schema_part_of(&walk.record, true));
+        esk_schema_set_add_framed(&decoder->schemas, esk_schema_part_of(&walk.record, false));
     }
     esk_consume_walk_end(&walk);
 }
@@ -44,13 +54,15 @@ static struct esk_slice preview_of(struct esk_slice whole, uint64_t preview_byte
     return whole;
 }
 
-void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer, bool is_key,
-                        struct esk_slice bytes, uint64_t preview_bytes) {
+void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer,
+                        struct esk_schema_part part, uint64_t preview_bytes) {
+    const bool is_key = part.is_key;
+    const struct esk_slice bytes = part.bytes;
     const char *encoding = is_key ? "key_encoding" : "value_encoding";
     struct esk_error error;
     uint32_t id;
     decoder->json.size = 0;
-    enum esk_err err = esk_schema_set_decode(&decoder->schemas, bytes, &decoder->json, &error);
+    enum esk_err err = esk_schema_set_decode(&decoder->schemas, part, &decoder->json, &id, &error);
     struct esk_slice json = esk_buffer_slice(&decoder->json);
     esk_json_write_key(writer, is_key ? "key" : "value");
     if (err == ESK_OK) {
@@ -62,8 +74,11 @@ void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *wr
             esk_json_write_raw(writer, json);
         }
         eski_write_text(writer, encoding, as_text ? "schema_text" : "schema");
-        (void)esk_schema_frame_read(bytes, &id);
         eski_write_number(writer, is_key ? "key_schema_id" : "value_schema_id", id);
+        if (decoder->schemas.workspace.message.size > 0) {
+            esk_json_write_key(writer, is_key ? "key_schema_message" : "value_schema_message");
+            esk_json_write_string(writer, decoder->schemas.workspace.message);
+        }
         return;
     }
     bool is_text = err == ESK_ERR_NOT_FOUND && (bytes.size == 0 || esk_utf8_valid(bytes));
@@ -98,8 +113,8 @@ static void render_record(struct eski_decoder *decoder, const struct esk_record 
     esk_buffer_u8(out, (uint8_t)form);
     esk_buffer_u32(out, 0);
     size_t start = out->size;
-    eski_decoder_write(decoder, &writer, true, record->key, UINT64_MAX);
-    eski_decoder_write(decoder, &writer, false, record->value, UINT64_MAX);
+    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, true), UINT64_MAX);
+    eski_decoder_write(decoder, &writer, esk_schema_part_of(record, false), UINT64_MAX);
     if (form == ESKI_HEADERS_OMITTED) {
         eski_write_text(&writer, "headers_error", "a header's name is not UTF-8");
     } else if (record->header_count > 0) {

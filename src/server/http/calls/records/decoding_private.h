@@ -9,6 +9,7 @@
 #include "wire/json/writer.h"
 
 struct esk_request;
+struct esk_query_parameter;
 
 /* A response decodes no further records after this much work or output. */
 #define ESKI_DECODE_STEPS_MAX 20000000
@@ -24,6 +25,10 @@ struct eski_decoder {
 };
 void eski_decoder_init(struct eski_decoder *decoder, struct esk_request *request,
                        struct esk_slice topic);
+/* Applies the query parameter `unions`. */
+enum esk_err eski_decoder_read_unions(struct eski_decoder *decoder,
+                                      const struct esk_query_parameter *given,
+                                      struct esk_error *error);
 /* Frees the decoder's memory. It can be used again, and may be all zeros. */
 void eski_decoder_clear(struct eski_decoder *decoder);
 
@@ -34,7 +39,7 @@ void eski_decoder_run(struct eski_decoder *decoder, struct esk_consume *consume)
 
 /* Writes the members for a key or a value: NAME, NAME_encoding, and NAME_schema_id or NAME_error.
  * At most preview_bytes of it are shown. Call it on a helper thread. */
-void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer, bool is_key,
-                        struct esk_slice bytes, uint64_t preview_bytes);
+void eski_decoder_write(struct eski_decoder *decoder, struct esk_json_writer *writer,
+                        struct esk_schema_part part, uint64_t preview_bytes);
 
 #endif

@@ -10,11 +10,28 @@
 static const char *const id_names[] = {"schema_id", "key_schema_id"};
 static const char *const message_names[] = {"schema_message", "key_schema_message"};
 
+static enum esk_err read_unions(const struct esk_json_value *body, enum esk_schema_unions *unions,
+                                struct esk_error *error) {
+    static const char *const names[] = {
+        [ESK_UNIONS_PLAIN] = "plain", [ESK_UNIONS_NAMED] = "named", [ESK_UNIONS_STRICT] = "strict"};
+    struct esk_json_value value;
+    if (!esk_json_find(body, "unions", &value) || value.type == ESK_JSON_NULL) {
+        return ESK_OK;
+    }
+    for (unsigned i = 0; value.type == ESK_JSON_STRING && i < sizeof names / sizeof *names; i++) {
+        if (esk_slice_equal(value.string, esk_slice_text(names[i]))) {
+            *unions = (enum esk_schema_unions)i;
+            return ESK_OK;
+        }
+    }
+    return esk_fail(error, ESK_ERR_INVALID, "unions must be plain, named or strict");
+}
+
 enum esk_err eski_schema_encoding_read(struct esk_request *request,
                                        const struct esk_json_value *body,
                                        struct eski_schema_encoding *encoding,
                                        struct esk_error *error) {
-    enum esk_err err = ESK_OK;
+    enum esk_err err = read_unions(body, &encoding->unions, error);
     encoding->is_pending = true;
     for (size_t i = 0; err == ESK_OK && i < 2; i++) {
         struct esk_json_value value;
@@ -56,10 +73,11 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
         return ESK_OK;
     }
     scratch->size = 0;
-    enum esk_err err = encoding->ids[is_key] == 0
-                           ? append_text_key(document, *part, scratch, error)
-                           : esk_schema_set_encode(&encoding->schemas, encoding->ids[is_key], *part,
-                                                   encoding->messages[is_key], scratch, error);
+    enum esk_err err =
+        encoding->ids[is_key] == 0
+            ? append_text_key(document, *part, scratch, error)
+            : esk_schema_set_encode(&encoding->schemas, is_key, encoding->ids[is_key], *part,
+                                    encoding->messages[is_key], scratch, error);
     if (err) {
         return err;
     }
@@ -77,15 +95,31 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
     return ESK_OK;
 }
 
+/* A header that was copied from another record would override the schema id of an encoded part. */
+static void drop_schema_headers(struct esk_produce_record *record, bool has_key_schema) {
+    struct esk_produce_header *headers = (struct esk_produce_header *)(uintptr_t)record->headers;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < record->header_count; i++) {
+        if (!esk_schema_is_header(headers[i].name, false) &&
+            !(has_key_schema && esk_schema_is_header(headers[i].name, true))) {
+            headers[kept++] = headers[i];
+        }
+    }
+    record->header_count = kept;
+}
+
+/* Encodes records for one turn on a helper thread. */
 static void encode_records(struct esk_schema_set *schemas) {
     struct eski_schema_encoding *encoding =
         ESK_CONTAINER(schemas, struct eski_schema_encoding, schemas);
     struct esk_produce *produce = encoding->produce;
     struct esk_json_document *document = esk_json_document_create();
     struct esk_buffer scratch = {0};
-    schemas->workspace.shares_allowance = true;
-    for (uint32_t i = 0; encoding->err == ESK_OK && i < produce->record_count; i++) {
+    while (encoding->err == ESK_OK && encoding->encoded_count < produce->record_count &&
+           schemas->workspace.steps < ESK_SCHEMA_TURN_STEPS) {
+        uint32_t i = encoding->encoded_count++;
         struct esk_produce_record *record = &produce->records[i];
+        drop_schema_headers(record, encoding->ids[true] != 0);
         enum esk_err key_err = encode_part(encoding, document, true, &record->key, &scratch);
         encoding->err =
             key_err ? key_err : encode_part(encoding, document, false, &record->value, &scratch);
@@ -95,12 +129,21 @@ static void encode_records(struct esk_schema_set *schemas) {
     }
     esk_buffer_fini(&scratch);
     esk_json_document_destroy(document);
-    esk_schema_set_clear(schemas);
+    esk_schema_workspace_fini(&schemas->workspace);
 }
 
 static void on_encoded(struct esk_schema_set *schemas) {
     struct eski_schema_encoding *encoding =
         ESK_CONTAINER(schemas, struct eski_schema_encoding, schemas);
+    if (encoding->err == ESK_OK && encoding->encoded_count < encoding->produce->record_count) {
+        if (!esk_connection_is_abandoned(encoding->request->connection)) {
+            esk_schema_set_run(schemas, encode_records, on_encoded);
+            return;
+        }
+        encoding->err = esk_fail(&encoding->produce->error, ESK_ERR_UNAVAILABLE,
+                                 "the connection ended during encoding: nothing was written");
+    }
+    esk_schema_set_clear(schemas);
     if (esk_caller_is_revoked(&encoding->request->caller)) {
         encoding->err =
             esk_caller_ended_error(&encoding->request->caller, &encoding->produce->error);
@@ -118,7 +161,7 @@ static enum esk_err choose_schemas(struct eski_schema_encoding *encoding, struct
         uint32_t *id = &encoding->ids[is_key];
         if (*id == 0) {
             *id = esk_schema_set_add_newest(schemas, is_key);
-        } else if (!esk_schema_set_add(schemas, *id)) {
+        } else if (!esk_schema_set_add(schemas, is_key, *id)) {
             return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "%s: unknown schema id %" PRIu32,
                             id_names[is_key], *id);
         }
@@ -141,8 +184,10 @@ void eski_schema_encoding_run(struct esk_request *request, struct eski_schema_en
     encoding->request = request;
     encoding->produce = produce;
     encoding->resume = resume;
-    encoding->schemas = (struct esk_schema_set){
-        .shard = request->broker, .caller = &request->caller, .topic = produce->topic};
+    encoding->schemas = (struct esk_schema_set){.shard = request->broker,
+                                                .caller = &request->caller,
+                                                .topic = produce->topic,
+                                                .workspace.unions = encoding->unions};
     enum esk_err err = choose_schemas(encoding, &produce->error);
     if (err) {
         esk_schema_set_clear(&encoding->schemas);

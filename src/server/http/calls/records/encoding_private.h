@@ -11,11 +11,13 @@ struct eski_schema_encoding {
     /* These are indexed by is_key. An id of 0 selects the subject's newest version. */
     uint32_t ids[2];
     struct esk_slice messages[2];
+    enum esk_schema_unions unions;
     /* Internal state: */
     struct esk_request *request;
     struct esk_produce *produce;
     void (*resume)(struct esk_request *request);
     struct esk_schema_set schemas;
+    uint32_t encoded_count;
     enum esk_err err;
 };
 

@@ -326,7 +326,7 @@ static bool find_given(const struct esk_json_value *body, const char *name,
 
 #define PRODUCE_FIELDS                                                                             \
     "records", "producer_id", "encoding", "schema_id", "key_schema_id", "schema_message",          \
-        "key_schema_message"
+        "key_schema_message", "unions"
 
 /* Reads the fields that both routes have. `known` lists all fields of the route. */
 static enum esk_err read_body(struct esk_request *request, const struct esk_json_value *body,
@@ -443,6 +443,11 @@ static void produced(struct esk_produce *produce, enum esk_err err) {
     esk_respond_fill(request, fill_results);
 }
 
+static bool is_abandoned(struct esk_produce *produce) {
+    return esk_connection_is_abandoned(
+        ESK_CONTAINER(produce, struct produce_call, produce)->request->connection);
+}
+
 void eski_produce_run(struct esk_request *request) {
     struct produce_call *call = esk_request_call(request, sizeof *call);
     struct esk_produce *produce = &call->produce;
@@ -462,6 +467,7 @@ void eski_produce_run(struct esk_request *request) {
     }
     produce->is_unordered = true;
     produce->done = produced;
+    produce->is_abandoned = is_abandoned;
     esk_broker_produce(request->broker, produce);
 }
 

@@ -38,7 +38,7 @@ enum esk_err eski_record_view_search(struct esk_request *request, struct eski_re
                                      struct esk_error *error);
 /* Writes the members for a key or value or, with deferred_out, a placeholder for them. */
 void eski_record_view_write_decoded(struct eski_record_view *view, struct esk_json_writer *writer,
-                                    bool is_key, struct esk_slice bytes);
+                                    struct esk_schema_part part);
 /* Replaces the placeholders in deferred_out on a helper thread, and then calls `done`. */
 void eski_record_view_finish(struct eski_record_view *view,
                              void (*done)(struct esk_schema_set *schemas));

@@ -59,7 +59,7 @@ static struct esk_loop *loop_of(const struct esk_request *request) {
 
 /* --- Query parameters of a tail --- */
 
-enum { PARTITION, OFFSET, TIME, ENCODING, ISOLATION, PARAMETER_COUNT };
+enum { PARTITION, OFFSET, TIME, ENCODING, UNIONS, ISOLATION, PARAMETER_COUNT };
 
 /* Applies Last-Event-ID, in which a reconnecting browser sends the `id` of its last event. An
  * event's id is the next offset to read (its record's offset plus 1), so the tail resumes exactly
@@ -91,6 +91,7 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
         [PARTITION] = {.name = "partition", .high = INT32_MAX},
         [OFFSET] = {.name = "offset", .high = INT64_MAX},
         [TIME] = {.name = "timestamp_ms", .high = INT64_MAX},
+        [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
@@ -98,6 +99,7 @@ enum esk_err eski_partition_tail_read(struct esk_request *request, struct esk_er
     if (err == ESK_OK) {
         err = esk_query_read(request, given, PARAMETER_COUNT, error);
     }
+    err = err ? err : eski_decoder_read_unions(&call->decoder, &given[UNIONS], error);
     if (err == ESK_OK) {
         err = esk_isolation_read(&given[ISOLATION], &call->consume.shows_uncommitted, error);
     }

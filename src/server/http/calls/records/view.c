@@ -24,6 +24,7 @@ enum {
     PREVIEW,
     DECODE,
     ENCODING,
+    UNIONS,
     ISOLATION,
     NEXT,
     COUNT
@@ -78,6 +79,7 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [DECODE] = {.name = "decode", .is_text = true},
         /* The consume route's name for "decode". */
         [ENCODING] = {.name = "encoding", .is_text = true},
+        [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
         [NEXT] = {.name = "next", .is_text = true},
     };
@@ -94,6 +96,7 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
     if (err == ESK_OK) {
         err = read_encoding(&given[DECODE], "auto", view, error);
     }
+    err = err ? err : eski_decoder_read_unions(&view->decoder, &given[UNIONS], error);
     if (err == ESK_OK) {
         err = esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
     }
@@ -183,8 +186,8 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
     esk_json_write_int64(&writer, esk_record_timestamp_ms(&walk->batch, &walk->record));
     eski_write_number(&writer, "size_bytes", esk_record_size(&walk->record));
     if (view->decodes) {
-        eski_record_view_write_decoded(view, &writer, true, walk->record.key);
-        eski_record_view_write_decoded(view, &writer, false, walk->record.value);
+        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, true));
+        eski_record_view_write_decoded(view, &writer, esk_schema_part_of(&walk->record, false));
     } else {
         write_part(&writer, view, &key_names, walk->record.key);
         write_part(&writer, view, &value_names, walk->record.value);

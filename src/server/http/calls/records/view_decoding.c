@@ -17,11 +17,14 @@ static void prepare(struct esk_browse *browse, const struct esk_consume *consume
 }
 
 /* Returns the decoded form of a key or value, or else the bytes themselves. */
-static struct esk_slice decoded(struct eski_decoder *decoder, struct esk_slice bytes) {
+static struct esk_slice decoded(struct eski_decoder *decoder, const struct esk_record *record,
+                                bool is_key) {
+    struct esk_schema_part part = esk_schema_part_of(record, is_key);
+    uint32_t id;
     decoder->json.size = 0;
-    return esk_schema_set_decode(&decoder->schemas, bytes, &decoder->json, NULL) == ESK_OK
+    return esk_schema_set_decode(&decoder->schemas, part, &decoder->json, &id, NULL) == ESK_OK
                ? esk_buffer_slice(&decoder->json)
-               : bytes;
+               : part.bytes;
 }
 
 static bool holds(struct esk_slice bytes, struct esk_slice part) {
@@ -34,11 +37,11 @@ static bool accepts(const struct esk_browse *browse, const struct esk_record *re
     struct eski_decoder *decoder = &view->decoder;
     bool is_accepted =
         has_raw_match ||
-        (view->decodes && (holds(decoded(decoder, record->value), browse->contains) ||
-                           holds(decoded(decoder, record->key), browse->contains)));
+        (view->decodes && (holds(decoded(decoder, record, false), browse->contains) ||
+                           holds(decoded(decoder, record, true), browse->contains)));
     if (is_accepted && view->where_path.size > 0) {
         is_accepted =
-            esk_schema_field_equals(&decoder->schemas.workspace, decoded(decoder, record->value),
+            esk_schema_field_equals(&decoder->schemas.workspace, decoded(decoder, record, false),
                                     view->where_path, view->where_value);
     }
     /* This includes the work of rendering the previous record. */
@@ -71,23 +74,29 @@ enum esk_err eski_record_view_search(struct esk_request *request, struct eski_re
 
 /* --- Writing a key or value now or later --- */
 
-/* The place of a key or value in the output. */
+/* The place of a key or value in the output, where its schema header follows it. */
 struct deferred_part {
-    size_t position, size;
-    bool is_key, is_null;
+    size_t position, size, header_size;
+    bool is_key, is_null, has_header;
 };
 
 void eski_record_view_write_decoded(struct eski_record_view *view, struct esk_json_writer *writer,
-                                    bool is_key, struct esk_slice bytes) {
+                                    struct esk_schema_part part) {
     if (view->deferred_out == NULL) {
-        eski_decoder_write(&view->decoder, writer, is_key, bytes, view->preview_bytes);
+        eski_decoder_write(&view->decoder, writer, part, view->preview_bytes);
     } else {
-        const struct deferred_part part = {writer->buffer->size, bytes.size, is_key, !bytes.data};
-        esk_buffer_append(&view->deferred, &part, sizeof part);
-        esk_buffer_append(writer->buffer, bytes.data, bytes.size);
-        esk_schema_set_add_framed(&view->decoder.schemas, bytes);
+        const struct deferred_part place = {.position = writer->buffer->size,
+                                            .size = part.bytes.size,
+                                            .header_size = part.header.size,
+                                            .is_key = part.is_key,
+                                            .is_null = part.bytes.data == NULL,
+                                            .has_header = part.header.data != NULL};
+        esk_buffer_append(&view->deferred, &place, sizeof place);
+        esk_buffer_append(writer->buffer, part.bytes.data, part.bytes.size);
+        esk_buffer_append(writer->buffer, part.header.data, part.header.size);
+        esk_schema_set_add_framed(&view->decoder.schemas, part);
     }
-    eski_write_number(writer, is_key ? "key_bytes" : "value_bytes", bytes.size);
+    eski_write_number(writer, part.is_key ? "key_bytes" : "value_bytes", part.bytes.size);
 }
 
 /* The records of a take are already acquired, so it cannot end its response early. */
@@ -107,18 +116,20 @@ static void replace_deferred(struct esk_schema_set *schemas) {
     struct esk_buffer out = {0};
     struct esk_json_writer writer = {&out, .comma = true};
     size_t copied = 0;
-    uint32_t id;
+    struct esk_schema_frame frame;
     for (size_t i = 0; i < view->deferred.size / sizeof *parts; i++) {
-        struct esk_slice bytes =
-            esk_slice(parts[i].is_null ? NULL : raw->data + parts[i].position, parts[i].size);
+        const uint8_t *start = raw->data + parts[i].position;
+        const struct esk_schema_part part = {
+            parts[i].is_key, esk_slice(parts[i].is_null ? NULL : start, parts[i].size),
+            esk_slice(parts[i].has_header ? start + parts[i].size : NULL, parts[i].header_size)};
         esk_buffer_append(&out, raw->data + copied, parts[i].position - copied);
-        copied = parts[i].position + parts[i].size;
+        copied = parts[i].position + parts[i].size + parts[i].header_size;
         if ((schemas->workspace.steps > 4 * ESKI_DECODE_STEPS_MAX ||
              out.size > 4 * ESKI_DECODE_BYTES_MAX) &&
-            esk_schema_frame_read(bytes, &id)) {
-            write_undecoded(&writer, parts[i].is_key, bytes);
+            esk_schema_frame_read(part, &frame, NULL) == ESK_OK) {
+            write_undecoded(&writer, part.is_key, part.bytes);
         } else {
-            eski_decoder_write(&view->decoder, &writer, parts[i].is_key, bytes, UINT64_MAX);
+            eski_decoder_write(&view->decoder, &writer, part, UINT64_MAX);
         }
     }
     esk_buffer_append(&out, raw->data + copied, raw->size - copied);

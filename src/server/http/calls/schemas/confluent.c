@@ -87,7 +87,9 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
 
 void eski_subject_register_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    if (take_body(request) && eski_subject_take(request)) {
+    if (take_body(request) && eski_subject_take(request) &&
+        eski_registry_query_take(request, &call->query)) {
+        call->operation.moves_map_entries = call->query.is_normalized;
         call->operation.any_version = true;
         call->operation.has_confluent_rules = true;
         call->operation.done = registered;
@@ -128,6 +130,7 @@ void eski_subject_look_up_run(struct esk_request *request) {
         return;
     }
     operation->with_deleted = query.is_deleted;
+    operation->moves_map_entries = query.is_normalized;
     operation->done = looked_up;
     esk_broker_schema_look_up(broker, operation);
 }

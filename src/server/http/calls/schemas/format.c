@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts a protobuf schema, on the helper thread, to the form that the query selects.
+/* Converts a schema, on the helper thread, to the form that the query selects.
  * format=serialized gives a base64 descriptor, for clients that cannot parse .proto files.
- * format=text gives a .proto file, for people. */
+ * format=text gives a .proto file, for people. format=resolved gives an Avro schema that needs no
+ * references. */
 #include "server/http/calls/schemas/schemas_private.h"
 
 #include <stdlib.h>
@@ -11,7 +12,8 @@ struct job {
     struct esk_request *request;
     struct esk_schema_reference *references;
     size_t reference_count;
-    bool is_text;
+    enum esk_err (*convert)(struct esk_schema_source source, struct esk_buffer *out,
+                            struct esk_error *error);
     void (*respond)(struct esk_request *request);
     enum esk_err err;
     struct esk_error error;
@@ -54,8 +56,7 @@ static void describe(struct esk_mail *mail) {
     const struct esk_schema_source source = {call->view.text, job->references,
                                              job->reference_count};
     request->body.size = 0;
-    job->err = job->is_text ? esk_schema_proto_text(source, &request->body, &job->error)
-                            : esk_schema_descriptor(source, &request->body, &job->error);
+    job->err = job->convert(source, &request->body, &job->error);
     mail->run = described;
     esk_post(&esk_broker_shard_loop(request->broker)->executor, mail);
 }
@@ -65,12 +66,17 @@ static void respond_as(struct esk_request *request, const struct eski_registry_q
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_schema_view *view = &call->view;
     struct esk_error error;
-    if (!(query->is_serialized || query->is_text) || view->type != ESK_SCHEMA_PROTOBUF) {
+    bool resolves = view->type == ESK_SCHEMA_AVRO && query->is_resolved && view->links.size > 0;
+    if (!resolves &&
+        (view->type != ESK_SCHEMA_PROTOBUF || !(query->is_serialized || query->is_text))) {
         respond(request);
         return;
     }
     struct job *job = esk_alloc_zeroed(1, sizeof *job);
-    *job = (struct job){.request = request, .is_text = query->is_text, .respond = respond};
+    *job = (struct job){.request = request, .respond = respond};
+    job->convert = resolves         ? esk_schema_avro_resolved
+                   : query->is_text ? esk_schema_proto_text
+                                    : esk_schema_descriptor;
     enum esk_err err =
         esk_broker_schema_references(view, &job->references, &job->reference_count, &error);
     if (err != ESK_OK) {

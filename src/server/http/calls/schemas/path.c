@@ -66,6 +66,7 @@ enum {
     LATEST_ONLY,
     VERBOSE,
     FORCE,
+    NORMALIZE,
     RULES,
     FORMAT,
     PREFIX,
@@ -112,6 +113,7 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         [LATEST_ONLY] = {.name = "latestOnly", .is_text = true},
         [VERBOSE] = {.name = "verbose", .is_text = true},
         [FORCE] = {.name = "force", .is_text = true},
+        [NORMALIZE] = {.name = "normalize", .is_text = true},
         [RULES] = {.name = "rules", .is_text = true},
         [FORMAT] = {.name = "format", .is_text = true},
         [PREFIX] = {.name = "subjectPrefix", .is_text = true},
@@ -128,6 +130,7 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         !read_switch(&parameters[LATEST_ONLY], &query->is_latest_only, &error) ||
         !read_switch(&parameters[VERBOSE], &query->is_verbose, &error) ||
         !read_switch(&parameters[FORCE], &query->is_forced, &error) ||
+        !read_switch(&parameters[NORMALIZE], &query->is_normalized, &error) ||
         !read_switch(&parameters[PERMANENT], &query->is_permanent, &error) ||
         !read_switch(&parameters[DEFAULT_TO_GLOBAL], &query->is_default_to_global, &error)) {
         eski_registry_fail(request, 400, 400, "%s", error.text);
@@ -135,6 +138,7 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
     }
     query->is_serialized = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("serialized"));
     query->is_text = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("text"));
+    query->is_resolved = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("resolved"));
     query->has_esker_rules = esk_slice_equal(parameters[RULES].text, esk_slice_text("esker"));
     query->prefix = without_context(parameters[PREFIX].text);
     query->subject = parameters[SUBJECT].text;

@@ -89,6 +89,40 @@ void eski_schema_versions_run(struct esk_request *request) {
     list_same(request, true);
 }
 
+/* Works like find_id for the GUID in the path. */
+static bool find_guid(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    uint8_t guid[ESK_SCHEMA_GUID_BYTES];
+    if (!esk_schema_guid_parse(request->parameters[0], guid) ||
+        !esk_broker_schema_find_guid(request->broker, &request->caller, guid, &call->view)) {
+        eski_registry_fail(request, 404, ESKI_REGISTRY_NO_SCHEMA, "no schema has this GUID");
+        return false;
+    }
+    return eski_registry_query_take(request, &call->query);
+}
+
+void eski_schema_by_guid_run(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    if (find_guid(request)) {
+        eski_respond_schema_as(request, &call->query);
+    }
+}
+
+void eski_schema_ids_by_guid_run(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    if (!find_guid(request)) {
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_array(&writer);
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "context", ".");
+    eski_write_number(&writer, "id", call->view.id);
+    esk_json_close_object(&writer);
+    esk_json_close_array(&writer);
+    esk_respond(request, 200);
+}
+
 void eski_schema_types_run(struct esk_request *request) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_array(&writer);

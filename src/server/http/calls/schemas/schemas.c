@@ -63,12 +63,24 @@ void eski_schema_create_run(struct esk_request *request) {
     esk_broker_schema_register(request->broker, &call->operation);
 }
 
+static void write_guid(struct esk_json_writer *writer, const struct esk_schema_view *view) {
+    char text[ESK_SCHEMA_GUID_TEXT_BYTES];
+    esk_schema_guid_text(view->guid, text);
+    eski_write_text(writer, "guid", text);
+}
+
 void eski_respond_id(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "id");
     esk_json_write_uint64(&writer, call->operation.id);
+    if (esk_route_is_registry(request->route) &&
+        esk_broker_schema_version_any(request->broker, call->operation.subject,
+                                      call->operation.version, &call->view) &&
+        call->view.id == call->operation.id) {
+        write_guid(&writer, &call->view);
+    }
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }
@@ -167,6 +179,7 @@ static bool fill_schema(struct esk_request *request, struct esk_buffer *out) {
         call->has_begun = true;
         esk_json_open_object(&writer);
         write_labels(&writer, view);
+        write_guid(&writer, view);
         esk_json_write_key(&writer, "schemaType");
         esk_json_write_text(&writer, esk_schema_type_label(view->type));
         eski_schema_references_write(&writer, view->links);

@@ -40,6 +40,8 @@ struct eski_registry_query {
     bool has_esker_rules; /* rules=esker: check compatibility as POST /schemas does. */
     bool is_serialized;   /* Return a protobuf schema as a descriptor. */
     bool is_text;         /* Return a protobuf schema as a .proto file. */
+    bool is_resolved;     /* Return an Avro schema with the definitions of its references. */
+    bool is_normalized;
     struct esk_slice prefix;
     struct esk_slice subject;
     uint64_t offset;
@@ -60,7 +62,7 @@ struct eski_schema_call {
 /* schemas.c */
 /* Parses a number from 1 to 2^31-1. */
 bool eski_schema_number(struct esk_slice text, uint32_t *number);
-/* Responds with the operation's id, as in {"id":1}. */
+/* Responds with the operation's id, as in {"id":1}, and on Confluent's route with its GUID. */
 void eski_respond_id(struct esk_request *request);
 /* Responds with the schema in the call's `view`. */
 void eski_respond_schema(struct esk_request *request);

@@ -41,6 +41,22 @@ static void respond_name(struct esk_request *request, const char *key, const cha
     esk_respond(request, 200);
 }
 
+/* Responds with those of the level and `normalize` that are set. */
+static void respond_config(struct esk_request *request, const char *level_key,
+                           struct esk_schema_settings settings) {
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    if (settings.level != 0) {
+        eski_write_text(&writer, level_key, levels[settings.level]);
+    }
+    if (settings.normalize != 0) {
+        esk_json_write_key(&writer, "normalize");
+        esk_json_write_bool(&writer, settings.normalize == ESK_SCHEMA_NORMALIZE_TRUE);
+    }
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
 /* --- Showing a compatibility level or mode --- */
 
 static void show(struct esk_request *request, bool is_mode) {
@@ -53,7 +69,7 @@ static void show(struct esk_request *request, bool is_mode) {
     }
     struct esk_schema_settings own =
         esk_broker_schema_settings(request->broker, subject, &in_force);
-    bool has_own = subject.size == 0 || (is_mode ? own.mode : own.level) != 0;
+    bool has_own = subject.size == 0 || (is_mode ? own.mode : own.level | own.normalize) != 0;
     if (!has_own && !query.is_default_to_global) {
         eski_registry_fail(
             request, 404, is_mode ? ESKI_REGISTRY_NO_OWN_MODE : ESKI_REGISTRY_NO_OWN_LEVEL,
@@ -62,7 +78,7 @@ static void show(struct esk_request *request, bool is_mode) {
     } else if (is_mode) {
         respond_name(request, "mode", modes[in_force.mode]);
     } else {
-        respond_name(request, "compatibilityLevel", levels[in_force.level]);
+        respond_config(request, "compatibilityLevel", in_force);
     }
 }
 
@@ -104,7 +120,8 @@ static enum esk_err refuse_others(const struct esk_json_value *body, struct esk_
             is_known = esk_slice_equal(key, esk_slice_text(known[i]));
         }
         if (!is_known) {
-            return esk_fail(error, ESK_ERR_INVALID, "'%.*s' is not supported; compatibility is",
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "'%.*s' is not supported; compatibility and normalize are",
                             key.size > 100 ? 100 : (int)key.size, (const char *)key.data);
         }
     }
@@ -120,11 +137,22 @@ enum esk_err eski_registry_level_read(struct esk_request *request,
     if (err == ESK_OK) {
         err = refuse_others(body, error);
     }
-    if (err == ESK_OK && (esk_json_find(body, "compatibility", &value) ||
-                          esk_json_find(body, "compatibilityLevel", &value))) {
+    if (err == ESK_OK &&
+        (esk_json_find(body, "compatibility", &value) ||
+         esk_json_find(body, "compatibilityLevel", &value)) &&
+        value.type != ESK_JSON_NULL) {
         err = esk_body_text("compatibility", &value, &name, error);
     }
     call->operation.set.level = number_of(levels, LEVEL_COUNT, name);
+    /* With an unknown level nothing is set, which is refused later with the registry's code. */
+    if (err == ESK_OK && (name.size == 0 || call->operation.set.level != 0) &&
+        esk_json_find(body, "normalize", &value) && value.type != ESK_JSON_NULL) {
+        if (value.type != ESK_JSON_BOOL) {
+            return esk_fail(error, ESK_ERR_INVALID, "normalize must be true or false");
+        }
+        call->operation.set.normalize =
+            value.boolean ? ESK_SCHEMA_NORMALIZE_TRUE : ESK_SCHEMA_NORMALIZE_FALSE;
+    }
     return err;
 }
 
@@ -147,7 +175,7 @@ static void set_done(struct esk_schema_operation *operation, enum esk_err err) {
     } else if (operation->set.mode) {
         respond_name(request_of(operation), "mode", modes[operation->set.mode]);
     } else {
-        respond_name(request_of(operation), "compatibility", levels[operation->set.level]);
+        respond_config(request_of(operation), "compatibility", operation->set);
     }
 }
 
@@ -157,7 +185,7 @@ static void set(struct esk_request *request, bool is_mode) {
     if (is_mode && operation->set.mode == 0) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_MODE,
                            "mode must be READWRITE, READONLY, READONLY_OVERRIDE or IMPORT");
-    } else if (!is_mode && operation->set.level == 0) {
+    } else if (!is_mode && operation->set.level == 0 && operation->set.normalize == 0) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_LEVEL,
                            "compatibility must be NONE, BACKWARD, FORWARD or FULL, or one of the "
                            "last three with _TRANSITIVE");
@@ -193,27 +221,29 @@ void eski_subject_mode_put_run(struct esk_request *request) {
 static void unset_done(struct esk_schema_operation *operation, enum esk_err err) {
     struct esk_request *request = request_of(operation);
     bool is_mode = operation->clear.mode != 0;
-    uint8_t before = is_mode ? operation->before.mode : operation->before.level;
+    struct esk_schema_settings before = operation->before;
+    bool had_own = (is_mode ? before.mode : before.level | before.normalize) != 0;
     if (err) {
         eski_registry_fail_operation(operation, err);
-    } else if (before == 0 && operation->subject.size > 0) {
+    } else if (!had_own && operation->subject.size > 0) {
         eski_registry_fail(
             request, 404, is_mode ? ESKI_REGISTRY_NO_OWN_MODE : ESKI_REGISTRY_NO_OWN_LEVEL,
             "subject '%.*s' has no %s of its own",
             operation->subject.size > 300 ? 300 : (int)operation->subject.size,
             (const char *)operation->subject.data, is_mode ? "mode" : "compatibility level");
     } else if (is_mode) {
-        respond_name(request, "mode", modes[before]);
+        respond_name(request, "mode", modes[before.mode]);
     } else {
-        respond_name(request, "compatibilityLevel",
-                     levels[before ? before : ESK_SCHEMA_LEVEL_BACKWARD]);
+        before.level = before.level ? before.level : ESK_SCHEMA_LEVEL_BACKWARD;
+        respond_config(request, "compatibilityLevel", before);
     }
 }
 
 static void unset(struct esk_request *request, bool is_mode) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_schema_operation *operation = &call->operation;
-    operation->clear = (struct esk_schema_settings){.level = !is_mode, .mode = is_mode};
+    operation->clear =
+        (struct esk_schema_settings){.level = !is_mode, .mode = is_mode, .normalize = !is_mode};
     operation->done = unset_done;
     esk_broker_schema_set(request->broker, operation);
 }
