@@ -33,8 +33,8 @@ enum esk_err esk_compress(enum esk_codec codec, struct esk_slice input, struct e
 
 /* Returns whether every Kafka client can decompress `input`. `inflated` is the result of
  * esk_inflate for that input. The check is needed because Esker's libraries accept more variants
- * than the clients do. The output of esk_compress is always portable. Blocks the thread; a zstd
- * frame that is larger than its window is decompressed a second time. */
+ * than the clients do. The output of esk_compress is always portable. Blocks the thread; the
+ * sequences of a zstd frame that is larger than its window are decoded a second time. */
 bool esk_codec_is_portable(enum esk_codec codec, struct esk_slice input, struct esk_slice inflated);
 
 /* Returns "none", "gzip" and so on, or "unknown" for an invalid value. */

@@ -14,7 +14,6 @@
 
 /* The default window limit of streaming decoders. */
 #define ZSTD_WINDOW_BYTES_MAX (UINT64_C(1) << 27)
-#define COMPARED_BYTES 16384
 
 /* Accepts a single gzip member, because librdkafka stops after the first member. The trailer gives
  * the size of the last member, so if that is the whole size, any earlier member is empty. */
@@ -79,27 +78,6 @@ static bool is_portable_lz4(struct esk_slice input) {
     return !reader.failed && esk_reader_left(&reader) == 0;
 }
 
-/* Returns whether a streaming decoder produces `inflated` from `input`. A streaming decoder, such
- * as Java's, keeps only the window that the frame declares. esk_inflate keeps all output, so it
- * does not detect a match that reaches further back. */
-static bool streams_to(struct esk_slice input, struct esk_slice inflated) {
-    ZSTD_DStream *stream = ZSTD_createDStream();
-    ZSTD_inBuffer in = {input.data, input.size, 0};
-    uint8_t piece[COMPARED_BYTES];
-    size_t made = 0;
-    bool is_same = stream != NULL;
-    for (size_t hint = 1; is_same && hint != 0;) {
-        ZSTD_outBuffer out = {piece, sizeof piece, 0};
-        hint = ZSTD_decompressStream(stream, &out, &in);
-        is_same = !ZSTD_isError(hint) && (out.pos > 0 || hint == 0 || in.pos < in.size) &&
-                  out.pos <= inflated.size - made &&
-                  memcmp(piece, inflated.data + made, out.pos) == 0;
-        made += out.pos;
-    }
-    ZSTD_freeDStream(stream);
-    return is_same && made == inflated.size;
-}
-
 /* Accepts one standard zstd frame whose window size decoders allow and whose matches stay within
  * that window. */
 static bool is_portable_zstd(struct esk_slice input, struct esk_slice inflated) {
@@ -108,12 +86,16 @@ static bool is_portable_zstd(struct esk_slice input, struct esk_slice inflated) 
         ZSTD_findFrameCompressedSize(input.data, input.size) != input.size) {
         return false;
     }
-    if (esk_read_u8(&reader) & ESKI_ZSTD_SINGLE_SEGMENT) {
+    uint8_t flags = esk_read_u8(&reader);
+    if (flags & ESKI_ZSTD_SINGLE_SEGMENT) {
         return true; /* The window covers the whole content. */
     }
     uint64_t window = eski_zstd_window_bytes(esk_read_u8(&reader));
+    esk_read_bytes(&reader, (1U << (flags & 3)) / 2);             /* Skip the dictionary id. */
+    esk_read_bytes(&reader, flags >> 6 ? 1U << (flags >> 6) : 0); /* Skip the content size. */
+    struct esk_slice blocks = esk_read_bytes(&reader, esk_reader_left(&reader));
     return window <= ZSTD_WINDOW_BYTES_MAX &&
-           (inflated.size <= window || streams_to(input, inflated));
+           (inflated.size <= window || eski_zstd_fits_window(blocks, window, inflated.size));
 }
 
 bool esk_codec_is_portable(enum esk_codec codec, struct esk_slice input,

@@ -17,10 +17,4 @@ struct esk_buffer esk_inflater_take_buffer(void);
 /* Takes the buffer's memory, and keeps it for the calling thread or frees it. */
 void esk_inflater_keep_buffer(struct esk_buffer *buffer);
 
-/* Has the results of esk_inflate followed by esk_codec_is_portable, but decompresses most zstd
- * frames only once. *is_portable is false after an error. */
-enum esk_err esk_inflate_and_classify(enum esk_codec codec, struct esk_slice input,
-                                      size_t limit_bytes, struct esk_buffer *output,
-                                      bool *is_portable, struct esk_error *error);
-
 #endif

@@ -100,63 +100,70 @@ static void a_damaged_lz4_frame_is_never_accepted_against_the_library(void **sta
     esk_buffer_fini(&packed);
 }
 
-static void the_offset_tables_bound_the_furthest_zstd_match(void **state) {
+static void every_frame_that_libzstd_writes_fits_its_window(void **state) {
     (void)state;
-    /* The first block has a match at the distance `period`. Noise makes the frame larger than its
-     * window. */
-    for (unsigned log = 13; log <= 15; log++) {
-        for (int level = 1; level <= 9; level += 4) {
+    for (int log = 10; log <= 18; log += 2) {
+        for (int level = -3; level <= 13; level += 4) {
             struct esk_buffer text = {0}, packed = {0};
-            size_t period = (size_t)3 << (log - 2);
-            make_text(2 * period, period, &text);
-            for (uint32_t random = 1; text.size <= 1 << 17;) {
-                random = random * 1664525u + 1013904223u;
-                esk_buffer_u8(&text, (uint8_t)(random >> 24));
-            }
-            struct esk_slice blocks = pack_zstd(esk_buffer_slice(&text), 17, level, &packed);
-            assert_true(eski_zstd_offsets_fit(blocks, 1 << 17));
-            assert_false(eski_zstd_offsets_fit(blocks, period - 1));
-            check_zstd_against_two_passes(esk_buffer_slice(&packed), text.size);
-            check_zstd_against_two_passes(esk_buffer_slice(&packed), text.size - 1);
+            make_text(300000, (size_t)3 << (level + 3), &text);
+            struct esk_slice blocks = pack_zstd(esk_buffer_slice(&text), log, level, &packed);
+            assert_true(eski_zstd_fits_window(blocks, 1 << log, text.size));
+            assert_false(eski_zstd_fits_window(blocks, 1 << log, text.size + 1));
+            check_zstd_against_streaming(esk_buffer_slice(&packed), text.size);
             esk_buffer_fini(&text);
             esk_buffer_fini(&packed);
         }
     }
 }
 
-static bool is_portable_zstd(const struct esk_buffer *packed) {
-    struct esk_buffer output = {0};
-    bool is_portable;
-    assert_int_equal(esk_inflate_and_classify(ESK_CODEC_ZSTD, esk_buffer_slice(packed), LIMIT_BYTES,
-                                              &output, &is_portable, NULL),
-                     ESK_OK);
-    esk_buffer_fini(&output);
-    return is_portable;
+/* Two blocks of 1,024 equal bytes, and a block with a single match of 515 to 1,026 bytes. */
+static bool match_fits_1024_bytes(unsigned offset, unsigned length) {
+    uint8_t blocks[] = "\x02\x20\0a"
+                       "\x02\x20\0b"
+                       "\x4d\0\0"
+                       "\0\1\x54\0\x0a\x2d...";
+    /* The highest bit of the offset's value also marks the end of the stream. */
+    unsigned bits = (offset + 3) << 9 | (length - 515);
+    for (unsigned i = 0; i < 3; i++) {
+        blocks[sizeof blocks - 4 + i] = (uint8_t)(bits >> 8 * i);
+    }
+    return eski_zstd_fits_window(esk_slice(blocks, sizeof blocks - 1), 1024, 2048 + length);
+}
+
+static void the_window_limits_offsets_and_blocks_to_the_byte(void **state) {
+    (void)state;
+    assert_true(match_fits_1024_bytes(1024, 1024));
+    assert_false(match_fits_1024_bytes(1025, 1024));
+    assert_false(match_fits_1024_bytes(1024, 1025));
+}
+
+static bool is_portable_zstd(const struct esk_buffer *packed, const struct esk_buffer *text) {
+    return esk_codec_is_portable(ESK_CODEC_ZSTD, esk_buffer_slice(packed), esk_buffer_slice(text));
 }
 
 static void a_zstd_frame_with_a_match_beyond_its_window_is_not_portable(void **state) {
     (void)state;
     struct esk_buffer text = {0}, packed = {0};
     pack_zstd(make_text(700000, 450000, &text), 19, 9, &packed);
-    assert_true(is_portable_zstd(&packed));
+    assert_true(is_portable_zstd(&packed, &text));
     packed.data[AT_ZSTD_WINDOW] = (17 - 10) << 3;
-    assert_false(is_portable_zstd(&packed));
+    assert_false(is_portable_zstd(&packed, &text));
     esk_buffer_fini(&text);
     esk_buffer_fini(&packed);
 }
 
-static void a_damaged_zstd_frame_has_the_same_result_in_one_pass(void **state) {
+static void a_damaged_zstd_frame_is_portable_only_if_it_streams(void **state) {
     (void)state;
     struct esk_buffer text = {0}, packed = {0};
     assert_true(
-        eski_zstd_offsets_fit(pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed), 2048));
+        eski_zstd_fits_window(pack_zstd(make_text(2049, 2049, &text), 11, 9, &packed), 2048, 2049));
     for (size_t bit = 0; bit < packed.size * 8; bit++) {
         packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        check_zstd_against_two_passes(esk_buffer_slice(&packed), 8192);
+        check_zstd_against_streaming(esk_buffer_slice(&packed), 8192);
         packed.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
     }
     for (size_t size = 0; size <= packed.size; size++) {
-        check_zstd_against_two_passes(esk_slice(packed.data, size), 8192);
+        check_zstd_against_streaming(esk_slice(packed.data, size), 8192);
     }
     esk_buffer_fini(&text);
     esk_buffer_fini(&packed);
@@ -205,9 +212,10 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lz4_frames_of_independent_blocks_are_decoded_in_place),
         cmocka_unit_test(a_damaged_lz4_frame_is_never_accepted_against_the_library),
-        cmocka_unit_test(the_offset_tables_bound_the_furthest_zstd_match),
+        cmocka_unit_test(every_frame_that_libzstd_writes_fits_its_window),
+        cmocka_unit_test(the_window_limits_offsets_and_blocks_to_the_byte),
         cmocka_unit_test(a_zstd_frame_with_a_match_beyond_its_window_is_not_portable),
-        cmocka_unit_test(a_damaged_zstd_frame_has_the_same_result_in_one_pass),
+        cmocka_unit_test(a_damaged_zstd_frame_is_portable_only_if_it_streams),
         cmocka_unit_test(a_zstd_frame_of_unknown_size_does_not_allocate_the_limit),
         cmocka_unit_test(a_thread_keeps_a_buffer_up_to_the_limit),
     };

@@ -8,6 +8,6 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     (void)check_lz4_against_library(esk_slice(data, size), LIMIT_BYTES);
-    check_zstd_against_two_passes(esk_slice(data, size), LIMIT_BYTES);
+    check_zstd_against_streaming(esk_slice(data, size), LIMIT_BYTES);
     return 0;
 }

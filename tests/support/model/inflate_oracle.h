@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares the shortcuts for LZ4 and zstd frames with the slower ways to the same result. Each
- * check aborts on a difference. */
+/* Compares Esker's own readers of LZ4 and zstd frames with the libraries. Each check aborts on a
+ * difference. */
 #ifndef ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
 #define ESK_TEST_SUPPORT_MODEL_INFLATE_ORACLE_H
 
@@ -9,6 +9,7 @@
 #include "model/inflater.h"
 
 #include <lz4frame.h>
+#include <zstd.h>
 
 /* Returns whether the block decoder accepts the input. If so, liblz4 must get the same bytes. */
 static inline bool check_lz4_against_library(struct esk_slice input, size_t limit_bytes) {
@@ -33,19 +34,30 @@ static inline bool check_lz4_against_library(struct esk_slice input, size_t limi
     return is_accepted;
 }
 
-static inline void check_zstd_against_two_passes(struct esk_slice input, size_t limit_bytes) {
-    struct esk_buffer once = {0};
-    struct esk_buffer twice = {0};
-    bool is_portable;
-    enum esk_err err =
-        esk_inflate_and_classify(ESK_CODEC_ZSTD, input, limit_bytes, &once, &is_portable, NULL);
-    ESK_ASSERT(err == esk_inflate(ESK_CODEC_ZSTD, input, limit_bytes, &twice, NULL));
-    ESK_ASSERT(once.size == twice.size);
-    ESK_ASSERT(once.size == 0 || memcmp(once.data, twice.data, once.size) == 0);
-    ESK_ASSERT(is_portable == (err == ESK_OK && esk_codec_is_portable(ESK_CODEC_ZSTD, input,
-                                                                      esk_buffer_slice(&twice))));
-    esk_buffer_fini(&once);
-    esk_buffer_fini(&twice);
+/* A streaming decoder must get the same bytes from a portable frame that exceeds its window. */
+static inline void check_zstd_against_streaming(struct esk_slice input, size_t limit_bytes) {
+    struct esk_buffer whole = {0};
+    (void)eski_zstd_fits_window(input, 1 << 17, limit_bytes); /* It must survive any input. */
+    if (esk_inflate(ESK_CODEC_ZSTD, input, limit_bytes, &whole, NULL) == ESK_OK &&
+        esk_codec_is_portable(ESK_CODEC_ZSTD, input, esk_buffer_slice(&whole)) &&
+        !(input.data[4] & ESKI_ZSTD_SINGLE_SEGMENT) &&
+        whole.size > eski_zstd_window_bytes(input.data[5])) {
+        ZSTD_DStream *stream = ZSTD_createDStream();
+        ZSTD_inBuffer in = {input.data, input.size, 0};
+        uint8_t piece[1024];
+        size_t made = 0;
+        for (size_t hint = 1; hint != 0;) {
+            ZSTD_outBuffer out = {piece, sizeof piece, 0};
+            hint = ZSTD_decompressStream(stream, &out, &in);
+            ESK_ASSERT(!ZSTD_isError(hint));
+            ESK_ASSERT(out.pos <= whole.size - made);
+            ESK_ASSERT(memcmp(piece, whole.data + made, out.pos) == 0);
+            made += out.pos;
+        }
+        ESK_ASSERT(made == whole.size);
+        ZSTD_freeDStream(stream);
+    }
+    esk_buffer_fini(&whole);
 }
 
 #endif

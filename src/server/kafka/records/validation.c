@@ -256,11 +256,7 @@ static enum esk_err inflate_records(struct eski_batch_validation *validation,
         return ESK_OK;
     }
     *inflated = esk_inflater_take_buffer();
-    bool is_portable = false;
-    enum esk_err err = batch->needs_compressing
-                           ? esk_inflate(codec, body_of(batch), limit_bytes, inflated, error)
-                           : esk_inflate_and_classify(codec, body_of(batch), limit_bytes, inflated,
-                                                      &is_portable, error);
+    enum esk_err err = esk_inflate(codec, body_of(batch), limit_bytes, inflated, error);
     /* After an error, any part of the buffer may have been filled. The buffer is not kept then, so
      * that the next damaged batch is charged only for its own. */
     validation->costs->inflated_bytes += err == ESK_OK ? inflated->size : inflated->capacity;
@@ -268,7 +264,8 @@ static enum esk_err inflate_records(struct eski_batch_validation *validation,
         esk_buffer_fini(inflated);
     }
     batch->records = esk_buffer_slice(inflated);
-    batch->needs_compressing = !is_portable;
+    batch->needs_compressing = batch->needs_compressing || err != ESK_OK ||
+                               !esk_codec_is_portable(codec, body_of(batch), batch->records);
     return err;
 }
 
