@@ -16,11 +16,12 @@ from data.make_folder import AVRO, FOREVER_MS, call, numbered, pack, produce
 from data.stored import ask
 from data.stored_cluster import StoredCluster, addresses_reserved, start_nodes
 from harness import Broker, HttpClient
-from harness.bucket import COLD, fill, objects, until
+from harness.bucket import COLD, fill, objects
 from harness.cluster import Cluster
 from harness.kafka import batch
 from harness.queues import ack, take
 from harness.transactions import Producer
+from harness.waiting import until
 
 TOPICS: dict[str, tuple[int, dict[str, Any]]] = {
     "orders": (3, {}),
@@ -78,8 +79,15 @@ def paths_of(client: HttpClient) -> list[str]:
         "groups"] if group["group"] != "workers"]
 
 
+def kill_together(cluster: Any) -> None:
+    for broker in cluster:
+        broker.process.kill()
+    for broker in cluster:
+        broker.wait_exit()
+
+
 def make(stored: StoredCluster, cluster: Any, folder: pathlib.Path) -> None:
-    client = cluster[1].client()
+    client = start_nodes(cluster, folder)[1].client()
     write_over_http(client)
     cluster.settle()
     for broker in cluster:  # a clean stop moves the records from the journals to segments
@@ -101,19 +109,16 @@ def make(stored: StoredCluster, cluster: Any, folder: pathlib.Path) -> None:
     cluster[1].esk("backup", str(folder / "backup"))
     cluster[1].esk("topic", "export", "orders", str(folder / "export"))
     answers = {path: ask(client, path) for path in paths_of(client)}
-    for broker in cluster:
-        broker.process.kill()
-    for broker in cluster:
-        broker.wait_exit()
+    kill_together(cluster)
     pack(folder, stored.archive)
     stored.save({"answers": answers, "producer": {"id": producer, "offset": written["BaseOffset"]}})
 
 
-def main() -> int:
+def main(usage: str, kind: Any, make: Any) -> int:
     if len(sys.argv) != 4:
-        print(__doc__, file=sys.stderr)
+        print(usage, file=sys.stderr)
         return 2
-    stored = StoredCluster(pathlib.Path(__file__).resolve().parent / sys.argv[1])
+    stored = kind(pathlib.Path(__file__).resolve().parent / sys.argv[1])
     if stored.archive.exists():
         print(f"{stored.archive} exists and stays as it is", file=sys.stderr)
         return 1
@@ -128,7 +133,7 @@ def main() -> int:
         folder = pathlib.Path(place) / "packed"
         (folder / "store").mkdir(parents=True)
         try:
-            make(stored, start_nodes(Cluster(make_broker, pathlib.Path(place)), folder), folder)
+            make(stored, Cluster(make_broker, pathlib.Path(place)), folder)
         finally:
             for broker in brokers:
                 if broker.running:
@@ -138,4 +143,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(__doc__, StoredCluster, make))

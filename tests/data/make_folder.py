@@ -233,6 +233,8 @@ def going_on(members: list[str]) -> list[dict[str, Any]]:
 
 def pack(folder: pathlib.Path, archive: pathlib.Path) -> None:
     """Python's tarfile reads sparse files and does not write them."""
+    for journal in folder.rglob("*.journal"):  # tar looks for zeros only in files that have holes
+        subprocess.run(["fallocate", "--dig-holes", journal], check=True)
     subprocess.run(["tar", "--sparse", "--hole-detection=raw", "--sort=name", "--owner=0",
                     "--group=0", "--numeric-owner", "-cJf", archive, "-C", folder, "."],
                    env={**os.environ, "XZ_OPT": "-9e"}, check=True)

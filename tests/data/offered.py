@@ -59,6 +59,15 @@ def kafka_commands(text: str) -> list[str]:
     return list(dict.fromkeys(found))
 
 
+def chart_values(text: str) -> list[str]:
+    """The names in the first two levels of a values.yaml, such as "image.tag"."""
+    found, parent = [], ""
+    for indent, name in re.findall(r"^( {2})?(\w+):", text, re.MULTILINE):
+        parent = parent if indent else name
+        found.append(f"{parent}.{name}" if indent else name)
+    return found
+
+
 def main() -> int:
     if len(sys.argv) != 3:
         print(__doc__, file=sys.stderr)

@@ -10,7 +10,7 @@ import contextlib
 import errno
 import pathlib
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from data.stored import Stored
@@ -54,7 +54,8 @@ def addresses_reserved() -> Iterator[None]:
             return
 
 
-def start_nodes(cluster: Cluster, folder: pathlib.Path, program: str | None = None) -> Any:
+def start_nodes(cluster: Cluster, folder: pathlib.Path,
+                options_of: Callable[[int], list[str]] = lambda _: []) -> Any:
     """Starts the nodes together on folder/node-N, and returns the settled cluster."""
     brokers = []
     for node in NODES:
@@ -62,8 +63,7 @@ def start_nodes(cluster: Cluster, folder: pathlib.Path, program: str | None = No
             *OPTIONS, "--cluster-key", str(cluster.key_file), "--cluster-bind", address_of(node),
             "--bind", cluster.reserve_address(), "--bind-kafka", cluster.reserve_address(),
             "--tier", f"file://{folder / 'store'}", *(["--join", address_of(1)] * (node > 1)),
-            data_dir=folder / f"node-{node}", start=False)
-        broker.program = program
+            *options_of(node), data_dir=folder / f"node-{node}", start=False)
         is_new = not broker.data_dir.exists()
         brokers.append(broker.start(ready=is_new))
     for broker in brokers:

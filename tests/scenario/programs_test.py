@@ -7,7 +7,7 @@ import struct
 import pytest
 from client_library_test import Installed, run, sanitizer
 
-from data.offered import broker_options, tool_commands
+from data.offered import broker_options, chart_values, tool_commands
 from harness.broker import ROOT, esk_binary, esker_binary
 from harness.es01 import MAGIC, Es01Client
 
@@ -50,6 +50,12 @@ def test_options_are_there_with_their_ranges_and_defaults(file):
 @held_to("commands.txt")
 def test_commands_are_there_with_their_options(file):
     assert missing(lines_of(file), tool_commands(esk_binary())) == []
+
+
+@held_to("chart.txt")
+def test_the_chart_has_its_values(file):
+    text = (ROOT / "packaging" / "helm" / "esker" / "values.yaml").read_text(encoding="utf-8")
+    assert missing(lines_of(file), chart_values(text)) == []
 
 
 @held_to("routes.txt")
