@@ -22,8 +22,9 @@ from lib.process import Process
 from lib.stores import CURL, KEYS, seaweed, sink
 
 # isort: split
-from harness.bucket import figures, objects, until
+from harness.bucket import figures, objects
 from harness.cold_format import forge_store
+from harness.waiting import until
 
 SHAPE = {"topic": "t", "connections": 16, "records": 100, "size": 1000}
 SEGMENT_MB = 67.2

@@ -3,11 +3,10 @@
 same from run to run: ids by the names that the case knows them by, lists by their items' names,
 and a mark for what depends on the machine, the clock or a broker's own words."""
 import secrets
-import time
 
 from harness.kafka import batches, definitions, versions, within
+from harness.waiting import until
 
-PATIENCE_S = 60
 # Kafka answers these before its broker knows of the change.
 CHANGES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "CreateAcls",
            "IncrementalAlterConfigs", "DeleteAcls", "AlterClientQuotas",
@@ -86,12 +85,7 @@ class Session:
     def ask_all(self, label, api, **fields):
         return [self.ask(label, api, version, **fields) for version in served(api)]
 
-    @staticmethod
-    def until(condition):
-        """Each look is a request, which paces it."""
-        deadline = time.monotonic() + PATIENCE_S
-        while not condition():
-            assert time.monotonic() < deadline
+    until = staticmethod(until)
 
     def settle(self):
         """Kafka's broker takes changes over in order: wait until it shows two later ones."""

@@ -4,10 +4,10 @@ users "admin" and "reader", who may read no topic at first."""
 import contextlib
 import socket
 import subprocess
-import time
 
 from harness.kafka import KafkaClient
 from harness.kafka_errors import Errors
+from harness.waiting import attempts
 
 START_S = 180
 
@@ -93,13 +93,10 @@ class Kafka(Side):
         with open(self.path.with_name("kafka.log"), "ab") as log:
             self.process = subprocess.Popen([*self.java, "kafka.Kafka", self.path],
                                             stdout=log, stderr=log)
-        deadline = time.monotonic() + START_S
-        while time.monotonic() < deadline and self.process.poll() is None:
+        for _ in attempts(f"Kafka's start; see {log.name}", START_S):
+            assert self.process.poll() is None, f"Kafka does not start: see {log.name}"
             with contextlib.suppress(OSError):
                 return self.connect().close()
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(0.3)
-        raise AssertionError(f"Kafka does not start: see {log.name}")
 
     def restart(self):
         self.process.terminate()

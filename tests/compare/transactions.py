@@ -2,6 +2,7 @@
 """Transactions, in both protocols. Kafka writes markers behind its answer, so cases wait."""
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
+from harness.waiting import attempts
 
 NOT_YET = (Errors.COORDINATOR_LOAD_IN_PROGRESS, Errors.COORDINATOR_NOT_AVAILABLE,
            Errors.NOT_COORDINATOR, Errors.CONCURRENT_TRANSACTIONS)
@@ -27,8 +28,10 @@ class Script:
 
     def init(self, label, version=5, **fields):
         asked = {"TransactionalId": "~x", "TransactionTimeoutMs": 600000} | fields
-        while (answer := self.s.call("InitProducerId", version, **asked))["ErrorCode"] in NOT_YET:
-            pass
+        for _ in attempts():
+            answer = self.s.call("InitProducerId", version, **asked)
+            if answer["ErrorCode"] not in NOT_YET:
+                break
         self.become(self.s.note(f"InitProducerId {label}", answer))
 
     def become(self, answer):

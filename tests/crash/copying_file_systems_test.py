@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 
+from harness.waiting import until
+
 SIZE = 100_000
 
 
@@ -70,8 +72,8 @@ def test_a_topic_can_be_deleted_on_a_full_disk(make_broker, copying_disk):
     fill(client, "large")
     take_the_rest(copying_disk)
     assert client.delete("/topics/large").status == 200
-    while client.post("/topics/kept/produce", {"records": [{"value": "again"}]}).status != 200:
-        pass
+    again = {"records": [{"value": "again"}]}
+    until(lambda: client.post("/topics/kept/produce", again).status == 200)
     assert client.values("kept") == ["here", "again"]
     broker.kill9()
     broker.start()

@@ -11,6 +11,7 @@ import pytest
 
 from harness import Broker
 from harness.kafka import batches
+from harness.waiting import until
 
 PARTITIONS = 2
 RECORDS = 150
@@ -369,8 +370,7 @@ def test_a_journal_damaged_below_what_was_vouched_for_is_refused(make_broker, da
     for number in range(RECORDS):
         client.produce("log", *({"value": value(p, number), "partition": p} for p in (0, 1)))
     before = flushes(client)
-    while flushes(client) == before:  # the empty frame
-        pass
+    until(lambda: flushes(client) != before)
     broker.kill9()
     path = max((broker.data_dir / "journal").glob("*/*.journal"), key=used_bytes)
     whole = path.read_bytes()

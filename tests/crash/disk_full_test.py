@@ -11,10 +11,11 @@ import threading
 
 import pytest
 
-from harness.bucket import COLD, QUICK, until
+from harness.bucket import COLD, QUICK
 
 from harness.broker import esk_binary, esker_binary
 from harness.queues import ack, seen, take
+from harness.waiting import attempts, until
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
@@ -302,8 +303,7 @@ def test_a_journal_without_room_refuses_and_goes_on_where_it_was(make_broker, da
     stalled.full.unlink()
     stalled.waiting.join()
     client = stalled.client
-    while client.post("/topics", {"name": "back", "partitions": 2}).status != 201:
-        pass
+    until(lambda: client.post("/topics", {"name": "back", "partitions": 2}).status == 201)
     stalled.writer.until(client, 200)
     stalled.writer.check(client)
     broker = stalled.broker
@@ -359,7 +359,9 @@ def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
     backup = connection.getresponse()
     folder = max(broker.data_dir.glob("groups/*/*.segment")).parent
     assert client.delete("/topics/large").status == 200
-    while folder.exists():
+    for _ in attempts():
+        if not folder.exists():
+            break
         assert client.get("/healthz").status == 200
     assert b"no room for what changes" in backup.read()[-100:]
     client.create_topic("t")
@@ -376,6 +378,5 @@ def test_a_queue_decides_nothing_while_its_entry_waits_for_room(make_broker, dat
     full.touch()
     assert {ack(client, taken, "accept", 0).status, ack(client, taken).status} <= {503, 507}
     full.unlink()
-    while ack(client, taken, "release", 1).status in (503, 507):
-        pass
+    until(lambda: ack(client, taken, "release", 1).status not in (503, 507))
     assert seen(take(client)) == [("b", 2)]

@@ -6,7 +6,8 @@ import subprocess
 import pytest
 
 from harness.broker import esker_binary
-from harness.bucket import QUICK, figures, until
+from harness.bucket import QUICK, figures
+from harness.waiting import until
 
 SEGMENT_HEADER_BYTES = 4096
 INDEX_WITHOUT_CHECKSUMS, INDEX_WITH_CHECKSUMS = 3, 4

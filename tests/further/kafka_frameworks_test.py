@@ -8,7 +8,6 @@ import shlex
 import socket
 import string
 import subprocess
-import time
 
 import pytest
 
@@ -22,6 +21,7 @@ from harness.logins import set_password
 from harness.members import commit
 from harness.registries import required
 from harness.served import configure, describe
+from harness.waiting import attempts
 from interop.clients import DRIVERS, JAVA, jars
 
 PATIENCE_S = 150
@@ -44,11 +44,10 @@ class Program:
 
 def wait_until(program, holds):
     """Fails if its process ends first."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not holds():
-        assert time.monotonic() < deadline, "waited in vain"
-        with pytest.raises(subprocess.TimeoutExpired):
-            program.process.wait(0.2)
+    for _ in attempts(timeout_s=PATIENCE_S):
+        if holds():
+            break
+        assert program.process.poll() is None
 
 
 @pytest.fixture

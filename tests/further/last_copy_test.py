@@ -5,8 +5,8 @@ import shutil
 import pytest
 
 from harness import damage
-from harness.bucket import until
 from harness.losses import EARLY, prepare, produce
+from harness.waiting import until
 
 VALUES = [f"<{number:02}>" * 250 for number in range(12)]
 BATCH_HEADER_BYTES = 61

@@ -4,8 +4,9 @@ epoch is lower (KIP-320). After every kind of recovery it must read on from its 
 skipping or repeating a record."""
 import pytest
 
-from harness.bucket import COLD, QUICK, figures, status, until
+from harness.bucket import COLD, QUICK, figures, status
 from harness.recovery import commit_of, offset_partition, recover
+from harness.waiting import until
 from interop.trials import OPTIONS, Member
 
 GROUP = "readers"

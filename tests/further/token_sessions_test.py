@@ -13,6 +13,7 @@ from harness.es01 import Es01Client, Es01Error, consume_payload
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.logins import allow, logged_in
+from harness.waiting import until
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 FETCH = 0x22  # The opcode of an ES01 read that waits for records.
@@ -45,8 +46,7 @@ def test_sessions_end_when_their_token_does(make_broker, options):
     assert kafka.raw.read_to_end() == b""
     assert "its token has expired" in broker.wait_for_event("connection-closed").values()
     assert renewed.produce("orders", batch("later"))["ErrorCode"] == Errors.NONE
-    while time.time() <= expiry:  # A timer can be a few milliseconds ahead of the wall clock.
-        broker.wait_for_line(0.01)
+    until(lambda: time.time() > expiry)  # A timer can be slightly ahead of the wall clock.
     assert broker.client(key=token).get("/topics").error == "the token has expired"
 
 

@@ -14,10 +14,9 @@ import time
 from harness.http import HttpClient
 from harness.kafka import KafkaClient
 from harness.raw import RawConnection
+from harness.waiting import TIMEOUT_S
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Generous, since sanitizer builds on busy machines are slow; it only bounds a failure.
-TIMEOUT_S = float(os.environ.get("ESKER_TEST_TIMEOUT", "60"))
 
 
 def esker_binary():

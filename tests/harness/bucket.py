@@ -10,19 +10,10 @@ import threading
 import time
 import urllib.parse
 
-from harness.broker import TIMEOUT_S
+from harness.waiting import until
 
 QUICK = ("--tier-interval", "10ms", "--retention-interval", "20ms", "--shards", "2")
 COLD = {"tiered": True, "segment_bytes": 4096, "local_retention_bytes": 0}
-
-
-def until(probe):
-    """Its first true result. Uploads are nobody's request, so there is no answer to wait for."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (result := probe()):
-        assert time.monotonic() < deadline, "it did not come to that"
-        threading.Event().wait(0.01)
-    return result
 
 
 def status(client):

@@ -10,10 +10,10 @@ start() work on them, and they come back at the same addresses.
 """
 import secrets
 import socket
-import time
 
 from harness.broker import TIMEOUT_S
 from harness.http import HttpClient
+from harness.waiting import until
 
 
 class Cluster:
@@ -84,14 +84,7 @@ class Cluster:
         assert answer.status == 200, answer
         return answer.json
 
-    def until(self, look, what="a condition", timeout_s=TIMEOUT_S):
-        """The first true result of look(), which is called after each line of a node's log, and now
-        and then for what none announces. what: for the failure; may be a function."""
-        deadline = time.monotonic() + timeout_s
-        while not (found := look()):
-            assert time.monotonic() < deadline, f"in vain: {what() if callable(what) else what}"
-            self.running[0].wait_for_line(0.03)
-        return found
+    until = staticmethod(until)
 
     def settle(self, timeout_s=TIMEOUT_S):
         """Waits until every running node finds all replicas and leaders where they belong; with a

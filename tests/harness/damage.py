@@ -4,9 +4,8 @@ import contextlib
 import shutil
 import struct
 import subprocess
-import time
 
-from harness.broker import TIMEOUT_S
+from harness.waiting import attempts
 
 BLOCK = 4096
 
@@ -37,12 +36,11 @@ def journal_files(folder):
 
 def wait_for_evidence(broker):
     """Until the evidence file of each journal covers the frames that there are now."""
-    deadline = time.monotonic() + TIMEOUT_S
     for folder in (broker.data_dir / "journal").iterdir():
         last = frames(journal_files(folder)[-1])[-1][2]
-        while int.from_bytes((folder / "evidence").read_bytes()[16:24], "big") < last:
-            assert time.monotonic() < deadline, f"{folder} does not reach frame {last}"
-            broker.wait_for_line(0.01)
+        for _ in attempts():
+            if int.from_bytes((folder / "evidence").read_bytes()[16:24], "big") >= last:
+                break
 
 
 def counters(broker):

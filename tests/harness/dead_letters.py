@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The dead-letter topic "dlq.jobs" of the share group "workers" (harness/queues.py)."""
-from harness.members import until
+from harness.waiting import until
 
 CONFIG = "/groups/workers/config"
 NAME, COPY = "errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes that all have the same --join list, and a name each."""
 import shutil
-import time
 
-from harness.broker import TIMEOUT_S
+from harness.waiting import attempts
 
 
 def listed_nodes(cluster, count, *options):
@@ -44,8 +43,8 @@ def members(cluster, field):
 
 def wait_for_refusal(broker, text):
     """Waits until a broker without a cluster has logged this reason for its waiting."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not any(text in line["detail"] for line in broker.events("join-waits")):
-        assert broker.running and time.monotonic() < deadline, broker.log_text()
+    for _ in attempts():
+        if any(text in line["detail"] for line in broker.events("join-waits")):
+            break
+        assert broker.running, broker.log_text()
         assert not broker.events("ready"), broker.log_text()
-        broker.wait_for_line(0.1)

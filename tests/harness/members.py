@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members of classic groups, call by call, on top of harness.kafka."""
 import struct
-import time
 
 from harness.kafka_errors import Errors
+from harness.waiting import until
 
 
 def text(value):
@@ -19,14 +19,6 @@ def assignment(**partitions):
     topics = (text(topic) + struct.pack(f">i{len(held)}i", len(held), *held)
               for topic, held in partitions.items())
     return struct.pack(">hi", 0, len(partitions)) + b"".join(topics) + struct.pack(">i", -1)
-
-
-def until(condition):
-    """Asks again until the answer is true; each question is a round trip."""
-    deadline = time.monotonic() + 60
-    while not (answer := condition()):
-        assert time.monotonic() < deadline, "waited in vain"
-    return answer
 
 
 def commit(kafka, group, offsets, version=9, topic="orders", **fields):

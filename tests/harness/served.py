@@ -3,7 +3,8 @@
 import uuid
 
 from harness.kafka_errors import Errors
-from harness.members import commit, until
+from harness.members import commit
+from harness.waiting import until
 
 
 def configure(kafka, group, **configs):

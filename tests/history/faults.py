@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness.broker import pause
-from harness.bucket import until
 from harness.damage import journal_files
 from harness.name_server import NAME, NameServer
+from harness.waiting import until
 
 Advance = Callable[[], None]
 Fault = Callable[[Any, list[Any], Advance], Iterator[None]]

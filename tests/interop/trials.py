@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import subprocess
 import threading
-import time
 
 import pytest
 
@@ -12,6 +11,7 @@ from harness.broker import TIMEOUT_S
 from harness.certificates import Authority
 from harness.kafka import batches
 from harness.served import configure
+from harness.waiting import attempts
 from interop.clients import LACKS, driver
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]  # by their numbers
@@ -24,7 +24,7 @@ class Member(contextlib.AbstractContextManager):
     """A driver that consumes the topic "orders"."""
 
     def __init__(self, name, broker, group, *security, action="consume"):
-        self.name, self.lines, self.news = name, [], threading.Event()
+        self.name, self.lines = name, []
         self.process = subprocess.Popen(
             [*driver(name), broker.door("kafka"), action, "orders", group, *security],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
@@ -35,16 +35,12 @@ class Member(contextlib.AbstractContextManager):
         with self.process.stdout as output:
             for line in output:
                 self.lines.append(line.rstrip("\n"))
-                self.news.set()
 
     def wait_until(self, holds):
-        """Looks after each line, and now and then for what only the broker knows."""
-        deadline = time.monotonic() + TIMEOUT_S
-        while not holds():
+        for _ in attempts(lambda: f"{self.name}, at {len(self.lines)} records", TIMEOUT_S):
+            if holds():
+                break
             assert self.process.poll() is None, f"{self.name} has ended"
-            assert time.monotonic() < deadline, f"{self.name} stalls at {len(self.lines)} records"
-            self.news.wait(0.05)
-            self.news.clear()
 
     def read(self, count):
         """By partition. Repeats go: on a busy machine a member may lose its session."""

@@ -11,13 +11,14 @@ import pytest
 
 from harness.access import DENY, Admin, User, acl, log_in
 from harness.broker import ROOT
-from harness.bucket import COLD, QUICK, freeze, until
+from harness.bucket import COLD, QUICK, freeze
 from harness.es01 import CONSUME, ERROR, PRODUCE, Es01Client, consume_payload, produce_payload
 from harness.kafka import KafkaClient, batch, definitions
 from harness.kafka_errors import Errors
 from harness.recovery import recover
 from harness.served import Consumer
 from harness.transactions import Producer, stable_offset_of
+from harness.waiting import attempts, until
 
 NONE = Errors.NONE
 NO_TOPIC = Errors.TOPIC_AUTHORIZATION_FAILED
@@ -316,7 +317,9 @@ def test_a_pattern_subscribes_to_the_topics_that_acls_allow(admin):
     admin.create(acl("alice", "Read", "group", "g"), acl("alice", "Read", "topic", "ord*"),
                  acl("alice", "All", "topic", "orders2", permission=DENY))
     member = Consumer(alice.kafka, SubscribedTopicNames=[], SubscribedTopicRegex=".*")
-    while not member.partitions:
+    for _ in attempts():
+        if member.partitions:
+            break
         assert member.beat() == NONE
     (described,) = admin.kafka.call("ConsumerGroupDescribe", 1, GroupIds=["g"])["Groups"]
     target = described["Members"][0]["TargetAssignment"]["TopicPartitions"]

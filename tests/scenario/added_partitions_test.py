@@ -1,20 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Partitions that a topic gets later: they serve like the first ones, and groups share them out."""
 import concurrent.futures
-import time
 
-from harness.broker import TIMEOUT_S
+from harness.waiting import until
 
 
 def grow(client, count, topic="t"):
     return client.put(f"/topics/{topic}/partitions", {"partitions": count})
-
-
-def until(condition):
-    """Each look is a request, which paces it."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline
 
 
 def test_added_partitions_keep_their_records_through_a_kill(broker, client):

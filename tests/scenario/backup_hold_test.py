@@ -5,10 +5,10 @@ import concurrent.futures
 
 import faults_test
 
-from harness.bucket import until
 from harness.kafka_errors import Errors
 from harness.recovery import name_in_offset_partition, offset_partition, recover
 from harness.transactions import Producer, committed_values
+from harness.waiting import until
 
 pytestmark = faults_test.pytestmark
 

@@ -11,6 +11,7 @@ import threading
 import pytest
 
 from harness.broker import ROOT, TIMEOUT_S, esker_binary
+from harness.waiting import attempts
 
 GOLDEN = ROOT / "tests" / "golden" / "backup-v1.bin"
 ROUNDS = int(os.environ.get("ESKER_BACKUP_ROUNDS", "2"))
@@ -116,7 +117,9 @@ def test_nothing_after_the_instant_changes_it(broker, restored):
         write("compacted", letter)
     segments = list(broker.data_dir.glob("groups/*/*.segment"))
     assert client.delete("/topics/deleted").status == 200
-    while max(segments).exists():
+    for _ in attempts():
+        if not max(segments).exists():
+            break
         assert client.get("/healthz").status == 200
     assert list(broker.data_dir.glob("backup.tmp/*.old"))
     copy = restored(backup.read()).client()
@@ -194,7 +197,9 @@ def test_one_that_is_broken_off_leaves_nothing(broker, data_root):
     client = broker.client()
     begin(client).close()
     client.close()
-    while (result := broker.esk("backup", data_root / "b", check=False)).returncode:
+    for _ in attempts():
+        if not (result := broker.esk("backup", data_root / "b", check=False)).returncode:
+            break
         assert "another backup is running" in result.stderr
     backup = begin(broker.client())
     broker.kill9()
@@ -249,7 +254,9 @@ def test_an_interrupted_restore_fails_and_is_not_served(make_broker, data_root):
     folder = data_root / "half"
     with subprocess.Popen([esker_binary(), "--restore", "-", "--data-dir", folder],
                           stdin=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
-        while not (folder / "restore.tmp").exists():
+        for _ in attempts():
+            if (folder / "restore.tmp").exists():
+                break
             assert process.poll() is None
         process.terminate()
         assert process.wait(TIMEOUT_S) == 1

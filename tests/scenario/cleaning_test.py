@@ -4,6 +4,7 @@ import pathlib
 import re
 import threading
 import time
+from harness.waiting import attempts, until
 
 KEYS = 20
 
@@ -109,7 +110,7 @@ def test_tombstones_stay_for_their_time_from_the_first_pass_on(client):
     assert client.post("/admin/run-compaction").json["records_removed"] == 2
     found = read_all(client, "t")
     assert [found[offset]["value"] for offset in (2, 3, 4)] == [None, "", "1"]
-    while True:
+    for _ in attempts():
         removed = client.post("/admin/run-compaction").json["records_removed"]
         waited = time.monotonic() - before_pass
         if removed:
@@ -158,8 +159,7 @@ def test_ten_thousand_segments_go_in_one_pass(broker):
         for thread in threads:
             thread.join()
     assert broker.client().get("/topics/t").json["partitions"][0]["segments"] > segments
-    while sum(name.endswith(".index") for name in segment_files(broker)) < segments:
-        pass  # an idle broker moves them out of memory
+    until(lambda: sum(name.endswith(".index") for name in segment_files(broker)) >= segments)
     broker.restart()
     client = broker.client()
     client.put("/topics/t/config", {"retention_bytes": 1})
@@ -167,7 +167,7 @@ def test_ten_thousand_segments_go_in_one_pass(broker):
     began = time.monotonic()
     asking = threading.Thread(target=lambda: answers.append(ask_retention(client.address)))
     asking.start()
-    while True:
+    for _ in attempts():
         described = client.get("/topics/t").json["partitions"][0]
         if described["start_offset"] > segments - 1000:
             break
@@ -198,13 +198,11 @@ def test_the_background_compacts_by_itself(make_broker):
     client.create_topic("t", segment_bytes=4096, cleanup_policy="compact")
     newest = write_keys(client, "t", 20)
     settle(client, "t")
-    deadline = time.monotonic() + 30
-    while True:
+    for _ in attempts():
         found = {record["key"]: offset for offset, record in read_all(client, "t").items()
                  if record["key"]}
         if len(read_all(client, "t")) == len(newest) + 2:
             break
-        assert time.monotonic() < deadline
     assert found == {key: offset for key, (offset, _) in newest.items()}
 
 
@@ -262,6 +260,8 @@ def test_small_topics_expire_by_themselves(make_broker):
     client.create_topic("t", retention_ms=200, segment_ms=0)
     before = time.monotonic()
     client.produce("t", *({"value": str(i), "partition": 0} for i in range(100)))
-    while client.get("/topics/t").json["partitions"][0]["start_offset"] < 100:
+    for _ in attempts():
+        if client.get("/topics/t").json["partitions"][0]["start_offset"] >= 100:
+            break
         assert time.monotonic() - before < 30
     assert time.monotonic() - before > 0.15

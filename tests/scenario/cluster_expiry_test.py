@@ -4,11 +4,12 @@ all clocks move, to show that the same thing does expire when its time has come.
 import faults_test
 from cluster_clocks_test import DAY_MS, reboot
 
-from harness.bucket import COLD, figures, freeze, until, value
+from harness.bucket import COLD, figures, freeze, value
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.members import commit, committed
 from harness.recovery import OFFSET_PARTITIONS, name_in_offset_partition
+from harness.waiting import until
 
 pytestmark = faults_test.pytestmark
 WEEK_MS = 7 * DAY_MS

@@ -6,8 +6,9 @@ import time
 
 import pytest
 
-from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, refusal, status, until, value
+from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, refusal, status, value
 from harness.kafka_errors import Errors
+from harness.waiting import attempts, until
 
 FIRST = "/topics/t/consume?partition=0&offset=0"
 
@@ -202,7 +203,9 @@ def test_wrong_answers_to_a_read_are_never_served(bucket, client):
                 lambda code, head, body: (code, head, body.replace(b"0002", b"0003"))]:
         on_records(bucket, "GET", lambda call, lie=lie: lie(*bucket.honestly(call)))
         bucket.calls.clear()
-        while not bucket.count("GET", ".records"):
+        for _ in attempts():
+            if bucket.count("GET", ".records"):
+                break
             assert bucket.names(".records")[0] in client.get(FIRST).error
     bucket.behave = bucket.honestly
     until(lambda: client.get(FIRST).status == 200)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cold storage with three nodes."""
-from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, objects, status, until, value
+from harness.bucket import COLD, QUICK, Bucket, figures, fill, freeze, objects, status, value
+from harness.waiting import until
 
 
 def test_a_new_leader_goes_on_and_a_cluster_is_restored(make_cluster, monkeypatch):

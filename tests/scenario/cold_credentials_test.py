@@ -10,7 +10,8 @@ import urllib.parse
 
 import pytest
 
-from harness.bucket import QUICK, Bucket, status, until
+from harness.bucket import QUICK, Bucket, status
+from harness.waiting import until
 
 ROLES = "/latest/meta-data/iam/security-credentials/"
 

@@ -8,13 +8,14 @@ import shutil
 
 import pytest
 
-from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, until, value
+from harness.bucket import COLD, QUICK, figures, fill, freeze, objects, status, value
 from harness.cold_format import TIME_MS, forge_store, record_batch
 from harness.es01 import Es01Client
 from harness.kafka import records_of
 from harness.kafka_errors import Errors
 from harness.queues import ack, seen, take
 from harness.transactions import Producer
+from harness.waiting import until
 
 GAP = 2**32
 

@@ -8,8 +8,9 @@ import threading
 
 import pytest
 
-from harness.bucket import COLD, QUICK, Bucket, freeze, status, until, value
+from harness.bucket import COLD, QUICK, Bucket, freeze, status, value
 from harness.certificates import Authority
+from harness.waiting import until
 
 FIRST = "/topics/t/consume?partition=0&offset=0"
 

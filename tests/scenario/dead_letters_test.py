@@ -26,8 +26,8 @@ from harness.dead_letters import (
 )
 from harness.kafka import batch
 from harness.kafka_errors import Errors
-from harness.members import until
 from harness.queues import REJECT, RELEASE, Sharer, ack, configure, seen, take
+from harness.waiting import until
 
 HOUR = 3600000
 DENY = 2  # Kafka's permission type.

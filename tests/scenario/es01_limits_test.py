@@ -15,6 +15,7 @@ import pytest
 from harness.broker import esker_binary, is_sanitized
 from harness.es01 import (CONSUME, ERROR, GZIP, PING, PONG, PRODUCE, PRODUCED, Closed, Es01Client,
                           consume_payload, frame, hello, produce_payload, record)
+from harness.waiting import attempts, until
 
 MIB = 1024 * 1024
 SANITIZED = is_sanitized()
@@ -31,14 +32,6 @@ def connect(broker, features=0, **more):
 def memory_bytes(broker):
     with open(f"/proc/{broker.pid}/status", encoding="ascii") as status:
         return int(re.search(r"VmRSS:\s+(\d+) kB", status.read())[1]) * 1024
-
-
-def until(condition, between_s=0.01):
-    """Waits for what the broker does by itself; a bound on a failure, not a delay."""
-    deadline = time.monotonic() + 90
-    while not condition():
-        assert time.monotonic() < deadline
-        threading.Event().wait(between_s)
 
 
 def metric(http, series):
@@ -135,9 +128,11 @@ def test_a_connection_without_requests_ends_after_the_idle_timeout(make_broker):
         assert time.monotonic() - started > 1.9
         busy.close()
     with connect(broker) as busy:
-        for _ in range(10):
-            threading.Event().wait(0.25)
+        started = time.monotonic()
+        for _ in attempts():
             assert busy.ping(b"x") == b"x"
+            if time.monotonic() - started > 2.5:
+                break
 
 
 # Memory
@@ -241,7 +236,7 @@ def test_a_client_that_reads_nothing_is_dropped(make_broker):
             deaf.send(frame(number, CONSUME, consume_payload("t", max_bytes=8 * MIB)))
         series = 'esker_connections{door="es01"}'
         assert metric(http, series) == 2
-        until(lambda: metric(http, series) == 1, between_s=0.5)  # 30 s after its last progress
+        until(lambda: metric(http, series) == 1, timeout_s=90)  # 30 s after its last progress
         assert client.ping(b"x") == b"x"
 
 

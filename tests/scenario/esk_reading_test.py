@@ -7,6 +7,7 @@ import time
 import pytest
 
 from harness.broker import TIMEOUT_S, esk_binary
+from harness.waiting import attempts, until
 
 
 @pytest.fixture
@@ -25,7 +26,9 @@ def member(broker):
             [esk_binary(), "--server", broker.url, "--binary-server", broker.door("binary"),
              "consume", "t", "-g", "crew", *options],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
-        while members(client) < len(made):
+        for _ in attempts():
+            if members(client) >= len(made):
+                break
             assert made[-1].poll() is None, made[-1].communicate()
         return made[-1]
 
@@ -44,9 +47,8 @@ def take(process, count):
 
 
 def await_commits(client, total):
-    deadline = time.monotonic() + TIMEOUT_S
-    while sum(client.get("/groups/crew/offsets").json["offsets"].get("t", {}).values()) != total:
-        assert time.monotonic() < deadline
+    path = "/groups/crew/offsets"
+    until(lambda: sum(client.get(path).json["offsets"].get("t", {}).values()) == total)
 
 
 @pytest.mark.parametrize("way", ["-f", "-fb"])

@@ -4,13 +4,13 @@ is kept, once and in order, whatever call fails. Only builds with test hooks can
 import concurrent.futures
 import http.client
 import subprocess
-import time
 
 import pytest
 
 from harness.broker import BrokerFailed, esker_binary
 from harness.es01 import (PRODUCE, PRODUCED, Es01Client, Es01Error, frame, produce_payload,
                           record)
+from harness.waiting import attempts
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 pytestmark = pytest.mark.skipif("test hooks" not in VERSION.stdout,
@@ -110,10 +110,10 @@ def test_a_full_disk_refuses_produces_until_there_is_room(make_broker, data_root
         check(broker, acknowledged, sent)
         full.unlink()
         kept = [str(value) for value, answer in waiting.items() if answer.result().status == 200]
-    deadline = time.monotonic() + 30
-    answer = produce(sent + 4)
-    while answer.status == 507 and time.monotonic() < deadline:
+    for _ in attempts():
         answer = produce(sent + 4)  # it looks for room by itself, a few times a second
+        if answer.status != 507:
+            break
     assert answer.status == 200
     acknowledged += [*kept, str(sent + 4)]
     check(broker, acknowledged, sent + 5)

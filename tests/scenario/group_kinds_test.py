@@ -3,16 +3,8 @@
 import pytest
 
 from harness.kafka_errors import Errors
-from harness.members import (
-    Member,
-    assignment,
-    commit,
-    committed,
-    describe,
-    settle,
-    subscription,
-    until,
-)
+from harness.members import Member, assignment, commit, committed, describe, settle, subscription
+from harness.waiting import until
 
 
 @pytest.fixture

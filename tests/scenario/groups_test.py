@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Consumer groups through HTTP: members, generations, assignments, time-outs, restarts, lists."""
 import pytest
+from harness.waiting import until
 
 
 class Group:
@@ -146,8 +147,7 @@ def test_silent_members_go(make_broker):
     group = Group(client)
     silent = group.join("t")
     alive = group.join("t")
-    while group.heartbeat(alive)["generation"] == 2:  # paced by the answers alone
-        pass
+    until(lambda: group.heartbeat(alive)["generation"] != 2)
     assert group.heartbeat(silent) == {"status": "unknown_member"}
     assert len(group.assignment(alive)["assignment"]) == 4
     metrics = client.get("/metrics").body.decode()
@@ -161,8 +161,7 @@ def test_a_deleted_topic_leaves_the_assignment(client):
     both = group.join("a", "b")
     one = group.join("a")
     client.delete("/topics/a")
-    while group.heartbeat(one, 2)["status"] == "ok":  # paced by the answers alone
-        pass
+    until(lambda: group.heartbeat(one, 2)["status"] != "ok")
     assert group.shares([both, one]) == [{("b", 0), ("b", 1), ("b", 2)}, set()]
     client.create_topic("a", partitions=3)  # another topic
     assert group.shares([both, one])[1] == set()

@@ -10,6 +10,7 @@ import threading
 import time
 
 import pytest
+from harness.waiting import until
 
 MIB = 1024 * 1024
 
@@ -124,9 +125,7 @@ def test_a_hang_up_leaves_nothing_but_the_record(broker, orders):
     half = broker.raw()
     half.send(produce_request("half")[:-3])  # not a whole request: not a record
     half.close()
-    deadline = time.monotonic() + 30
-    while metric(orders, "connections") > 1 and time.monotonic() < deadline:
-        orders.get("/healthz")
+    until(lambda: metric(orders, "connections") <= 1)
     assert metric(orders, "connections") == 1
     assert metric(orders, "memory_used_bytes") < 64 * MIB
     values = orders.values("orders")
@@ -154,9 +153,7 @@ def test_a_long_poll_ends_with_a_record_its_time_or_its_client(broker, orders):
         raw.send(poll.format(30000))
     for raw in waiting[:50]:
         raw.close()  # noticed, although their requests wait
-    deadline = time.monotonic() + 30
-    while metric(orders, "connections") > 51 and time.monotonic() < deadline:
-        orders.get("/healthz")
+    until(lambda: metric(orders, "connections") <= 51)
     assert metric(orders, "connections") == 51
     orders.produce("orders", "now")
     for raw in waiting[50:]:
@@ -169,8 +166,7 @@ def test_a_stop_answers_what_is_in_flight(broker, orders):
     raw = broker.raw()
     raw.send("GET /topics/orders/consume?partition=0&offset=0&wait_ms=30000 HTTP/1.1\r\n"
              "Host: a\r\n\r\n")
-    while metric(orders, "connections") < 2:
-        orders.get("/healthz")
+    until(lambda: metric(orders, "connections") >= 2)
     assert broker.stop() == 0
     status, headers, body = raw.read_answer()
     assert (status, headers["connection"]) == (200, "close")

@@ -1,24 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """--journal-file-bytes sets the size of new journal files, and may change between two starts."""
-import time
 
-from harness.broker import TIMEOUT_S
+from harness.waiting import attempts
 
 MIB = 1 << 20
 
 
 def await_journal_file(broker, size):
     """Waits until the newest journal file has `size` bytes."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while True:
+    for _ in attempts():
         try:
             newest = max(broker.data_dir.glob("journal/*/*.journal")).stat().st_size
         except (FileNotFoundError, ValueError):  # the broker is changing files
             newest = None
         if newest == size:
             return
-        assert time.monotonic() < deadline, newest
-        broker.wait_for_line(0.05)
 
 
 def test_records_survive_changes_of_the_journal_file_size(make_broker, monkeypatch):

@@ -9,9 +9,10 @@ from base64 import b64decode, b64encode
 import pytest
 
 from data.stored import Stored
-from harness.broker import ROOT, TIMEOUT_S
+from harness.broker import ROOT
 from harness.kafka import batch, records_of, versions
 from harness.kafka_errors import Errors
+from harness.waiting import attempts
 
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
 ANY = 1
@@ -167,7 +168,7 @@ def test_a_session_ends_after_its_lifetime(make_broker):
     answer = kafka.call("SaslAuthenticate", 1, AuthBytes=f"\0a\0{broker.bootstrap_key()}")
     assert answer["SessionLifetimeMs"] == 200
     with pytest.raises(ConnectionError):
-        while time.monotonic() < began + TIMEOUT_S:
+        for _ in attempts("the end of the session"):
             assert is_admin(kafka)
     assert time.monotonic() - began > 0.19
 

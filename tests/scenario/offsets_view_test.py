@@ -5,10 +5,11 @@ import io
 from harness.access import Admin
 from harness.kafka import batch, batches, crc32c, records_of, unpack
 from harness.kafka_errors import Errors
-from harness.members import commit, until
+from harness.members import commit
 from harness.offset_partitions import PARTITIONS, names_in_one_partition
 from harness.served import Consumer, settle
 from harness.transactions import Producer
+from harness.waiting import until
 
 VIEW = "__consumer_offsets"
 FIRST, SECOND, THIRD = names_in_one_partition(3)  # These groups are in partition 0.

@@ -20,6 +20,7 @@ from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.logins import allow, is_admin, logged_in, sasl, start_sasl
 from harness.oidc import claims, encode, public_jwk, token
+from harness.waiting import until
 
 AUTH_OK, AUTH_FAILED = 0, 2  # Statuses of ES01's handshake.
 
@@ -183,8 +184,7 @@ def test_keys_are_refreshed_and_outlast_a_failing_provider(make_broker, provider
     provider.keys = [public_jwk("first"), public_jwk("second")]
     broker.wait_for_event("oidc-keys", keys=2)
     provider.keys = "not a list"
-    while len(broker.events("oidc-keys-failed")) < 2:
-        broker.wait_for_line(0.1)
+    until(lambda: len(broker.events("oidc-keys-failed")) >= 2)
     assert list_topics(broker, token(key="second")).status == 200
 
 

@@ -7,6 +7,7 @@ import pytest
 from harness.kafka import batch, records_of
 from harness.kafka_errors import Errors
 from harness.queues import ACCEPT, RELEASE, Sharer, ack, configure, seen, take
+from harness.waiting import until
 
 LONG = 3600000
 
@@ -187,8 +188,7 @@ def test_it_is_a_group_like_others_and_of_its_own_kind(broker, jobs):
     assert jobs.post("/groups/workers/seek", {"to": "start"}).status == 409
     configure(broker, session_timeout_ms=100)
     member.heartbeat(epoch)
-    while jobs.get("/groups/workers").json["members"]:
-        pass
+    until(lambda: not jobs.get("/groups/workers").json["members"])
     assert jobs.post("/groups/workers/seek", {"to": "start"}).status == 200
     assert ack(jobs, taken).status == 409
     assert seen(take(jobs, 1)) == [("a", 1)]

@@ -7,6 +7,7 @@ import random
 import time
 
 from harness.model import Model
+from harness.waiting import attempts
 
 SECONDS = float(os.environ.get("ESKER_RANDOM_SECONDS", "8"))
 SETTLED_S = 20  # only bounds a failure
@@ -299,7 +300,7 @@ class Walk:
         if not self.model.members.get(group):
             return
         end = time.monotonic() + SETTLED_S
-        while True:  # after a topic went, a rebalance follows on its own
+        for _ in attempts():  # after a topic went, a rebalance follows on its own
             found, generation = self.assignments(group)
             try:
                 assert generation is not None

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness.bucket import COLD, QUICK, freeze, objects, status, until, value
+from harness.bucket import COLD, QUICK, freeze, objects, status, value
 from harness.kafka import batches
 from harness.kafka_errors import Errors
 from harness.queues import ack, take
@@ -17,6 +17,7 @@ from harness.recovery import (
     replace_shard,
 )
 from harness.transactions import Producer, committed_values, stable_offset_of
+from harness.waiting import until
 
 NEW = [f"new {i}" for i in range(12)]
 OLD_EPOCH = 5000

@@ -4,10 +4,11 @@ import itertools
 import json
 import re
 
-from harness.bucket import QUICK, figures, until
+from harness.bucket import QUICK, figures
 from harness.es01 import Es01Client
 from harness.kafka import records_of
 from harness.kafka_errors import Errors
+from harness.waiting import until
 
 SEGMENT_HEADER_BYTES = 4096
 # Batches this large are sent to Kafka's clients by sendfile.

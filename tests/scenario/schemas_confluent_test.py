@@ -12,7 +12,8 @@ import sys
 import faults_test
 import pytest
 
-from harness.bucket import COLD, QUICK, freeze, until
+from harness.bucket import COLD, QUICK, freeze
+from harness.waiting import until
 
 PROTO = 'syntax = "proto2";\npackage shop;\n\nmessage M {\n  required string id = 1;\n}\n'
 NOT_PERMITTED, INVALID_SCHEMA = 42205, 42201

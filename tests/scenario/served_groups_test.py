@@ -5,8 +5,8 @@ import pytest
 
 from harness import members as classic
 from harness.kafka_errors import Errors
-from harness.members import until
 from harness.served import Consumer, configure, describe, settle
+from harness.waiting import until
 
 
 @pytest.fixture

@@ -4,6 +4,8 @@ import os
 import re
 import time
 
+from harness.waiting import attempts
+
 BROWSER = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
 
 
@@ -63,8 +65,9 @@ def test_status_says_where_the_room_went(broker, client):
         assert f'esker_disk_used_bytes{{part="{part}"}} {disk[part + "_bytes"]}\n' in metrics
     broker.restart()
     client = broker.client()
-    while not (history := client.get("/history").json)["points"]:
-        pass  # the first is being measured
+    for _ in attempts():
+        if (history := client.get("/history").json)["points"]:
+            break
     first = history["points"][0]
     assert (first["records_bytes"], first["records_in"]) == (disk["records_bytes"], 0)
 

@@ -3,8 +3,9 @@
 import pytest
 
 from harness.kafka_errors import Errors
-from harness.members import Member, until
+from harness.members import Member
 from harness.served import Consumer, StreamsMember, configure, describe, settle
+from harness.waiting import until
 
 READ = {"SubtopologyId": "0", "SourceTopics": ["orders"], "RepartitionSinkTopics": ["by-word"]}
 COUNT = {"SubtopologyId": "1", "RepartitionSourceTopics": [{"Name": "by-word"}],
