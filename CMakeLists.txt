@@ -25,6 +25,7 @@ if(CCACHE_PROGRAM)
 endif()
 
 include(cmake/esker.cmake)
+include(cmake/schedule.cmake)
 include(cmake/client.cmake)
 include(cmake/raft.cmake)
 

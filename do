@@ -11,13 +11,14 @@ usage: ./do COMMAND
   build              build/release/esker (the broker) and build/release/esk (the tool)
   test [NAME]        build everything and run the tests, or all whose name has NAME in it
   quick              the unit tests, the style checks and a few scenarios: under a minute
-  check              what CI runs: test, then further tests, linters, sanitizers, short fuzzing
+  check [PART...]    what CI runs: test, linters, and a share of the slow tests and sanitizers
+  check --full       all parts of the check; check --help lists them
   bench NAME         run one benchmark of bench/
   fuzz TARGET [ARGS] fuzz one target of tests/fuzz until it fails or is stopped
   sim [SEED]         simulate: one seed, or seeds 1 to 2,000
   faults [N [NAME]]  Kafka's clients against three nodes, under each fault N times (10); as root
   format             format all C sources
-  bare [SUITE...]    try run and test in bare systems: bookworm and trixie by default; as root
+  bare [SUITE...]    try run and test in bare systems: Debian 12 and 13 by default; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
   uninstall [PREFIX] remove what install put there; data and configuration stay
   package [FOLDER]   make a .deb, a tarball and an OCI image; in build/packages by default
@@ -25,53 +26,17 @@ TEXT
 }
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
-jobs=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
 
 packages() {
     sh "$root/tools/install-packages.sh" "$@"
 }
 
-# compile PRESET TARGET...: configures build/PRESET once, then builds. Shows ninja's progress to a
-# terminal, else one line, and more if it fails.
 compile() {
-    preset=$1
-    shift
-    directory=$root/build/$preset
-    if [ -f "$directory/CMakeCache.txt" ] &&
-        ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$root" "$directory/CMakeCache.txt"; then
-        rm -rf "$directory" # the tree was moved
-    fi
-    if [ ! -f "$directory/build.ninja" ]; then
-        mkdir -p "$directory"
-        (cd "$root" && cmake --preset "$preset") >"$directory/configure.log" 2>&1 || {
-            cat "$directory/configure.log" >&2
-            exit 1
-        }
-    fi
-    if [ -t 1 ]; then
-        ninja -C "$directory" "$@"
-    else
-        [ -f "$directory/build.log" ] ||
-            echo "building $preset; this takes some minutes, and seconds the next time" >&2
-        ninja -C "$directory" "$@" >"$directory/build.log" 2>&1 || {
-            grep -v '^\[' "$directory/build.log" >&2
-            exit 1
-        }
-    fi
+    sh "$root/tools/compile.sh" "$@"
 }
 
-# run_tests PRESET CTEST-ARGUMENT...
 run_tests() {
-    directory=$root/build/$1
-    shift
-    failed=$directory/Testing/Temporary/LastTestsFailed.log
-    rm -f "$failed"
-    # Tests wait for disks and deadlines about half of their time.
-    ctest --test-dir "$directory" -j "$((2 * jobs))" --output-on-failure --no-tests=error "$@" || {
-        status=$?
-        [ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/${directory##*/}: |" "$failed" >&2
-        exit "$status"
-    }
+    sh "$root/tools/run_tests.sh" "$@"
 }
 
 # introduce OPTION...: what someone needs who starts a broker for the first time.
@@ -92,13 +57,6 @@ Ctrl-C stops it.
   a second broker  ./do run -- --bind 127.0.0.1:9100 --data-dir ./second
 
 TEXT
-}
-
-# step TEXT: announces a step of the check. If the step fails, the last line of output names it.
-step() {
-    current_step=$*
-    echo "== $current_step"
-    trap '[ $? = 0 ] || echo "FAILED at the step: $current_step" >&2' EXIT
 }
 
 # at_most_a_folder ARGUMENT...: for commands that take one, and no option.
@@ -142,59 +100,6 @@ fuzz() {
         "$root/build/fuzz/corpus/$target" "$root/tests/fuzz/corpus/$target"
 }
 
-# New Python: ruff for all, mypy for what is no test. ruff.toml has the files that are older.
-check_python() {
-    tools=$root/build/python
-    [ -x "$tools/bin/mypy" ] || {
-        python3 -m venv "$tools"
-        "$tools/bin/pip" -q install "ruff>=0.9" "mypy>=1.14"
-    }
-    (
-        cd "$root"
-        "$tools/bin/ruff" check .
-        "$tools/bin/ruff" check --show-files | grep '\.py$' | grep -v '/tests/' |
-            MYPYPATH=bench:tools:tests xargs "$tools/bin/mypy" --strict --explicit-package-bases \
-                --ignore-missing-imports --follow-imports=silent \
-                --untyped-calls-exclude=lib --untyped-calls-exclude=peers \
-                --untyped-calls-exclude=harness --implicit-reexport
-    )
-}
-
-# What `./do test` does not do: other compilers, sanitizers, fuzzing.
-check_further() {
-    packages build test check
-    step "tests that need other languages, a browser or root"
-    run_tests release -L further
-    step "Python"
-    check_python
-    if [ "$(version clang-format)" = 14 ]; then
-        step "format"
-        c_sources | xargs clang-format --dry-run -Werror
-    else
-        step "format: skipped, the sources follow clang-format 14"
-    fi
-    step "build with clang, for fuzzing"
-    # shellcheck disable=SC2046 # a word each
-    compile fuzz esker esk $(fuzz_targets | sed 's/$/_fuzz/')
-    if [ "$(version clang-tidy)" = 14 ]; then
-        step "clang-tidy"
-        find "$root/src" -name '*.c' ! -name '*_test.c' |
-            xargs -P "$jobs" -n 8 clang-tidy -p "$root/build/fuzz" --quiet 2>/dev/null
-    else
-        step "clang-tidy: skipped, its checks follow version 14"
-    fi
-    step "fuzz each target briefly, from a fixed seed"
-    fuzz_targets | xargs -P "$jobs" -n 1 sh "$root/tools/fuzz_briefly.sh"
-    step "tests under the address and undefined behaviour sanitizers"
-    compile asan
-    run_tests asan -L 'unit|scenario'
-    step "tests under the thread sanitizer"
-    compile tsan
-    # Left out are the tests of the tool and of pages; the address sanitizer has run them.
-    run_tests tsan -R '^(runtime|server|broker|scenario)' \
-        -E '^scenario.(faults|esk_|atlas_routes|readme|programs|processor)'
-}
-
 [ $# -gt 0 ] || {
     usage >&2
     exit 2
@@ -219,19 +124,18 @@ test)
     if [ $# -gt 0 ]; then
         run_tests release -R "$1"
     else
-        run_tests release -LE further
+        ESKER_TESTS_PER_CORE=${ESKER_TESTS_PER_CORE:-3} run_tests release -LE 'further|slow'
     fi
     ;;
 quick)
     packages build test
     compile release
-    run_tests release -L 'unit|tools' -E '^server.connection.tls$'
+    run_tests release -L 'unit|tools' -LE slow
     run_tests release -R '^scenario\.(status|kafka_agreed|es01_additions|groups|programs)$'
     ;;
 check)
-    step "./do test"
-    sh "$root/do" test
-    check_further
+    command -v python3 >/dev/null || packages build
+    exec python3 -B "$root/tools/check.py" "$@"
     ;;
 bench)
     [ $# -gt 0 ] || {

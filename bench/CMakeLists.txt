@@ -13,6 +13,6 @@ endforeach()
 foreach(name produce_single start)
     add_test(NAME bench.${name} COMMAND Python3::Interpreter -B ${name}_bench.py --quick
         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-    set_tests_properties(bench.${name} PROPERTIES TIMEOUT 300 LABELS bench
-        ENVIRONMENT ESKER_BUILD=${CMAKE_BINARY_DIR})
+    esk_schedule(bench.${name} 300 bench)
+    set_tests_properties(bench.${name} PROPERTIES ENVIRONMENT ESKER_BUILD=${CMAKE_BINARY_DIR})
 endforeach()

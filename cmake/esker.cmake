@@ -208,13 +208,24 @@ function(esk_tests)
             set_target_properties(${program} PROPERTIES
                 RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
             add_test(NAME ${name} COMMAND ${program} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-            set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS unit)
+            esk_schedule(${name} 300 unit)
         endforeach()
     endforeach()
 endfunction()
 
+# Adds a test that runs pytest with the remaining arguments. Bytecode is kept in the build
+# directory, so that each test does not compile the harness again.
+function(esk_pytest name kind)
+    add_test(NAME ${name} COMMAND Python3::Interpreter -m pytest -q -p no:cacheprovider ${ARGN}
+        WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${CMAKE_BINARY_DIR}/esker
+        ESK_BINARY=${CMAKE_BINARY_DIR}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}
+        PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/bytecode PYTHONDONTWRITEBYTECODE=)
+    esk_schedule(${name} 900 ${kind})
+endfunction()
+
 # Every tests/KIND/test_x.py or x_test.py becomes the ctest entry KIND.x, run by pytest; tools/tests
-# likewise. The programs under test come as ESKER_BINARY and ESK_BINARY.
+# likewise.
 function(esk_pytests)
     file(GLOB files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/*/test_*.py
         ${CMAKE_SOURCE_DIR}/tests/*/*_test.py ${CMAKE_SOURCE_DIR}/tools/tests/*_test.py)
@@ -224,12 +235,16 @@ function(esk_pytests)
         get_filename_component(kind ${file} DIRECTORY)
         file(RELATIVE_PATH kind ${CMAKE_SOURCE_DIR} ${kind})
         string(REGEX REPLACE "^tests/|/tests$" "" kind ${kind})
-        add_test(NAME ${kind}.${name}
-            COMMAND Python3::Interpreter -B -m pytest -q -p no:cacheprovider ${file}
-            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-        set(environment ESKER_BINARY=${CMAKE_BINARY_DIR}/esker ESK_BINARY=${CMAKE_BINARY_DIR}/esk
-            ESKER_BUILD=${CMAKE_BINARY_DIR})
-        set_tests_properties(${kind}.${name} PROPERTIES TIMEOUT 900 LABELS ${kind}
-            ENVIRONMENT "${environment}")
+        set(name ${kind}.${name})
+        if(name IN_LIST ESK_TESTS_WITH_ROUNDS)
+            esk_pytest(${name} ${kind} ${file})
+            set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT ESKER_CRASH_ROUNDS=8)
+            esk_pytest(${name}.slow ${kind} ${file})
+        elseif(";${ESK_SLOW_TESTS}" MATCHES ";${name} ")
+            esk_pytest(${name} ${kind} ${file} -m "not slow")
+            esk_pytest(${name}.slow ${kind} ${file} -m slow)
+        else()
+            esk_pytest(${name} ${kind} ${file})
+        endif()
     endforeach()
 endfunction()

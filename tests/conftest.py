@@ -14,6 +14,20 @@ import pytest
 from harness import Broker
 from harness.cluster import Cluster
 
+SLOW = set(pathlib.Path(__file__).with_name("slow.txt").read_text(encoding="utf-8").splitlines())
+# A broker's default is one shard for each core, and tests must behave alike on every machine.
+os.environ.setdefault("ESKER_SHARDS", "2")
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "slow: the case is listed in tests/slow.txt")
+
+
+def pytest_itemcollected(item):
+    test = f"{item.path.parent.name}.{item.path.stem.removesuffix('_test')}"
+    if {f"{test} {item.name}", f"{test} {item.originalname}"} & SLOW:
+        item.add_marker("slow")
+
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):

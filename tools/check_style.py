@@ -31,7 +31,7 @@ FORBIDDEN_WORDS = [
     (re.compile(r"\bissue" r"s? #?\d+\b", re.IGNORECASE), "the tree stands alone"),
     (re.compile("[ \t]+$"), "white space at the end of a line"),
 ]
-SLEEP = re.compile(r"\b(?:u|nano|clock_nano|uv_|thrd_)?sleep\s*\(")
+SLEEP = re.compile(r"\b(?:u|nano|clock_nano|uv_|thrd_)?sleep\s*\(|Event\(\)\.wait\(\d")
 HOST = re.compile(r"\b[a-z][a-z0-9+.-]*://|\b[\w-]+\.(?:org|com|net|io|dev|cloud)\b")
 FUNCTION = re.compile(r"^(?:[\w*]|\[\[).*?\b(\w+)\((?:[^;{}]|\n)*?\)[^;{}=]*\{", re.MULTILINE)
 PUBLIC_NAME = re.compile(r"(?:esk_|eski_)\w+|main|LLVMFuzzer\w+")

@@ -1,11 +1,15 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Usage: fuzz_briefly.sh TARGET
+# Usage: fuzz_briefly.sh [TARGET]
 # Fuzzes one target of build/fuzz for a few seconds, and prints libFuzzer's output only if it fails.
-# `./do check` runs one target on each core.
+# Without a target, it fuzzes all targets, one on each core.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
+if [ $# = 0 ]; then
+    basename -s _fuzz.c "$root"/tests/fuzz/*_fuzz.c | xargs -P "$(nproc)" -n 1 sh "$0"
+    exit
+fi
 target=$1
 output=$root/build/fuzz/$target
 

@@ -1,9 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tries `./do run` and `./do test` as first commands on bare systems: try_bare.sh [SUITE...]
-# SUITE is a release of Debian or Ubuntu that mmdebstrap knows; bookworm and trixie by default.
-# Needs root and mmdebstrap. Each command gets a fresh minimal system with nothing but the committed
-# tree, and no other process or mount of this machine. A release is made when this passes.
+# SUITE is a release of Debian or Ubuntu that mmdebstrap knows. SUITE:original is that release
+# without its repositories of updates and security fixes, whose libraries can behave differently.
+# Needs root and mmdebstrap. Each command gets a fresh minimal system with the committed tree, and
+# no other process or mount of this machine. The second system reuses the first system's objects.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
@@ -15,18 +16,17 @@ command -v mmdebstrap >/dev/null || {
     echo "$0: needs the package mmdebstrap" >&2
     exit 2
 }
-[ $# -gt 0 ] || set -- bookworm trixie
+[ $# -gt 0 ] || set -- bookworm:original trixie
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# fresh SUITE: $work/system is that system, new, with the tree in /esker.
+# Makes $work/system a new system, and moves the tree from $work/esker into it.
 fresh() {
     rm -rf "$work/system"
     mkdir "$work/system"
-    tar -C "$work/system" -xf "$work/$1.tar"
-    mkdir "$work/system/esker"
-    git -C "$root" archive HEAD | tar -C "$work/system/esker" -x
+    tar -C "$work/system" -xf "$work/system.tar"
+    mv "$work/esker" "$work/system/"
     # A name server is the network's, not the system's; so are its certificate authorities.
     cp /etc/resolv.conf "$work/system/etc/resolv.conf"
     [ ! -d /usr/local/share/ca-certificates ] ||
@@ -46,9 +46,16 @@ inside() {
 
 for suite in "$@"; do
     echo "== $suite: making a minimal system"
-    mmdebstrap --quiet --variant=minbase "$suite" "$work/$suite.tar"
+    hook=:
+    [ "${suite%:original}" = "$suite" ] ||
+        hook='sed -i "/-security /d; /-updates /d" "$1/etc/apt/sources.list"'
+    mmdebstrap --quiet --variant=minbase --setup-hook="$hook" "${suite%:original}" \
+        "$work/system.tar"
+    mkdir "$work/esker"
+    git -C "$root" archive HEAD | tar -C "$work/esker" -x
     echo "== $suite: ./do run"
-    fresh "$suite"
+    fresh
+    awk '$1 == "deb" { print "repository:", $(NF - 1) }' "$work/system/etc/apt/sources.list"
     # The broker is stopped by this script once it serves; its last line says that it stopped well.
     inside './do run >log 2>&1 & broker=$!
         until grep -qs " ready: " log; do
@@ -58,8 +65,9 @@ for suite in "$@"; do
         kill $broker
         wait $broker && cat log'
     echo "== $suite: ./do test"
-    fresh "$suite"
+    mv "$work/system/esker" "$work/"
+    fresh
     inside './do test'
-    rm "$work/$suite.tar"
+    rm "$work/system.tar"
 done
 echo "== all passed: $*"

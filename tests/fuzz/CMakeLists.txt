@@ -3,6 +3,7 @@
 # With ESK_FUZZ (clang) it becomes a libFuzzer program. In every other build the same source, linked
 # to replay_main.c, runs over its seeds as the test fuzz.NAME.
 file(GLOB fuzzers CONFIGURE_DEPENDS *_fuzz.c)
+add_custom_target(fuzzers)
 foreach(source ${fuzzers})
     get_filename_component(program ${source} NAME_WE)
     string(REGEX REPLACE "_fuzz$" "" name ${program})
@@ -14,5 +15,6 @@ foreach(source ${fuzzers})
         add_test(NAME fuzz.${name} COMMAND ${program} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
         set_tests_properties(fuzz.${name} PROPERTIES TIMEOUT 120 LABELS unit)
     endif()
+    add_dependencies(fuzzers ${program})
     target_link_libraries(${program} PRIVATE esk_test_support esk_esk ${ESK_LIBRARIES})
 endforeach()

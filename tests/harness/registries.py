@@ -13,7 +13,7 @@ import tempfile
 import pytest
 
 PIP = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-       "--retries", "0", "--timeout", "20", "--target", "."]
+       "--no-compile", "--retries", "0", "--timeout", "20", "--target", "."]
 NPM = ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries", "0"]
 
 

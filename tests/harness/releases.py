@@ -3,6 +3,7 @@
 import fcntl
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
 
@@ -26,7 +27,11 @@ def released_broker(commit):
                                     check=False)
             if source.returncode != 0:
                 pytest.skip(f"the tree's history lacks {commit}")
-            subprocess.run(["tar", "-x"], input=source.stdout, cwd=work, check=True)
+            subprocess.run(["tar", "-xm"], input=source.stdout, cwd=work, check=True)
+            # cargo reuses the compiled dependencies, and compiles the release's own crate, whose
+            # files are newer.
+            if (ROOT / "build" / "cargo").is_dir():
+                shutil.copytree(ROOT / "build" / "cargo", pathlib.Path(work) / "build" / "cargo")
             for command in BUILD:
                 subprocess.run(command.split(), cwd=work, check=True,
                                env={**os.environ, "ESK_RAFT_LIBRARY": ""})

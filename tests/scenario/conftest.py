@@ -7,4 +7,4 @@ import pytest
 def small_journal_files(monkeypatch):
     """By default, every new broker writes 64 MiB of zeros for each shard, and these tests start
     many brokers."""
-    monkeypatch.setenv("ESKER_JOURNAL_FILE_BYTES", "8MiB")
+    monkeypatch.setenv("ESKER_JOURNAL_FILE_BYTES", "4MiB")

@@ -72,35 +72,28 @@ endforeach()
 target_compile_definitions(sim_replica_rules PRIVATE ESK_MUTATIONS=1)
 target_link_libraries(sim_replica_rules PRIVATE esk_test_support sim_broker cmocka)
 add_test(NAME sim.replica_rules COMMAND sim_replica_rules)
-set_tests_properties(sim.replica_rules PROPERTIES TIMEOUT 600 LABELS "sim;further")
-
-add_test(NAME sim.clock_seeds COMMAND esk_sim --scenario clocks --seeds 30)
-set_tests_properties(sim.clock_seeds PROPERTIES TIMEOUT 1800 LABELS sim)
-
-add_test(NAME sim.witness_seeds COMMAND esk_sim --scenario witness --seeds 10)
-set_tests_properties(sim.witness_seeds PROPERTIES TIMEOUT 1800 LABELS sim)
-
-add_test(NAME sim.transactions COMMAND esk_sim --scenario transactions --seeds 200)
-set_tests_properties(sim.transactions PROPERTIES TIMEOUT 1800 LABELS sim)
-add_test(NAME sim.journal_seeds COMMAND esk_sim --scenario journal --seeds 2000)
-add_test(NAME sim.group_seeds COMMAND esk_sim --scenario group --seeds 1000)
-add_test(NAME sim.cluster_seeds COMMAND esk_sim --scenario cluster --seeds 100)
-add_test(NAME sim.cluster_twice COMMAND esk_sim --scenario cluster --twice 3)
-add_test(NAME sim.seeds COMMAND esk_sim --scenario broker --seeds 2000)
-add_test(NAME sim.same_seed_same_run COMMAND esk_sim --scenario broker --twice 50)
+esk_schedule(sim.replica_rules 900 sim slow)
 add_test(NAME sim.mutations COMMAND esk_sim --mutations 4000)
-set_tests_properties(sim.journal_seeds sim.seeds sim.same_seed_same_run sim.mutations PROPERTIES
-    TIMEOUT 1800 LABELS sim)
-set_tests_properties(sim.group_seeds sim.cluster_seeds sim.cluster_twice
-    PROPERTIES TIMEOUT 1800 LABELS sim)
-# It tests the simulation, not the broker, and takes minutes.
-set_tests_properties(sim.mutations PROPERTIES LABELS "sim;further")
-# The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(sim.journal_seeds sim.seeds sim.mutations sim.replica_rules
-    PROPERTIES COST 1000)
+esk_schedule(sim.mutations 1800 sim slow)
 
-add_test(NAME sim.tier_seeds COMMAND esk_sim --scenario tier --seeds 60)
-set_tests_properties(sim.tier_seeds PROPERTIES TIMEOUT 1800 LABELS sim)
+# sim.NAME runs few seeds on one core, and sim.NAME.slow runs many.
+function(sim_test name scenario option few many)
+    add_test(NAME sim.${name} COMMAND esk_sim --scenario ${scenario} ${option} ${few} --jobs 1)
+    add_test(NAME sim.${name}.slow COMMAND esk_sim --scenario ${scenario} ${option} ${many})
+    esk_schedule(sim.${name} 300 sim)
+    esk_schedule(sim.${name}.slow 1800 sim)
+endfunction()
+
+sim_test(seeds broker --seeds 100 2000)
+sim_test(same_seed_same_run broker --twice 5 50)
+sim_test(journal_seeds journal --seeds 100 2000)
+sim_test(group_seeds group --seeds 100 1000)
+sim_test(cluster_seeds cluster --seeds 15 100)
+sim_test(cluster_twice cluster --twice 1 3)
+sim_test(transactions transactions --seeds 30 200)
+sim_test(tier_seeds tier --seeds 15 60)
+sim_test(clock_seeds clocks --seeds 6 30)
+sim_test(witness_seeds witness --seeds 3 10)
 
 # No test runs these under a sanitizer, and they compile most sources a second time.
 if(ESK_SANITIZE)

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+# Which tests are slow (tests/slow.txt), and which start first.
+
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/slow.txt)
+file(STRINGS ${CMAKE_SOURCE_DIR}/tests/slow.txt ESK_SLOW_TESTS REGEX "^[^#]")
+# These tests run few rounds under their own names, and all rounds as NAME.slow.
+set(ESK_TESTS_WITH_ROUNDS crash.kill crash.compaction)
+# The longest tests start first, so that none of them runs alone at the end.
+set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.recovery
+    scenario.stored_cluster scenario.cluster scenario.producers scenario.esk_tls tools.check_style
+    scenario.cold_folder scenario.lost_replica scenario.tls scenario.schemas.slow crash.kill.slow
+    further.cluster_history further.kafka_compare further.kafka_frameworks further.packages
+    sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)
+
+# Gives a test its time limit in seconds and its labels.
+function(esk_schedule name timeout_s)
+    set(labels ${ARGN})
+    if(name IN_LIST ESK_SLOW_TESTS OR name MATCHES "\\.slow$")
+        list(APPEND labels slow)
+    endif()
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} LABELS "${labels}")
+    if(name IN_LIST ESK_LONG_TESTS)
+        set_tests_properties(${name} PROPERTIES COST 1000)
+    elseif(NOT "unit" IN_LIST labels)
+        set_tests_properties(${name} PROPERTIES COST 100)
+    endif()
+endfunction()

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs `./do check`. Without arguments, it runs the parts test, lint and promises, and one share of
+the other parts. The day of the last commit chooses the share, so that a fix is normally checked by
+the tests that found the fault."""
+import argparse
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+ALWAYS = ["test", "lint", "promises"]
+# A share has a single build besides the release, because a build takes as long as its tests.
+SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
+          ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"]]
+PARTS = ALWAYS + sorted(part for share in SHARES for part in share)
+# The tests of compatibility with earlier releases that `./do test` does not run.
+PROMISES = re.compile(r"further\.(\w+_release|rust)$")
+# The tests of the tool and of pages are left to the address sanitizer.
+THREADED = re.compile(r"runtime|server|broker|"
+                      r"scenario\.(?!faults|esk_|atlas_routes|readme|programs|processor)")
+
+Tests = dict[str, set[str]]  # Each test's labels, with the longest tests first.
+
+
+def list_tests(build: pathlib.Path) -> Tests:
+    shown = subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=build)
+    found = {test["name"]: {each["name"]: each["value"] for each in test["properties"]}
+             for test in json.loads(shown)["tests"]}
+    return {name: set(found[name].get("LABELS", []))
+            for name in sorted(found, key=lambda name: (-found[name].get("COST", 0), name))}
+
+
+def parts_of(kind: str) -> list[str]:
+    return [part for part in PARTS if kind in (part, part.partition("-")[0])]
+
+
+def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
+    if kind == "asan":
+        return bool(labels & {"unit", "scenario"})
+    if kind == "tsan":
+        return bool(THREADED.match(name))
+    if not labels & {"slow", "further"}:
+        return kind == "test"
+    return kind == ("promises" if PROMISES.match(name) else "slow")
+
+
+def select(part: str, tests: Tests) -> list[str]:
+    """Deals the tests of one kind to its parts in turn, and returns those of this part."""
+    kind = part.partition("-")[0]
+    siblings = parts_of(kind)
+    names = [name for name, labels in tests.items() if belongs_to(kind, name, labels)]
+    return names[siblings.index(part)::len(siblings)]
+
+
+def share_of_the_commit() -> int:
+    shown = subprocess.run(["git", "-C", ROOT, "log", "-1", "--format=%ct"], capture_output=True,
+                           check=False)
+    return int(shown.stdout or 0) // 86400 % len(SHARES) + 1
+
+
+class Steps:
+    """Runs commands, and remembers their times and failures."""
+
+    def __init__(self) -> None:
+        self.times: list[str] = []
+        self.failures: list[str] = []
+
+    def run(self, name: str, *command: str) -> bool:
+        print(f"== {name}", flush=True)
+        began = time.monotonic()
+        has_passed = subprocess.run(command, cwd=ROOT, check=False).returncode == 0
+        self.times.append(f"{time.monotonic() - began:7.0f} s  {name}")
+        if not has_passed:
+            self.failures.append(name)
+        return has_passed
+
+
+def preset_of(part: str) -> str:
+    kind = part.partition("-")[0]
+    return kind if kind in ("asan", "tsan", "fuzz") else "release"
+
+
+def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
+    """Runs the parts that use one build."""
+    targets = ["fuzzers", "esker", "esk"] if preset == "fuzz" else []
+    if not steps.run(f"build {preset}", "sh", "tools/compile.sh", preset, *targets):
+        return
+    commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],
+                "fuzz": ["sh", "tools/fuzz_briefly.sh"]}
+    for part in parts:
+        if part in commands:
+            steps.run(part, *commands[part])
+    if others := [part for part in parts if part not in commands]:
+        tests = list_tests(ROOT / "build" / preset)
+        names = "|".join(re.escape(name) for part in others for name in select(part, tests))
+        steps.run(" ".join(others), "sh", "tools/run_tests.sh", preset, "-R", f"^({names})$")
+
+
+def chosen_parts() -> list[str]:
+    parser = argparse.ArgumentParser(prog="./do check", description=__doc__)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--full", action="store_true", help="run all parts")
+    choice.add_argument("--share", type=int, choices=range(1, len(SHARES) + 1),
+                        help="run this share instead of the commit's")
+    choice.add_argument("parts", nargs="*", default=[], metavar="PART",
+                        help=f"{', '.join(PARTS)}; slow, asan and tsan mean all their parts")
+    arguments = parser.parse_args()
+    for name in arguments.parts:
+        if not parts_of(name):
+            parser.error(f"there is no part {name!r}; choose from {', '.join(PARTS)}")
+    if arguments.full:
+        return PARTS
+    if arguments.parts:
+        return [part for part in PARTS if any(part in parts_of(name) for name in arguments.parts)]
+    return ALWAYS + SHARES[(arguments.share or share_of_the_commit()) - 1]
+
+
+def main() -> int:
+    parts = chosen_parts()
+    repeat = f"To repeat this choice: ./do check {' '.join(parts)}"
+    print(repeat)
+    began, steps = time.monotonic(), Steps()
+    if steps.run("packages", "sh", "tools/install-packages.sh", "build", "test", "check"):
+        for preset in dict.fromkeys(map(preset_of, parts)):
+            run_parts(steps, preset, [part for part in parts if preset_of(part) == preset])
+    print("", *steps.times, f"{time.monotonic() - began:7.0f} s  in all", repeat, sep="\n")
+    for name in steps.failures:
+        print(f"FAILED at the step: {name}")
+    return 1 if steps.failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

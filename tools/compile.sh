@@ -1,0 +1,33 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Usage: compile.sh PRESET [TARGET...]
+# Configures build/PRESET once, and builds it. Only a terminal is shown ninja's progress.
+set -eu
+
+root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
+# With relative paths, ccache can reuse the objects of another clone.
+export CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1
+preset=$1
+shift
+directory=$root/build/$preset
+if [ -f "$directory/CMakeCache.txt" ] &&
+    ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$root" "$directory/CMakeCache.txt"; then
+    rm -rf "$directory" # the tree was moved
+fi
+if [ ! -f "$directory/build.ninja" ]; then
+    mkdir -p "$directory"
+    (cd "$root" && cmake --preset "$preset") >"$directory/configure.log" 2>&1 || {
+        cat "$directory/configure.log" >&2
+        exit 1
+    }
+fi
+if [ -t 1 ]; then
+    ninja -C "$directory" "$@"
+else
+    [ -f "$directory/build.log" ] ||
+        echo "building $preset; this takes some minutes, and seconds the next time" >&2
+    ninja -C "$directory" "$@" >"$directory/build.log" 2>&1 || {
+        grep -v '^\[' "$directory/build.log" >&2
+        exit 1
+    }
+fi

@@ -1,0 +1,26 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Usage: run_tests.sh PRESET CTEST-ARGUMENT...
+# Runs tests of build/PRESET, and then names the twenty slowest tests and the failed tests.
+set -eu
+
+root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
+preset=$1
+shift
+directory=$root/build/$preset
+failed=$directory/Testing/Temporary/LastTestsFailed.log
+rm -f "$failed"
+
+# Tests wait for disks and deadlines for at least half of their time. More cores do not bring more
+# disks, so the number of tests at a time has a limit.
+jobs=$((${ESKER_TESTS_PER_CORE:-2} * $(nproc)))
+[ "$jobs" -le 12 ] || jobs=12
+
+status=0
+ctest --test-dir "$directory" -j "$jobs" --output-on-failure --no-tests=error \
+    --output-log "$directory/tests.log" "$@" || status=$?
+printf '\nThe slowest tests:\n'
+awk '$2 == "Test" && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
+    "$directory/tests.log" | sort -rn | sed -n 1,20p
+[ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
+exit "$status"
