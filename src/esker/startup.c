@@ -424,8 +424,9 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     startup->server = esk_server_create(&options);
     startup->other_metrics =
         esk_alloc_zeroed(startup->shard_count, 2 * sizeof(struct esk_metrics *));
-    startup->logins =
-        requires_auth(startup) ? esk_logins_create(startup->platform, startup->oidc) : NULL;
+    startup->logins = requires_auth(startup)
+                          ? esk_logins_create(startup->platform, startup->oidc, startup->log)
+                          : NULL;
     make_es01(startup);
     make_kafka(startup);
     make_http(startup);
@@ -523,9 +524,11 @@ static void on_hangup(void *context) {
     record_expiry(startup);
 }
 
-static void on_day(void *context) {
+static void on_second(void *context) {
     struct startup *startup = context;
-    esk_tls_remind(&startup->tls, esk_wall_ms(startup->platform));
+    esk_logins_tick(startup->logins);
+    esk_tls_tick(&startup->tls, startup->server);
+    record_expiry(startup);
 }
 
 /* Stops and destroys the components that startup created. */
@@ -581,7 +584,7 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     enum esk_err err = start_program(&startup, &error);
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);
-        esk_stop_on_day(on_day, &startup);
+        esk_stop_on_second(startup.logins || startup.tls.count > 0 ? on_second : NULL, &startup);
     }
     if (err != ESK_OK) {
         esk_stop_fail(&error); /* Logs the error and bounds the time for the shutdown. */

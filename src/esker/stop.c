@@ -13,7 +13,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DAY_S 86400
 #define ECHO_MS 50 /* A repeat of the first signal within this time is ignored. */
 
 static struct {
@@ -27,8 +26,8 @@ static struct {
     /* Only the waiting thread uses the callbacks and their contexts. */
     void (*on_hangup)(void *context);
     void *context;
-    void (*on_day)(void *context);
-    void *day_context;
+    void (*on_second)(void *context);
+    void *second_context;
     const struct esk_log *log;
     pthread_t thread;
     atomic_bool has_task;
@@ -185,15 +184,15 @@ void esk_stop_on_hangup(void (*run)(void *context), void *context) {
     stop.context = context;
 }
 
-void esk_stop_on_day(void (*run)(void *context), void *context) {
-    stop.on_day = run;
-    stop.day_context = context;
+void esk_stop_on_second(void (*run)(void *context), void *context) {
+    stop.on_second = run;
+    stop.second_context = context;
 }
 
-static struct timespec in_a_day(void) {
+static struct timespec in_a_second(void) {
     struct timespec then;
     clock_gettime(CLOCK_MONOTONIC, &then);
-    then.tv_sec += DAY_S;
+    then.tv_sec += 1;
     return then;
 }
 
@@ -206,16 +205,18 @@ static void run_unlocked(void (*run)(void *context), void *context) {
 }
 
 bool esk_stop_wait(void) {
-    struct timespec day = in_a_day();
+    struct timespec due = in_a_second();
     pthread_mutex_lock(&stop.mutex);
     while (!stop.requested) {
         if (stop.hung_up) {
             stop.hung_up = false;
             run_unlocked(stop.on_hangup, stop.context);
-        } else if (pthread_cond_clockwait(&stop.changed, &stop.mutex, CLOCK_MONOTONIC, &day) ==
+        } else if (stop.on_second == NULL) {
+            pthread_cond_wait(&stop.changed, &stop.mutex);
+        } else if (pthread_cond_clockwait(&stop.changed, &stop.mutex, CLOCK_MONOTONIC, &due) ==
                    ETIMEDOUT) {
-            day = in_a_day();
-            run_unlocked(stop.on_day, stop.day_context);
+            due = in_a_second();
+            run_unlocked(stop.on_second, stop.second_context);
         }
     }
     bool failed = stop.failed;

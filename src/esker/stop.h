@@ -50,9 +50,9 @@ void esk_stop_fail(const struct esk_error *error);
  * wait. */
 void esk_stop_on_hangup(void (*run)(void *context), void *context);
 
-/* Sets the function that esk_stop_wait runs once a day. Call this from the thread that will
+/* Sets the function that esk_stop_wait runs once a second. Call this from the thread that will
  * wait. */
-void esk_stop_on_day(void (*run)(void *context), void *context);
+void esk_stop_on_second(void (*run)(void *context), void *context);
 
 /* Blocks until a signal or a failure requests a stop. Returns true after a failure. */
 bool esk_stop_wait(void);

@@ -3,9 +3,15 @@
  * reject it themselves, whereas a broker that refused to start would serve no client at all. */
 #include "esker/tls.h"
 
+#include "base/hash.h"
+
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
+#define REMINDER_TICKS 86400
+/* Refused files are tried again, because a certificate may only have been not valid yet. */
+#define RETRY_TICKS 10
 #define WARNING_MS (14 * INT64_C(86400000)) /* Warn two weeks before the certificate expires. */
 
 static const char *text(const struct esk_options *options, enum esk_option option) {
@@ -45,15 +51,29 @@ static void remind(const struct esk_log *log, const struct esk_tls_item *item, i
                 esk_field_text("file", file), esk_field_text("valid_from", from));
     } else if (now_ms >= until_ms - warning_ms(certificates)) {
         ESK_LOG(log, ESK_LOG_WARN, "certificate-expires-soon",
-                "replace the certificate's file and its key's, then send SIGHUP",
-                esk_field_text("file", file), esk_field_text("valid_until", until));
+                "replace the certificate's file and its key's", esk_field_text("file", file),
+                esk_field_text("valid_until", until));
     }
 }
 
-void esk_tls_remind(const struct esk_tls *tls, int64_t now_ms) {
-    for (uint32_t i = 0; i < tls->count; i++) {
-        remind(tls->log, &tls->items[i], now_ms);
+/* Returns a value that changes when one of the files is written or replaced. Unlike inotify, stat
+ * also notices a swapped symbolic link anywhere in the path, and works on network file systems. */
+static uint64_t fingerprint(const struct esk_certificate_files *files) {
+    const char *const paths[] = {files->certificate, files->key, files->client_authorities};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        struct stat status;
+        if (paths[i] != NULL && stat(paths[i], &status) == 0) {
+            const uint64_t parts[] = {hash,
+                                      status.st_dev,
+                                      status.st_ino,
+                                      (uint64_t)status.st_size,
+                                      (uint64_t)status.st_ctim.tv_sec,
+                                      (uint64_t)status.st_ctim.tv_nsec};
+            hash = esk_hash64(parts, sizeof parts);
+        }
     }
+    return hash;
 }
 
 static void log_loaded(const struct esk_log *log, const struct esk_tls_item *item) {
@@ -120,6 +140,7 @@ enum esk_err esk_tls_init(struct esk_tls *tls, const struct esk_listener_plans *
         }
         struct esk_tls_item *item = &tls->items[tls->count];
         item->files = plan->tls;
+        item->tried = item->seen = fingerprint(&item->files);
         enum esk_err err = esk_certificates_load(&item->files, &item->certificates, error);
         if (err != ESK_OK) {
             if (plan->short_option == NULL) {
@@ -148,19 +169,21 @@ int64_t esk_tls_until_ms(const struct esk_tls *tls) {
     return first_ms;
 }
 
-static void reload(const struct esk_log *log, struct esk_server *server,
-                   struct esk_tls_item *item) {
+static void reload(const struct esk_log *log, struct esk_server *server, struct esk_tls_item *item,
+                   bool is_retry) {
     struct esk_certificates *certificates;
     struct esk_error error;
     int64_t now_ms = (int64_t)time(NULL) * 1000;
+    item->tried = fingerprint(&item->files);
     enum esk_err err = esk_certificates_load(&item->files, &certificates, &error);
     if (err == ESK_OK && is_valid(item->certificates, now_ms) && !is_valid(certificates, now_ms)) {
         err = esk_fail(&error, ESK_ERR_INVALID, "%s is not valid now, and the one in use is",
                        item->files.certificate);
         esk_certificates_release(certificates);
     }
+    item->has_failed = err != ESK_OK;
     if (err != ESK_OK) {
-        ESK_LOG(log, ESK_LOG_ERROR, "certificate-reload-failed",
+        ESK_LOG(log, is_retry ? ESK_LOG_DEBUG : ESK_LOG_ERROR, "certificate-reload-failed",
                 "the current certificate stays in use", esk_field_text("error", error.text));
         return;
     }
@@ -177,6 +200,24 @@ void esk_tls_reload(struct esk_tls *tls, struct esk_server *server) {
         esk_log_line(tls->log, ESK_LOG_INFO, "hangup", "no certificates to reload", NULL, 0);
     }
     for (uint32_t i = 0; i < tls->count; i++) {
-        reload(tls->log, server, &tls->items[i]);
+        reload(tls->log, server, &tls->items[i], false);
+    }
+}
+
+void esk_tls_tick(struct esk_tls *tls, struct esk_server *server) {
+    tls->ticks++;
+    for (uint32_t i = 0; i < tls->count; i++) {
+        struct esk_tls_item *item = &tls->items[i];
+        uint64_t before = item->seen;
+        item->seen = fingerprint(&item->files);
+        bool is_new = item->seen != item->tried;
+        /* Files that have changed within the last second may still be incomplete. */
+        if (item->seen == before &&
+            (is_new || (item->has_failed && tls->ticks % RETRY_TICKS == 0))) {
+            reload(tls->log, server, item, !is_new);
+        }
+        if (tls->ticks % REMINDER_TICKS == 0) {
+            remind(tls->log, item, (int64_t)time(NULL) * 1000);
+        }
     }
 }

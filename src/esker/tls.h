@@ -17,8 +17,12 @@ struct esk_tls {
     struct esk_tls_item {
         struct esk_certificate_files files;
         struct esk_certificates *certificates;
+        /* The files' fingerprints at the last attempt to load them, and at the last tick. */
+        uint64_t tried, seen;
+        bool has_failed; /* The last attempt has failed. */
     } items[ESK_LISTENERS_MAX];
     uint32_t count;
+    uint64_t ticks;
     const struct esk_log *log;
 };
 
@@ -40,8 +44,8 @@ int64_t esk_tls_until_ms(const struct esk_tls *tls);
  * certificate is still valid. */
 void esk_tls_reload(struct esk_tls *tls, struct esk_server *server);
 
-/* Logs a warning for each certificate that is outside its validity period at now_ms or expires
- * soon. */
-void esk_tls_remind(const struct esk_tls *tls, int64_t now_ms);
+/* Call this once a second. It reloads certificates whose files have changed, and warns once a day
+ * of each certificate that is outside its validity period or expires soon. */
+void esk_tls_tick(struct esk_tls *tls, struct esk_server *server);
 
 #endif

@@ -33,6 +33,13 @@ static inline uint64_t differing_bits(const uint8_t *a, const uint8_t *b) {
     return left ^ right;
 }
 
+void esk_secret_sign(const uint8_t key[ESK_SECRET_HASH_BYTES], struct esk_slice text,
+                     uint8_t signature[ESK_SECRET_HASH_BYTES]) {
+    int result = gnutls_hmac_fast(GNUTLS_MAC_SHA256, key, ESK_SECRET_HASH_BYTES, text.data,
+                                  text.size, signature);
+    ESK_ASSERT(result == GNUTLS_E_SUCCESS);
+}
+
 bool esk_secret_equal(const uint8_t *a, const uint8_t *b, size_t size) {
     uint64_t different = 0;
     for (size_t i = 0; size < 8 && i < size; i++) {

@@ -16,6 +16,9 @@
 void esk_secret_format(const uint8_t bits[ESK_SECRET_RANDOM_BYTES], char secret[ESK_SECRET_BYTES]);
 /* Computes the SHA-256 hash of a token. */
 void esk_secret_hash(struct esk_slice token, uint8_t hash[ESK_SECRET_HASH_BYTES]);
+/* Computes the HMAC-SHA-256 of a text. */
+void esk_secret_sign(const uint8_t key[ESK_SECRET_HASH_BYTES], struct esk_slice text,
+                     uint8_t signature[ESK_SECRET_HASH_BYTES]);
 /* Compares in constant time, so that timing does not reveal where the bytes differ. */
 bool esk_secret_equal(const uint8_t *a, const uint8_t *b, size_t size);
 /* Zeroes the bytes in a way that the compiler cannot optimise away. */

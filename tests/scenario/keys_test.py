@@ -385,7 +385,7 @@ def test_each_administrative_act_leaves_a_line(guarded, admin):
     admin.delete("/topics/orders")
     guarded.wait_for_event("audit", operation="topic_delete", status=200)
     found = [(line["key"], line["name"], line["operation"], line["target"], line["status"])
-             for line in guarded.events("audit")]
+             for line in guarded.events("audit") if line["operation"] != "login"]
     assert found == [
         (own, "bootstrap", "topic_create", "orders", 201),
         (own, "bootstrap", "config_put", "/topics/orders/config", 200),

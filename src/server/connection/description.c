@@ -37,6 +37,12 @@ void esk_connection_set_user(struct esk_connection *connection, struct esk_slice
     set_text(&connection->user, name, ESK_PRINCIPAL_NAME_BYTES_MAX);
 }
 
+bool esk_connection_change_login(struct esk_connection *connection, uint64_t id) {
+    bool has_changed = connection->login_id != id;
+    connection->login_id = id;
+    return has_changed;
+}
+
 void esk_connection_set_client_id(struct esk_connection *connection, struct esk_slice id) {
     set_text(&connection->client_id, id, CLIENT_TEXT_BYTES_MAX);
 }

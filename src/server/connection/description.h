@@ -12,6 +12,8 @@ struct esk_connection;
 /* Counts a request, and returns whether it is the connection's first. */
 bool esk_connection_count_request(struct esk_connection *connection);
 void esk_connection_set_user(struct esk_connection *connection, struct esk_slice name);
+/* Sets the id of the key or user that has logged in, and returns whether it has changed. */
+bool esk_connection_change_login(struct esk_connection *connection, uint64_t id);
 void esk_connection_set_client_id(struct esk_connection *connection, struct esk_slice id);
 /* Sets the client's software, such as "librdkafka/2.3.0". */
 void esk_connection_set_software(struct esk_connection *connection, struct esk_slice software);

@@ -115,6 +115,7 @@ struct esk_connection {
     struct esk_peer peer;
     uint16_t peer_port;
     char *user, *client_id, *software; /* Owned; each is NULL while it is unknown. */
+    uint64_t login_id;                 /* See esk_connection_change_login. */
     struct eski_meter meter;
     struct eski_tls *tls; /* NULL without TLS. */
     unsigned references;

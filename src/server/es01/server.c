@@ -158,6 +158,7 @@ static void log_in(struct eski_es01_client *client, struct esk_slice token) {
                                     .shard = client->shard->broker,
                                     .connection = client->connection,
                                     .secret = token,
+                                    .mechanism = token.size > 0 ? "ES01" : NULL,
                                     .caller = &client->caller,
                                     .error = &error,
                                     .done = on_logged_in,

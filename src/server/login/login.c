@@ -10,15 +10,39 @@
 
 #include <stdlib.h>
 
-struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_oidc *oidc) {
-    struct esk_logins *logins = esk_alloc(sizeof *logins);
-    *logins = (struct esk_logins){platform, oidc, esk_worker_create(platform, "passwords", 1)};
+#define TOKEN_BYTES_MIN 128 /* The shortest signature and header of a JWT need nearly as much. */
+
+struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_oidc *oidc,
+                                     const struct esk_log *log) {
+    struct esk_logins *logins = esk_alloc_zeroed(1, sizeof *logins);
+    struct eski_digest keys[2];
+    esk_random_bytes(platform, keys, sizeof keys);
+    logins->platform = platform;
+    logins->oidc = oidc;
+    logins->hasher = esk_worker_create(platform, "passwords", 1);
+    eski_digests_init(&logins->passwords, &keys[0]);
+    eski_digests_init(&logins->throttle.known, &keys[1]);
+    eski_login_audit_init(&logins->audit, log);
     return logins;
+}
+
+void esk_logins_tick(struct esk_logins *logins) {
+    if (logins != NULL) {
+        eski_login_audit_flush(&logins->audit, esk_monotonic_ns(logins->platform));
+    }
+}
+
+bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret) {
+    return logins != NULL && logins->oidc != NULL && secret.size >= TOKEN_BYTES_MIN &&
+           esk_jwt_has_shape(secret);
 }
 
 void esk_logins_destroy(struct esk_logins *logins) {
     if (logins != NULL) {
         esk_worker_destroy(logins->platform, logins->hasher);
+        eski_login_audit_fini(&logins->audit);
+        eski_digests_fini(&logins->throttle.known);
+        eski_digests_fini(&logins->passwords);
         free(logins);
     }
 }
@@ -44,13 +68,6 @@ enum esk_err eski_login_keyless(const struct esk_login *login, enum esk_principa
                         esk_principal_source_name(source), user);
     }
     return esk_broker_caller_keyless(login->shard, source, name, login->caller, login->error);
-}
-
-enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) {
-    if (err == ESK_OK) {
-        esk_caller_set_address(login->caller, esk_connection_peer(login->connection).bytes);
-    }
-    return err;
 }
 
 static enum esk_err login_certificate(const struct esk_login *login) {
@@ -82,6 +99,7 @@ static enum esk_err login_secret(const struct esk_login *login) {
 
 enum esk_err esk_login_start(const struct esk_login *login) {
     enum esk_err err = ESK_OK;
+    *login->caller = (struct esk_caller){0};
     if (login->secret.size > 0 || !esk_broker_auth_required(login->shard) ||
         !esk_login_needs_no_secret(login->connection)) {
         err = login_secret(login);
@@ -90,5 +108,5 @@ enum esk_err esk_login_start(const struct esk_login *login) {
     } else {
         *login->caller = esk_broker_caller_anonymous(login->shard);
     }
-    return eski_login_finish(login, err);
+    return err == ESK_ERR_AGAIN ? err : eski_login_finish(login, err);
 }

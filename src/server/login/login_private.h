@@ -1,24 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The two kinds of login that may wait for a worker. Both follow esk_login_start. */
+/* The state that logins share, and the steps of a login. */
 #ifndef ESK_SERVER_LOGIN_LOGIN_PRIVATE_H
 #define ESK_SERVER_LOGIN_LOGIN_PRIVATE_H
 
 #include "platform/platform.h"
-#include "server/login/login.h"
+#include "server/login/audit_private.h"
+#include "server/login/throttle_private.h"
+
+#define ESKI_PENDING_SLOTS 1024
 
 struct esk_logins {
     struct esk_platform *platform;
     struct esk_oidc *oidc;
-    struct esk_executor *hasher; /* The worker that hashes passwords. */
+    struct esk_executor *hasher;   /* The worker that hashes passwords. */
+    struct eski_digests passwords; /* The pairs of verifiers and password that have matched. */
+    /* The passwords that wait for the worker, counted by a hash of their source. */
+    atomic_uint pending[ESKI_PENDING_SLOTS];
+    struct eski_login_audit audit;
+    struct eski_throttle throttle;
 };
 
+/* The two kinds of login that may wait for a worker. After ESK_ERR_AGAIN, they end with
+ * eski_login_complete. */
 enum esk_err eski_login_password(const struct esk_login *login);
 enum esk_err eski_login_token(const struct esk_login *login);
 
 /* Sets the login's caller to a user that a certificate or a token names. */
 enum esk_err eski_login_keyless(const struct esk_login *login, enum esk_principal_source source,
                                 const char *user);
-/* Gives the caller its client's address if `err` is ESK_OK. Returns `err`. */
+
+/* --- The end of every login (outcome.c) --- */
+
+struct eski_login_source eski_login_source_of(const struct esk_login *login);
+enum esk_err eski_login_throttled_error(const struct esk_login *login);
+/* Completes the caller or counts the failure, and writes the audit line. A failure with a user name
+ * must have been counted where its password was checked. Returns the result for the client, or
+ * ESK_ERR_AGAIN if `done` receives it after a delay. */
 enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err);
+/* Like eski_login_finish, but always passes the result to `done`. */
+void eski_login_complete(const struct esk_login *login, enum esk_err err);
 
 #endif

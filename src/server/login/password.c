@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Login with a user's chosen password. Only the password's SCRAM verifiers are stored, so a worker
  * derives a verifier from the password and compares the two. A user may have a different password
- * for each SCRAM mechanism, and either is accepted. */
+ * for each SCRAM mechanism, and either is accepted.
+ *
+ * A match is cached together with the verifiers, so it ends when they change. The cache answers a
+ * guess as well as the worker does. It is therefore asked only after the throttle, and only when
+ * all earlier attempts of the same source have been counted. */
 #include "server/login/login_private.h"
 
 #include "broker/access/keys.h"
@@ -14,70 +18,131 @@ struct waiting_login {
     struct esk_error error;
     struct esk_loop *loop;
     struct esk_mail mail;
-    uint64_t key_id;
+    struct eski_login_source source;
     struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
-    int matched; /* The index of the verifier that matches, or ESK_SCRAM_HASHES. */
-    uint8_t password[];
+    enum esk_err err;
+    uint8_t texts[]; /* The password, and then the user's name. */
 };
+
+/* These match no password. Checking them keeps the response time from revealing unknown users. */
+static const struct esk_scram_verifier of_unknown_user[ESK_SCRAM_HASHES] = {
+    {.iterations = ESK_SCRAM_ITERATIONS_MIN, .salt_bytes = 16},
+    {.iterations = ESK_SCRAM_ITERATIONS_MIN, .salt_bytes = 16}};
 
 static enum esk_err refuse(const struct esk_login *login) {
     return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
                     "the key is unknown or was revoked, or the user or password is wrong");
 }
 
+static struct eski_digest digest_of(const struct esk_login *login,
+                                    const struct esk_scram_verifier *verifiers) {
+    uint8_t stored_keys[ESK_SCRAM_HASHES][ESK_SCRAM_DIGEST_BYTES_MAX] = {0};
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        if (verifiers[hash].iterations != 0) {
+            memcpy(stored_keys[hash], verifiers[hash].stored_key, esk_scram_digest_bytes(hash));
+        }
+    }
+    return eski_digest_of(&login->logins->passwords, esk_slice(stored_keys, sizeof stored_keys),
+                          login->secret);
+}
+
+static atomic_uint *pending_of(struct esk_logins *logins, const struct eski_login_source *source) {
+    return &logins->pending[source->user_bucket % ESKI_PENDING_SLOTS];
+}
+
+static const struct esk_scram_verifier *find_user(const struct esk_login *login,
+                                                  struct esk_key **key) {
+    return esk_broker_key_find(login->shard, login->user, key, NULL) == ESK_OK
+               ? (*key)->about.verifiers
+               : of_unknown_user;
+}
+
 /* Finds the key again, because it may have been revoked or given a new password meanwhile. */
 static enum esk_err admit(const struct waiting_login *waiting) {
     const struct esk_login *login = &waiting->login;
-    char id[ESK_KEY_ID_BYTES];
     struct esk_key *key;
-    esk_key_id_format(waiting->key_id, id);
-    if (waiting->matched == ESK_SCRAM_HASHES ||
-        esk_broker_key_find(login->shard, esk_slice_text(id), &key, NULL) != ESK_OK) {
-        return refuse(login);
-    }
-    const struct esk_scram_verifier *current = &key->about.verifiers[waiting->matched];
-    if (current->iterations == 0 ||
-        !esk_secret_equal(current->stored_key, waiting->verifiers[waiting->matched].stored_key,
-                          sizeof current->stored_key)) {
-        return refuse(login);
+    const struct eski_digest checked = digest_of(login, waiting->verifiers);
+    const struct eski_digest current = digest_of(login, find_user(login, &key));
+    if (!esk_secret_equal(checked.bytes, current.bytes, sizeof checked.bytes)) {
+        return eski_login_password(login);
     }
     *login->caller = esk_broker_caller_of(login->shard, key);
     return ESK_OK;
 }
 
-static void on_hashed(struct esk_mail *mail) {
+static void on_checked(struct esk_mail *mail) {
     struct waiting_login *waiting = ESK_CONTAINER(mail, struct waiting_login, mail);
-    const struct esk_login *login = &waiting->login;
-    login->done(login->context, eski_login_finish(login, admit(waiting)), login->error);
+    enum esk_err err = waiting->err == ESK_OK ? admit(waiting) : waiting->err;
+    if (err != ESK_ERR_AGAIN) {
+        eski_login_complete(&waiting->login, err);
+    }
+    esk_secret_wipe(waiting->texts, waiting->login.secret.size);
     free(waiting);
 }
 
-static void on_hash(struct esk_mail *mail) {
-    struct waiting_login *waiting = ESK_CONTAINER(mail, struct waiting_login, mail);
-    while (waiting->matched < ESK_SCRAM_HASHES &&
-           !esk_scram_is_password((enum esk_scram_hash)waiting->matched,
-                                  &waiting->verifiers[waiting->matched], waiting->login.secret)) {
-        waiting->matched++;
+/* Asks the throttle again, so that guesses that arrived together do not all occupy the worker. */
+static enum esk_err check(const struct waiting_login *waiting) {
+    const struct esk_login *login = &waiting->login;
+    struct esk_logins *logins = login->logins;
+    uint64_t now_ns = esk_monotonic_ns(logins->platform);
+    if (!eski_throttle_admits(&logins->throttle, &waiting->source, now_ns)) {
+        return eski_login_throttled_error(login);
     }
-    esk_secret_wipe(waiting->password, waiting->login.secret.size);
-    mail->run = on_hashed;
+    const struct eski_digest digest = digest_of(login, waiting->verifiers);
+    bool matches = eski_digests_have(&logins->passwords, &digest);
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES && !matches; hash++) {
+        matches = esk_scram_is_password(hash, &waiting->verifiers[hash], login->secret);
+    }
+    eski_throttle_record(&logins->throttle, &waiting->source, matches, now_ns);
+    if (!matches) {
+        return refuse(login);
+    }
+    eski_digests_add(&logins->passwords, &digest);
+    return ESK_OK;
+}
+
+static void on_worker(struct esk_mail *mail) {
+    struct waiting_login *waiting = ESK_CONTAINER(mail, struct waiting_login, mail);
+    waiting->err = check(waiting);
+    atomic_fetch_sub(pending_of(waiting->login.logins, &waiting->source), 1);
+    mail->run = on_checked;
     esk_post(&waiting->loop->executor, mail);
 }
 
-enum esk_err eski_login_password(const struct esk_login *login) {
-    struct esk_key *key;
-    if (esk_broker_key_find(login->shard, login->user, &key, NULL) != ESK_OK) {
-        return refuse(login);
-    }
-    struct waiting_login *waiting = esk_alloc_zeroed(1, sizeof *waiting + login->secret.size);
-    memcpy(waiting->password, login->secret.data, login->secret.size);
-    memcpy(waiting->verifiers, key->about.verifiers, sizeof waiting->verifiers);
+static void send_to_worker(const struct esk_login *login, const struct eski_login_source *source,
+                           const struct esk_scram_verifier *verifiers) {
+    struct waiting_login *waiting =
+        esk_alloc_zeroed(1, sizeof *waiting + login->secret.size + login->user.size);
+    uint8_t *user = mempcpy(waiting->texts, login->secret.data, login->secret.size);
+    memcpy(user, login->user.data, login->user.size);
+    memcpy(waiting->verifiers, verifiers, sizeof waiting->verifiers);
     waiting->login = *login;
     waiting->login.error = &waiting->error;
-    waiting->login.secret.data = waiting->password;
+    waiting->login.secret.data = waiting->texts;
+    waiting->login.user.data = user;
     waiting->loop = esk_broker_shard_loop(login->shard);
-    waiting->key_id = key->about.id;
-    waiting->mail.run = on_hash;
+    waiting->source = *source;
+    waiting->mail.run = on_worker;
+    atomic_fetch_add(pending_of(login->logins, source), 1);
     esk_post(login->logins->hasher, &waiting->mail);
-    return ESK_ERR_AGAIN;
+}
+
+enum esk_err eski_login_password(const struct esk_login *login) {
+    struct esk_logins *logins = login->logins;
+    const struct eski_login_source source = eski_login_source_of(login);
+    uint64_t now_ns = esk_monotonic_ns(logins->platform);
+    bool is_next = atomic_load(pending_of(logins, &source)) == 0;
+    if (!eski_throttle_admits(&logins->throttle, &source, now_ns)) {
+        return eski_login_throttled_error(login);
+    }
+    struct esk_key *key;
+    const struct esk_scram_verifier *verifiers = find_user(login, &key);
+    const struct eski_digest digest = digest_of(login, verifiers);
+    if (!is_next || !eski_digests_have(&logins->passwords, &digest)) {
+        send_to_worker(login, &source, verifiers);
+        return ESK_ERR_AGAIN;
+    }
+    eski_throttle_record(&logins->throttle, &source, true, now_ns);
+    *login->caller = esk_broker_caller_of(login->shard, key);
+    return ESK_OK;
 }

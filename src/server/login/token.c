@@ -53,7 +53,7 @@ static void on_checked(struct esk_token_check *check, enum esk_err err) {
     if (err == ESK_OK) {
         err = admit(login, &check->jwt);
     }
-    login->done(login->context, eski_login_finish(login, err), login->error);
+    eski_login_complete(login, err);
     esk_jwt_fini(&check->jwt);
     esk_secret_wipe(waiting->token, check->token.size);
     free(waiting);

@@ -17,6 +17,11 @@ enum esk_err esk_login_start(const struct esk_login *login) {
     *login->caller = (struct esk_caller){.admin = true};
     return ESK_OK;
 }
+bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secret) {
+    (void)logins;
+    (void)secret;
+    return false;
+}
 bool esk_login_has_certificate(const struct esk_connection *connection) {
     (void)connection;
     return false;

@@ -29,15 +29,15 @@ void eski_refuse(struct esk_request *request, enum esk_err err) {
 
 /* --- Authenticating and authorizing --- */
 
-/* Returns the password of Basic authentication (RFC 7617), which most schema registry clients use
- * for a secret, or an empty slice. The user name is ignored. */
-static struct esk_slice basic_password(struct esk_request *request,
-                                       const struct esk_http_head *head) {
+/* Reads Basic authentication (RFC 7617), which most schema registry clients use, into the login.
+ * The password may also be a key's secret or a token, with any user name. */
+static void read_basic(struct esk_request *request, const struct esk_http_head *head,
+                       struct esk_login *login) {
     static const char scheme[] = "Basic ";
     const struct esk_slice value = esk_http_header_find(head, "authorization");
     size_t start = sizeof scheme - 1, size = 0;
     if (value.size <= start || strncasecmp((const char *)value.data, scheme, start) != 0) {
-        return esk_slice(NULL, 0);
+        return;
     }
     while (start < value.size && value.data[start] == ' ') {
         start++;
@@ -47,8 +47,12 @@ static struct esk_slice basic_password(struct esk_request *request,
         text != NULL &&
         esk_base64_decode(esk_slice(value.data + start, value.size - start), text, &size);
     const uint8_t *colon = is_decoded ? memchr(text, ':', size) : NULL;
-    return colon != NULL ? esk_slice(colon + 1, (size_t)(text + size - colon) - 1)
-                         : esk_slice(NULL, 0);
+    if (colon != NULL && colon + 1 < text + size) {
+        login->mechanism = "Basic";
+        login->secret = esk_slice(colon + 1, (size_t)(text + size - colon) - 1);
+        login->has_user = !esk_logins_is_token(login->logins, login->secret);
+        login->user = esk_slice(text, login->has_user ? (size_t)(colon - text) : 0);
+    }
 }
 
 bool eski_access_check_certificate(struct esk_request *request) {
@@ -78,6 +82,7 @@ static void on_logged_in(void *context, enum esk_err err, const struct esk_error
     request->state = ESK_REQUEST_BODY;
     if (err) {
         request->error = *error;
+        request->response.retry_after_s = err == ESK_ERR_THROTTLED ? 1 : 0;
         eski_refuse(request, err);
     } else {
         eski_request_route_after_login(request);
@@ -85,17 +90,23 @@ static void on_logged_in(void *context, enum esk_err err, const struct esk_error
     esk_connection_wake(connection);
 }
 
-static enum esk_err log_in(struct esk_request *request, struct esk_slice secret) {
-    const struct esk_login login = {.logins = request->shard->http->options.logins,
-                                    .shard = request->broker,
-                                    .connection = request->connection,
-                                    .secret = secret,
-                                    .caller = &request->caller,
-                                    .error = &request->error,
-                                    .done = on_logged_in,
-                                    .context = request};
+static enum esk_err log_in(struct esk_request *request, const struct esk_http_head *head,
+                           struct esk_slice secret) {
+    struct esk_login login = {.logins = request->shard->http->options.logins,
+                              .shard = request->broker,
+                              .connection = request->connection,
+                              .secret = secret,
+                              .mechanism = secret.size > 0 ? "Bearer" : NULL,
+                              .caller = &request->caller,
+                              .error = &request->error,
+                              .done = on_logged_in,
+                              .context = request};
+    if (secret.size == 0 && esk_broker_auth_required(request->broker) &&
+        eski_path_is_registry(request->path)) {
+        read_basic(request, head, &login);
+    }
     enum esk_err err = esk_login_start(&login);
-    if (err && secret.size == 0 && !esk_login_has_certificate(request->connection)) {
+    if (err && login.secret.size == 0 && !esk_login_has_certificate(request->connection)) {
         return esk_fail(&request->error, err,
                         "a key is required: Authorization: Bearer KEY, or X-Es-Key: KEY");
     }
@@ -107,12 +118,9 @@ bool eski_access_authenticate(struct esk_request *request, const struct esk_http
     enum esk_err err = ESK_OK;
     if (esk_broker_auth_required(request->broker)) {
         err = esk_http_token_find(head, &token, &request->error);
-        if (err == ESK_OK && token.size == 0 && eski_path_is_registry(request->path)) {
-            token = basic_password(request, head);
-        }
     }
     if (err == ESK_OK) {
-        err = log_in(request, token);
+        err = log_in(request, head, token);
     }
     if (err == ESK_OK && request->caller.source == ESK_PRINCIPAL_CERTIFICATE) {
         err = eski_guard_check_origin(request, head);

@@ -100,7 +100,7 @@ static void end_step(struct eski_sasl_step *step, enum esk_err err) {
     if (err == ESK_OK && step->is_last) {
         err = begin_session(step, &lifetime_ms);
     }
-    if (err == ESK_ERR_UNAVAILABLE) {
+    if (err == ESK_ERR_UNAVAILABLE || err == ESK_ERR_THROTTLED) {
         /* Clients give up after SASL_AUTHENTICATION_FAILED, but retry after a disconnect. */
         (void)esk_kafka_fail(call, err, step->error.text);
         esk_kafka_close_after_response(call, step->error.text);
@@ -122,11 +122,13 @@ static void on_logged_in(void *context, enum esk_err err, const struct esk_error
     end_step(step, err);
 }
 
-static enum esk_err check_secret(struct eski_sasl_step *step) {
+/* Ends an exchange whose last step had the result `err`. */
+static enum esk_err log_in(struct eski_sasl_step *step, const char *mechanism, enum esk_err err) {
     const struct esk_login login = {.logins = step->call->options->logins,
                                     .shard = step->call->broker,
                                     .connection = step->call->session->connection,
                                     .secret = step->secret,
+                                    .mechanism = mechanism,
                                     .has_user = step->user.data != NULL,
                                     .user = step->user,
                                     .acts_as = step->acts_as,
@@ -134,7 +136,8 @@ static enum esk_err check_secret(struct eski_sasl_step *step) {
                                     .error = &step->error,
                                     .done = on_logged_in,
                                     .context = step};
-    return esk_login_start(&login);
+    return err == ESK_OK && step->secret.size > 0 ? esk_login_start(&login)
+                                                  : esk_login_conclude(&login, err);
 }
 
 static void answer_token(struct esk_kafka_call *call, struct esk_slice token) {
@@ -149,8 +152,8 @@ static void answer_token(struct esk_kafka_call *call, struct esk_slice token) {
                            ? exchange->mechanism->step(step)
                            : esk_fail(&step->error, ESK_ERR_INVALID, "a token has at most %d bytes",
                                       ESKI_SASL_TOKEN_BYTES_MAX);
-    if (err == ESK_OK && step->secret.size > 0) {
-        err = check_secret(step);
+    if (err != ESK_OK || step->is_last) {
+        err = log_in(step, exchange->mechanism->name, err);
     }
     if (err != ESK_ERR_AGAIN) {
         end_step(step, err);

@@ -12,9 +12,9 @@
  * any change to the key or its verifier. */
 struct eski_scram {
     uint64_t key_id;         /* The API key's id; 0 before the first step. */
-    struct esk_slice header; /* The GS2 header. This slice and the next two point into `text`. */
+    struct esk_slice header; /* The GS2 header. This slice and the next three point into `text`. */
     struct esk_slice transcript; /* The messages so far that the client's proof must cover. */
-    struct esk_slice nonce;
+    struct esk_slice nonce, escaped_user;
     uint8_t text[2048];
 };
 
@@ -27,7 +27,8 @@ struct eski_sasl_step {
     struct esk_slice reply;
     bool is_last; /* The client has sent its last token. */
     /* After the last token, either `caller` identifies the client, or `secret` is not empty and
-     * must still be checked. `user` goes with a password; its `data` is NULL otherwise. */
+     * must still be checked. `user` goes with a password or a proof; its `data` is NULL otherwise.
+     */
     struct esk_slice secret, user;
     struct esk_slice acts_as; /* The authorization id that came with a bearer token, or empty. */
     struct esk_caller caller;

@@ -56,7 +56,8 @@ struct esk_slice eski_sasl_unescape(struct esk_kafka_call *call, struct esk_slic
 
 /* Builds the server-first message, and saves the transcript that the client's proof must cover. */
 static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key *key,
-                              size_t header_bytes, struct esk_slice client_nonce) {
+                              size_t header_bytes, struct esk_slice user,
+                              struct esk_slice client_nonce) {
     struct esk_kafka_call *call = step->call;
     struct eski_scram *scram = step->scram;
     const struct esk_scram_verifier *verifier = &key->about.verifiers[step->hash];
@@ -74,6 +75,7 @@ static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key 
     }
     memcpy(scram->text, both.data, both.size);
     scram->key_id = key->about.id;
+    scram->escaped_user = esk_slice(scram->text + (user.data - step->token.data), user.size);
     scram->header = esk_slice(scram->text, header_bytes);
     scram->transcript = esk_slice(scram->text + header_bytes, both.size - header_bytes);
     scram->nonce = esk_slice(scram->text + step->token.size + strlen(",r="), nonce.size);
@@ -98,8 +100,8 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
         return refuse_form(step, "a user that would act as another");
     }
     struct esk_key *key;
-    if (esk_broker_key_find(step->call->broker, eski_sasl_unescape(step->call, user), &key, NULL) !=
-        ESK_OK) {
+    step->user = eski_sasl_unescape(step->call, user);
+    if (esk_broker_key_find(step->call->broker, step->user, &key, NULL) != ESK_OK) {
         return refuse_credentials(step);
     }
     if (key->about.verifiers[step->hash].iterations == 0) {
@@ -107,7 +109,7 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
                         "the key has no credential for this mechanism: replace the key, give it "
                         "one, or use PLAIN");
     }
-    return challenge(step, key, header_bytes, nonce);
+    return challenge(step, key, header_bytes, user, nonce);
 }
 
 /* Compares only the end of the nonce, because librdkafka before 2.6.1 prepends its own nonce a
@@ -120,6 +122,7 @@ static bool is_our_nonce(struct esk_slice given, struct esk_slice ours) {
 static enum esk_err answer_final(struct eski_sasl_step *step) {
     struct esk_kafka_call *call = step->call;
     const struct eski_scram *scram = step->scram;
+    step->user = eski_sasl_unescape(call, scram->escaped_user);
     struct esk_slice rest = step->token;
     struct esk_slice header = eski_sasl_take_field(&rest, ',');
     struct esk_slice nonce = eski_sasl_take_field(&rest, ',');

@@ -160,7 +160,8 @@ static bool may_skip_sasl(const struct esk_kafka_session *session) {
  * so a client can present a key instead, and a connection never serves two principals. */
 static enum esk_err admit_without_sasl(struct eski_kafka_client *client, struct esk_error *error) {
     struct esk_caller caller;
-    const struct esk_login login = {.shard = client->shard->broker,
+    const struct esk_login login = {.logins = client->shard->kafka->options.logins,
+                                    .shard = client->shard->broker,
                                     .connection = client->session.connection,
                                     .caller = &caller,
                                     .error = error};
