@@ -37,7 +37,8 @@ function createDialog(old, changed) {
   actionDialog(old ? `Replace ${old.name}` : 'New key', {
     fields: [
       old && h('p', 'The new key shares the groups and producer ids of the old key. ',
-        'The old key works until you revoke it.'),
+        'The old key works until you revoke it.',
+        old.expires_ms ? ' The new key gets the same lifetime.' : ''),
       field('Name', input('name', { required: true, value: old?.name })),
       grants.node,
       h('div.fields', field('Produce quota per second', quota('produce')),
@@ -50,6 +51,7 @@ function createDialog(old, changed) {
       produce_bytes_per_sec: readQuota(produce),
       consume_bytes_per_sec: readQuota(consume),
       replaces: old?.key_id,
+      expires_ms: old?.expires_ms && Date.now() + old.expires_ms - old.created_ms,
     } }),
     done({ name, secret }) {
       changed();
@@ -78,6 +80,7 @@ function keyDialog(key, changed) {
   });
   const node = dialog(key.name, h('div.stack',
     facts({ Id: h('code', key.key_id), Replaces: key.replaces, Grants: grantsOf(key),
+      Expires: key.expires_ms && `${second(key.expires_ms)} (${zone})`,
       'Produce quota': quotaOf(key.produce_bytes_per_sec),
       'Consume quota': quotaOf(key.consume_bytes_per_sec) }),
     h('div.row', writeButton('Replace…', instead(() => createDialog(key, changed))),
@@ -96,6 +99,8 @@ export function keysPage(page) {
       { title: 'Id', kind: 'minor', width: 12, cell: key => h('code', key.key_id) },
       { title: `Created (${zone})`, kind: 'minor', sort: 'created_ms', width: 16,
         cell: key => second(key.created_ms) },
+      { title: 'Last used', kind: 'minor', width: 16,
+        cell: key => (key.last_used_ms ? second(key.last_used_ms) : '') },
     ],
     keyOf: key => key.key_id,
     textOf: key => `${key.name} ${key.key_id}`,

@@ -45,10 +45,10 @@ def load(text: str) -> list[Need]:
     seen = set()
     for need in needs:
         about = need.get("about")
-        if not about or not set(need) <= {"about", *PROTOCOLS, *RESOURCES}:
-            raise ValueError(f"{about}: a row has `about`, protocols and resource types only")
+        if not about or not set(need) <= {"about", "login", *PROTOCOLS, *RESOURCES}:
+            raise ValueError(f"{about}: a row has only `about`, `login`, protocols and resources")
         operations = [need[resource] for resource in RESOURCES if resource in need]
-        if not operations or not set(operations) <= set(OPERATIONS):
+        if not (operations or need.get("login")) or not set(operations) <= set(OPERATIONS):
             raise ValueError(f"{about}: a row needs some of {', '.join(OPERATIONS)}")
         for request in requests_of(need):
             if request in seen:
@@ -65,6 +65,7 @@ def table_rows(need: Need) -> str:
     fields = ", ".join(
         f".{resource} = ESK_ACL_{re.sub(r'(?<=.)(?=[A-Z])', '_', need[resource]).upper()}"
         for resource in RESOURCES if resource in need)
+    fields = (".login = true, " if need.get("login") else "") + fields
     return "".join(f'    {{ESK_NEED_{protocol.upper()}, "{name}", {{{fields}}}}},\n'
                    for protocol, name in requests_of(need))
 
@@ -74,6 +75,9 @@ def page_row(need: Need) -> str:
         f"or {need[resource]} on the cluster" if resource == "or_cluster"
         else f"{need[resource]} on the {resource.replace('_', ' ')}"
         for resource in RESOURCES if resource in need)
+    if need.get("login"):
+        login = "[a login](../guides/api-keys.md#authentication-in-a-cluster)"
+        operations = f"{login} and {operations}" if operations else login
     requests = [", ".join(f"`{name}`" for name in need.get(protocol, [])) for protocol in PROTOCOLS]
     return f"| {need['about']} | {operations} | {' | '.join(requests)} |\n"
 

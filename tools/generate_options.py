@@ -29,6 +29,7 @@ enum esk_option_type {{
     ESK_OPTION_TYPE_CHOICE,   /* the index in choices */
     ESK_OPTION_TYPE_TEXT,
     ESK_OPTION_TYPE_ORIGIN,   /* several, with a space between them */
+    ESK_OPTION_TYPE_HOSTS,    /* several, with commas or spaces between them */
     ESK_OPTION_TYPE_LISTENER, /* several, with a semicolon between them */
     ESK_OPTION_TYPE_FLAG,
 }};
@@ -123,7 +124,7 @@ UNITS = {
     "duration": {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000},
 }
 SOURCES = {"all": "FILE", "no file": "ENVIRONMENT", "command line": "COMMAND_LINE"}
-KINDS = {"path", "text", "address", "choice", "origin", "listener", "flag", *UNITS}
+KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "flag", *UNITS}
 
 
 class Invalid(Exception):

@@ -58,6 +58,7 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_NODE_DESCRIBED:
     case ESK_CATALOGUE_NODE_LISTENERS:
     case ESK_CATALOGUE_NODE_NAMED:
+    case ESK_CATALOGUE_NODE_SECURITY:
     case ESK_CATALOGUE_CLUSTER_FOUNDED:
     case ESK_CATALOGUE_NODE_REMOVED:
     case ESK_CATALOGUE_REVISION_REACHED:
@@ -98,11 +99,11 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_TIER_TOPIC:
         return esk_tier_state_apply(&catalogue->tier_state, change, error);
     case ESK_CATALOGUE_KEY_CREATED:
-        return esk_keys_apply_created(&catalogue->keys, &change->key_created, error);
+    case ESK_CATALOGUE_EXPIRING_KEY_CREATED:
     case ESK_CATALOGUE_KEY_EDITED:
-        return esk_keys_apply_edited(&catalogue->keys, &change->key_edited, error);
+    case ESK_CATALOGUE_KEYS_USED:
     case ESK_CATALOGUE_KEY_REVOKED:
-        return esk_keys_apply_revoked(&catalogue->keys, change->key_revoked.key_id, error);
+        return esk_keys_apply(&catalogue->keys, change, error);
     case ESK_CATALOGUE_ACLS_ADDED:
     case ESK_CATALOGUE_ACLS_REMOVED:
         return esk_acls_apply(&catalogue->acls, change, error);

@@ -82,6 +82,18 @@ bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SEC
     return esk_u64_map_get(&keys->by_hash, hash_prefix(hash)) != NULL;
 }
 
+bool esk_keys_have_admin(const struct esk_keys *keys, const struct esk_key *except,
+                         int64_t now_ms) {
+    void *value;
+    for (size_t position = 0; esk_u64_map_next(&keys->by_id, &position, NULL, &value);) {
+        const struct esk_key *key = value;
+        if (key->admin && key != except && !esk_key_has_expired(key, now_ms)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int compare_ids(const void *a, const void *b) {
     const struct esk_key *const *left = a;
     const struct esk_key *const *right = b;
@@ -143,7 +155,7 @@ struct esk_catalogue_change esk_keys_create_change(const struct esk_key_descript
                                                    struct esk_buffer *room) {
     const struct esk_catalogue_key_edited terms =
         esk_keys_edit_change(description, room).key_edited;
-    return (struct esk_catalogue_change){
+    const struct esk_catalogue_change created = {
         .kind = ESK_CATALOGUE_KEY_CREATED,
         .key_created =
             {
@@ -159,6 +171,16 @@ struct esk_catalogue_change esk_keys_create_change(const struct esk_key_descript
                 .verifiers = terms.verifiers,
             },
     };
+    if (description->expires_ms == 0) {
+        return created;
+    }
+    struct esk_buffer payload = {0};
+    esk_catalogue_encode(&payload, &created);
+    esk_buffer_fini(room);
+    *room = payload;
+    return (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_EXPIRING_KEY_CREATED,
+        .expiring_key_created = {description->expires_ms, esk_buffer_slice(room)}};
 }
 
 static enum esk_err fail_inconsistent(struct esk_error *error, const char *what, uint64_t id) {
@@ -285,52 +307,9 @@ static void withdraw_key(struct esk_keys *keys, struct esk_key *key) {
     esk_key_release(key);
 }
 
-enum esk_err esk_keys_apply_created(struct esk_keys *keys,
-                                    const struct esk_catalogue_key_created *created,
-                                    struct esk_error *error) {
-    uint64_t id = created->key_id;
-    if (esk_u64_map_remove(&keys->unconfirmed, id) != NULL) {
-        const struct esk_catalogue_key_edited edited = {
-            .key_id = id,
-            .produce_bytes_per_sec = created->produce_bytes_per_sec,
-            .consume_bytes_per_sec = created->consume_bytes_per_sec,
-            .grants = created->grants,
-            .verifiers = created->verifiers,
-        };
-        return esk_keys_apply_edited(keys, &edited, error);
-    }
-    if (id == 0 || created->owner == 0 || esk_keys_find(keys, id) != NULL) {
-        return fail_inconsistent(error, "the id is missing or already in use", id);
-    }
-    if (created->hash.size != ESK_SECRET_HASH_BYTES ||
-        esk_keys_hash_taken(keys, created->hash.data)) {
-        return fail_inconsistent(error, "the hash is missing or already in use", id);
-    }
-    if (esk_id_check(created->name, "name", NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a key's name", id);
-    }
-    struct esk_grant grants[ESK_KEY_GRANTS_MAX];
-    struct esk_key_description description = {
-        .id = id,
-        .owner = created->owner,
-        .replaces = created->replaces,
-        .created_ms = created->created_ms,
-        .produce_bytes_per_sec = created->produce_bytes_per_sec,
-        .consume_bytes_per_sec = created->consume_bytes_per_sec,
-        .name = created->name,
-    };
-    memcpy(description.hash, created->hash.data, ESK_SECRET_HASH_BYTES);
-    if (!read_grants(created->grants, grants, &description) ||
-        !read_verifiers(created->verifiers, &description)) {
-        return fail_inconsistent(error, "no valid grants or verifiers", id);
-    }
-    enter_key(keys, make_key(keys, &description));
-    return ESK_OK;
-}
-
-enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
-                                   const struct esk_catalogue_key_edited *edited,
-                                   struct esk_error *error) {
+static enum esk_err apply_edited(struct esk_keys *keys,
+                                 const struct esk_catalogue_key_edited *edited,
+                                 struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, edited->key_id);
     if (key == NULL) {
         return fail_inconsistent(error, "no such key to edit", edited->key_id);
@@ -354,13 +333,97 @@ enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
     return ESK_OK;
 }
 
-enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error) {
+static enum esk_err apply_created(struct esk_keys *keys,
+                                  const struct esk_catalogue_key_created *created,
+                                  int64_t expires_ms, struct esk_error *error) {
+    uint64_t id = created->key_id;
+    if (esk_u64_map_remove(&keys->unconfirmed, id) != NULL) {
+        const struct esk_catalogue_key_edited edited = {
+            .key_id = id,
+            .produce_bytes_per_sec = created->produce_bytes_per_sec,
+            .consume_bytes_per_sec = created->consume_bytes_per_sec,
+            .grants = created->grants,
+            .verifiers = created->verifiers,
+        };
+        return apply_edited(keys, &edited, error);
+    }
+    if (id == 0 || created->owner == 0 || esk_keys_find(keys, id) != NULL) {
+        return fail_inconsistent(error, "the id is missing or already in use", id);
+    }
+    if (created->hash.size != ESK_SECRET_HASH_BYTES ||
+        esk_keys_hash_taken(keys, created->hash.data)) {
+        return fail_inconsistent(error, "the hash is missing or already in use", id);
+    }
+    if (esk_id_check(created->name, "name", NULL) != ESK_OK) {
+        return fail_inconsistent(error, "not a key's name", id);
+    }
+    struct esk_grant grants[ESK_KEY_GRANTS_MAX];
+    struct esk_key_description description = {
+        .id = id,
+        .owner = created->owner,
+        .replaces = created->replaces,
+        .created_ms = created->created_ms,
+        .expires_ms = expires_ms,
+        .produce_bytes_per_sec = created->produce_bytes_per_sec,
+        .consume_bytes_per_sec = created->consume_bytes_per_sec,
+        .name = created->name,
+    };
+    memcpy(description.hash, created->hash.data, ESK_SECRET_HASH_BYTES);
+    if (!read_grants(created->grants, grants, &description) ||
+        !read_verifiers(created->verifiers, &description)) {
+        return fail_inconsistent(error, "no valid grants or verifiers", id);
+    }
+    enter_key(keys, make_key(keys, &description));
+    return ESK_OK;
+}
+
+static enum esk_err apply_expiring(struct esk_keys *keys,
+                                   const struct esk_catalogue_expiring_key_created *entry,
+                                   struct esk_error *error) {
+    struct esk_catalogue_change inner;
+    if (esk_catalogue_decode(entry->key, &inner, error) != ESK_OK ||
+        inner.kind != ESK_CATALOGUE_KEY_CREATED) {
+        return fail_inconsistent(error, "an expiry without a key", 0);
+    }
+    return apply_created(keys, &inner.key_created, entry->expires_ms, error);
+}
+
+static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
+                               struct esk_error *error) {
+    for (struct esk_reader reader = esk_reader(uses); esk_reader_left(&reader) > 0;) {
+        uint64_t id = esk_read_u64(&reader), used_ms = esk_read_u64(&reader);
+        struct esk_key *key = esk_keys_find(keys, id);
+        if (reader.failed || key == NULL || used_ms > INT64_MAX) {
+            return fail_inconsistent(error, "not a use of an existing key", id);
+        }
+        key->about.used_ms = (int64_t)used_ms;
+    }
+    return ESK_OK;
+}
+
+static enum esk_err apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, id);
     if (key == NULL) {
         return fail_inconsistent(error, "no such key to revoke", id);
     }
     withdraw_key(keys, key);
     return ESK_OK;
+}
+
+enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_change *change,
+                            struct esk_error *error) {
+    switch (change->kind) {
+    case ESK_CATALOGUE_KEY_CREATED:
+        return apply_created(keys, &change->key_created, 0, error);
+    case ESK_CATALOGUE_EXPIRING_KEY_CREATED:
+        return apply_expiring(keys, &change->expiring_key_created, error);
+    case ESK_CATALOGUE_KEY_EDITED:
+        return apply_edited(keys, &change->key_edited, error);
+    case ESK_CATALOGUE_KEYS_USED:
+        return apply_used(keys, change->keys_used.uses, error);
+    default:
+        return apply_revoked(keys, change->key_revoked.key_id, error);
+    }
 }
 
 void esk_keys_install_snapshot_begin(struct esk_keys *keys) {
@@ -397,6 +460,16 @@ void esk_keys_snapshot(const struct esk_keys *keys,
             esk_keys_create_change(&sorted[i]->about, &grants);
         esk_catalogue_encode(&payload, &change);
         emit(context, esk_buffer_slice(&payload));
+        if (sorted[i]->about.used_ms != 0) {
+            uint8_t use[2 * sizeof(uint64_t)];
+            esk_store_u64(use, sorted[i]->about.id);
+            esk_store_u64(use + sizeof(uint64_t), (uint64_t)sorted[i]->about.used_ms);
+            const struct esk_catalogue_change used = {.kind = ESK_CATALOGUE_KEYS_USED,
+                                                      .keys_used = {esk_slice(use, sizeof use)}};
+            payload.size = 0;
+            esk_catalogue_encode(&payload, &used);
+            emit(context, esk_buffer_slice(&payload));
+        }
     }
     esk_buffer_fini(&grants);
     esk_buffer_fini(&payload);

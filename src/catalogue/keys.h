@@ -45,6 +45,8 @@ enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice us
 bool esk_keys_is_keyless_owner(const struct esk_keys *keys, uint64_t owner);
 /* Returns whether an existing key's hash has the same first 8 bytes. */
 bool esk_keys_hash_taken(const struct esk_keys *keys, const uint8_t hash[ESK_SECRET_HASH_BYTES]);
+/* Returns whether an admin key other than `except`, which may be NULL, is unexpired at now_ms. */
+bool esk_keys_have_admin(const struct esk_keys *keys, const struct esk_key *except, int64_t now_ms);
 /* Returns all keys, sorted by id. The caller frees the array. */
 const struct esk_key **esk_keys_sorted(const struct esk_keys *keys, size_t *count);
 
@@ -57,18 +59,12 @@ struct esk_catalogue_change esk_keys_create_change(const struct esk_key_descript
 struct esk_catalogue_change esk_keys_edit_change(const struct esk_key_description *description,
                                                  struct esk_buffer *room);
 
-/* Applies a creation. Returns ESK_ERR_CORRUPT if the entry is invalid or inconsistent with the
- * state. */
-enum esk_err esk_keys_apply_created(struct esk_keys *keys,
-                                    const struct esk_catalogue_key_created *created,
-                                    struct esk_error *error);
-/* Applies an edit to a key. If the key cannot be updated in place (esk_key_can_update), its current
- * users see it as revoked, and later authentications get a new struct. Thus no request in flight
- * keeps a grant that was withdrawn. */
-enum esk_err esk_keys_apply_edited(struct esk_keys *keys,
-                                   const struct esk_catalogue_key_edited *edited,
-                                   struct esk_error *error);
-enum esk_err esk_keys_apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error);
+/* Applies an entry about keys. Returns ESK_ERR_CORRUPT if it is invalid or inconsistent with the
+ * state. If an edited key cannot be updated in place (esk_key_can_update), its current users see it
+ * as revoked, and later authentications get a new struct. Thus no request in flight keeps a grant
+ * that was withdrawn. */
+enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_change *change,
+                            struct esk_error *error);
 /* Call these before and after a snapshot's payloads. In between, creating an existing key edits it.
  * At the end, the keys that the snapshot lacks are revoked. */
 void esk_keys_install_snapshot_begin(struct esk_keys *keys);

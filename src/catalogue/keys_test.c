@@ -138,9 +138,16 @@ static void a_snapshot_makes_the_same_keys(void **state) {
         struct esk_key_description key = described(id, id % 2 ? &reads : &administers);
         key.owner = id > 4 ? 4 : id;
         key.replaces = id > 4 ? 4 : 0;
+        key.expires_ms = id == 9 ? 5000 : 0;
         assert_int_equal(create(catalogue, &key), ESK_OK);
     }
     assert_int_equal(revoke(catalogue, 3), ESK_OK);
+    const uint8_t use[16] = {[7] = 9, [15] = 77};
+    struct esk_catalogue_change used = {.kind = ESK_CATALOGUE_KEYS_USED,
+                                        .keys_used = {esk_slice(use, sizeof use)}};
+    assert_int_equal(apply(catalogue, &used), ESK_OK);
+    used.keys_used.uses.size--;
+    assert_int_equal(apply(catalogue, &used), ESK_ERR_CORRUPT);
     struct esk_buffer first;
     struct esk_buffer second;
     esk_buffer_init(&first);
@@ -154,6 +161,8 @@ static void a_snapshot_makes_the_same_keys(void **state) {
     assert_int_equal(copy.keys.by_id.count, 8);
     assert_int_equal(copy.keys.admins, catalogue->keys.admins);
     assert_int_equal(esk_keys_find(&copy.keys, 9)->about.owner, 4);
+    assert_int_equal(esk_keys_find(&copy.keys, 9)->about.expires_ms, 5000);
+    assert_int_equal(esk_key_last_used_ms(esk_keys_find(&copy.keys, 9)), 77);
     assert_int_equal(esk_keys_find(&copy.keys, 9)->about.produce_bytes_per_sec, 1000);
     esk_catalogue_fini(&copy);
     esk_buffer_fini(&first);

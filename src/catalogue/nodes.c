@@ -24,6 +24,7 @@ void esk_nodes_fini(struct esk_nodes *nodes) {
         free_texts(&nodes->all[i]);
         free(nodes->all[i].listeners);
         free(nodes->all[i].name);
+        free(nodes->all[i].security);
     }
 }
 
@@ -116,6 +117,7 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
         .level = entry->level,
         .token = entry->token,
         .name = known != NULL ? known->name : NULL,
+        .security = known != NULL ? known->security : NULL,
         .address = copy_text(entry->address),
         .rack = copy_text(entry->rack),
         .http = copy_text(entry->http),
@@ -152,6 +154,19 @@ static enum esk_err apply_named(struct esk_nodes *nodes,
     return ESK_OK;
 }
 
+static enum esk_err apply_security(struct esk_nodes *nodes,
+                                   const struct esk_catalogue_node_security *entry,
+                                   struct esk_error *error) {
+    const struct esk_node *known = esk_nodes_find(nodes, entry->node);
+    if (known == NULL) {
+        return fail_inconsistent(error, "security settings of an unknown node", entry->node);
+    }
+    struct esk_node *node = &nodes->all[known - nodes->all];
+    free(node->security);
+    node->security = copy_text(entry->settings);
+    return ESK_OK;
+}
+
 static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(nodes, id);
     if (node == NULL) {
@@ -161,6 +176,7 @@ static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct e
     free_texts(&nodes->all[at]);
     free(nodes->all[at].listeners);
     free(nodes->all[at].name);
+    free(nodes->all[at].security);
     nodes->count--;
     memmove(nodes->all + at, nodes->all + at + 1, (nodes->count - at) * sizeof(*node));
     return ESK_OK;
@@ -176,6 +192,9 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
     }
     if (change->kind == ESK_CATALOGUE_NODE_NAMED) {
         return apply_named(nodes, &change->node_named, error);
+    }
+    if (change->kind == ESK_CATALOGUE_NODE_SECURITY) {
+        return apply_security(nodes, &change->node_security, error);
     }
     if (change->kind == ESK_CATALOGUE_CLUSTER_FOUNDED) {
         nodes->rebuild_after_ms = change->cluster_founded.rebuild_after_ms;

@@ -26,6 +26,7 @@ struct esk_node {
     char *name;                                   /* NULL if the node has no name. */
     char *address, *rack, *http, *binary, *kafka; /* Each may be empty. */
     char *listeners; /* See node_listeners.h. It is empty unless the node uses --listener. */
+    char *security;  /* See node_security.h. It is NULL until the node has recorded it. */
 };
 
 struct esk_nodes {

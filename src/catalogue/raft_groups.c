@@ -3,6 +3,8 @@
  * bytes each, because every shard stores all of them. */
 #include "catalogue/raft_groups_private.h"
 
+#include "catalogue/node_security.h"
+
 #include <stdlib.h>
 
 #define SNAPSHOT_PART_BYTES (64u << 10)
@@ -217,6 +219,10 @@ void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
         emit_change(esk_node_description(&nodes->all[i]), emit, context);
         if (nodes->all[i].listeners[0] != '\0') {
             emit_change(esk_node_listeners_entry(nodes->all[i].id, nodes->all[i].listeners), emit,
+                        context);
+        }
+        if (nodes->all[i].security != NULL) {
+            emit_change(esk_node_security_entry(nodes->all[i].id, nodes->all[i].security), emit,
                         context);
         }
         if (nodes->all[i].name != NULL) {

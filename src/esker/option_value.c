@@ -89,6 +89,21 @@ static bool is_origin(const char *text, size_t size) {
            memchr(origin.at.name.data, '/', origin.at.name.size) == NULL;
 }
 
+static enum esk_err read_hosts(const char *text, struct esk_error *error) {
+    static const char letters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    bool valid = text[strspn(text, ", ")] != '\0';
+    for (size_t size; valid && *(text += strspn(text, ", ")) != '\0'; text += size) {
+        size = strcspn(text, ", ");
+        size_t star = *text == '*' && (size == 1 || (size > 2 && text[1] == '.'));
+        valid = *text != '.' && star + strspn(text + star, letters) == size;
+    }
+    return valid ? ESK_OK
+                 : esk_fail(error, ESK_ERR_INVALID,
+                            "not a list of host names; allowed are names without a scheme or a "
+                            "port, such as broker.example or *.example.org");
+}
+
 static enum esk_err read_origins(const char *text, struct esk_error *error) {
     const char *at = text + strspn(text, " ");
     bool valid = *at != '\0';
@@ -185,6 +200,8 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
                      : esk_fail(error, ESK_ERR_INVALID, "empty; allowed is %s", option->value);
     case ESK_OPTION_TYPE_ORIGIN:
         return read_origins(text, error);
+    case ESK_OPTION_TYPE_HOSTS:
+        return read_hosts(text, error);
     case ESK_OPTION_TYPE_LISTENER:
         return eski_listeners_check_text(text, error);
     case ESK_OPTION_TYPE_FLAG:

@@ -33,12 +33,13 @@ enum esk_err eski_option_set(struct esk_options *options, enum esk_option option
         free(text);
         return err;
     }
-    /* Repeated origins and listeners accumulate. An existing value is always from the same source,
+    /* Repeated lists accumulate. An existing value is always from the same source,
      * because a source sets only the options that earlier sources left unset. */
     enum esk_option_type type = esk_option_table[option].type;
-    if (value->text && (type == ESK_OPTION_TYPE_ORIGIN || type == ESK_OPTION_TYPE_LISTENER)) {
+    if (value->text && (type == ESK_OPTION_TYPE_ORIGIN || type == ESK_OPTION_TYPE_HOSTS ||
+                        type == ESK_OPTION_TYPE_LISTENER)) {
         char *both = esk_text_format("%s%c%s", value->text,
-                                     type == ESK_OPTION_TYPE_ORIGIN ? ' ' : ';', text);
+                                     type == ESK_OPTION_TYPE_LISTENER ? ';' : ' ', text);
         free(text);
         text = both;
     } else if (value->text && strcmp(value->text, text) != 0) {

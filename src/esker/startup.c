@@ -13,6 +13,7 @@
 #include "esker/machine.h"
 #include "esker/node.h"
 #include "esker/oidc.h"
+#include "esker/security_settings.h"
 #include "esker/stop.h"
 #include "esker/tls.h"
 #include "observe/limits.h"
@@ -21,6 +22,7 @@
 #include "runtime/loop.h"
 #include "runtime/platform.h"
 #include "runtime/probe.h"
+#include "security/cluster_key/rescue.h"
 #include "server/connection/server.h"
 #include "server/es01/es01.h"
 #include "server/http/http.h"
@@ -67,6 +69,8 @@ struct startup {
     struct esk_tier_options tier; /* tier.store is NULL without --tier. */
     struct esk_network *network;  /* NULL for a standalone broker, as is the address below. */
     char *node_address;
+    char *security_settings;
+    struct esk_rescue rescue;
     struct esk_broker *broker;
     struct esk_http *http;
     struct esk_es01 *es01;                    /* NULL if disabled */
@@ -298,6 +302,8 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.dead_letter_prefix = startup->options->values[ESK_OPTION_DEAD_LETTER_PREFIX].text;
     options.auth_required = requires_auth(startup);
     options.network = startup->network;
+    startup->security_settings = esk_security_settings(startup->options, startup->listeners);
+    options.security_settings = startup->security_settings;
     options.cluster_address = startup->node_address;
     esk_node_options_apply(startup->options, &options);
     options.has_listeners = true;
@@ -343,6 +349,13 @@ static void make_http(struct startup *startup) {
     options.body_bytes_max = number(startup, ESK_OPTION_MAX_REQUEST_BODY_BYTES);
     esk_limit_set(ESK_LIMIT_REQUEST_SIZE, 0, options.body_bytes_max);
     read_origins(startup, &options);
+    options.allowed_hosts = startup->options->values[ESK_OPTION_ALLOWED_HOSTS].text;
+    if (startup->network != NULL) {
+        uint64_t challenge;
+        esk_random_bytes(startup->platform, &challenge, sizeof challenge);
+        startup->rescue = (struct esk_rescue){esk_peers_keys(startup->network), challenge};
+        options.rescue = &startup->rescue;
+    }
 #ifdef ESK_TEST_HOOKS
     options.failing_operation = getenv("ESKER_FAIL_OPERATION");
 #endif
@@ -568,6 +581,7 @@ static void end(struct startup *startup) {
     esk_backups_destroy(startup->backups);
     esk_peers_destroy(startup->network);
     free(startup->node_address);
+    free(startup->security_settings);
     stop_loops(startup);
     esk_tls_fini(&startup->tls);
 #ifdef ESK_TEST_HOOKS

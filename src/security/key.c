@@ -68,6 +68,11 @@ void esk_key_release(struct esk_key *key) {
     }
 }
 
+int64_t esk_key_last_used_ms(const struct esk_key *key) {
+    int64_t seen_ms = atomic_load(&key->usage->used_ms);
+    return seen_ms > key->about.used_ms ? seen_ms : key->about.used_ms;
+}
+
 const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_action action,
                                            struct esk_slice topic) {
     const struct eski_grant_set *set = atomic_load(&key->grant_set);

@@ -21,6 +21,8 @@ struct esk_key_description {
     uint64_t owner;
     uint64_t replaces; /* The id of the key that this key replaces; 0 if none. */
     int64_t created_ms;
+    int64_t expires_ms;             /* The key is refused from this time on; 0 means never. */
+    int64_t used_ms;                /* The last use that the catalogue has recorded; 0 if none. */
     uint64_t produce_bytes_per_sec; /* 0 means no quota. */
     uint64_t consume_bytes_per_sec;
     struct esk_slice name;
@@ -37,7 +39,7 @@ struct esk_key {
     /* Another key has this name, and neither key is a rotation of the other. */
     atomic_bool shares_name;
     bool admin;
-    bool revoked;  /* A revoked key is refused, but the struct lives until its last release. */
+    bool revoked;  /* Revoked or expired. The struct lives until its last release. */
     uint32_t uses; /* The reference count: one for the catalogue, plus connections and requests. */
     struct esk_link watches;
     struct esk_usage *usage;
@@ -51,6 +53,12 @@ static inline struct esk_key *esk_key_retain(struct esk_key *key) {
     return key;
 }
 void esk_key_release(struct esk_key *key); /* Does nothing for NULL. */
+
+static inline bool esk_key_has_expired(const struct esk_key *key, int64_t now_ms) {
+    return key->about.expires_ms != 0 && now_ms >= key->about.expires_ms;
+}
+/* Returns the last use that this node has seen or the catalogue has recorded; 0 if none. */
+int64_t esk_key_last_used_ms(const struct esk_key *key);
 
 /* Returns a grant that allows the action on the topic, or NULL. It lives as long as the key. */
 const struct esk_grant *esk_key_find_grant(const struct esk_key *key, enum esk_action action,

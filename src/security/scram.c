@@ -2,9 +2,12 @@
 #include "security/scram.h"
 
 #include "base/assert.h"
+#include "platform/platform.h"
 #include "security/secret.h"
 
 #include <gnutls/crypto.h>
+
+#define SALT_BYTES 24
 
 static const struct {
     gnutls_mac_algorithm_t mac;
@@ -58,9 +61,14 @@ static void derive(enum esk_scram_hash hash, struct esk_slice password, struct e
     esk_secret_wipe(salted, size);
 }
 
-void esk_scram_from_password(enum esk_scram_hash hash, struct esk_slice password,
-                             struct esk_slice salt, struct esk_scram_verifier *verifier) {
-    derive(hash, password, salt, ESK_SCRAM_ITERATIONS_MIN, verifier);
+void esk_scram_from_password(struct esk_platform *platform, struct esk_slice password,
+                             struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES]) {
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        uint8_t salt[SALT_BYTES];
+        esk_random_bytes(platform, salt, sizeof(salt));
+        derive(hash, password, esk_slice(salt, sizeof(salt)), ESK_SCRAM_ITERATIONS_MIN,
+               &verifiers[hash]);
+    }
 }
 
 bool esk_scram_is_password(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,

@@ -6,6 +6,8 @@
 
 #include "base/bytes.h"
 
+struct esk_platform;
+
 enum esk_scram_hash { ESK_SCRAM_SHA_256, ESK_SCRAM_SHA_512 };
 
 #define ESK_SCRAM_HASHES 2
@@ -27,10 +29,10 @@ size_t esk_scram_digest_bytes(enum esk_scram_hash hash);
 /* Derives a verifier from the RFC's SaltedPassword, which a client has computed. */
 void esk_scram_from_salted(enum esk_scram_hash hash, struct esk_slice salted, struct esk_slice salt,
                            uint32_t iterations, struct esk_scram_verifier *verifier);
-/* Derives a verifier from a password, with the minimum number of iterations. This takes
- * milliseconds, so do not call it on an event loop. */
-void esk_scram_from_password(enum esk_scram_hash hash, struct esk_slice password,
-                             struct esk_slice salt, struct esk_scram_verifier *verifier);
+/* Derives a verifier for each hash, with random salts and the minimum number of iterations. This
+ * takes milliseconds, so do not call it on an event loop. */
+void esk_scram_from_password(struct esk_platform *platform, struct esk_slice password,
+                             struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES]);
 
 /* Returns whether the verifier is set and was derived from `password`. This takes milliseconds, so
  * do not call it on an event loop. */

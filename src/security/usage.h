@@ -22,7 +22,9 @@ struct esk_usage {
     atomic_uint_fast64_t consumed_bytes;
     atomic_uint_fast64_t throttled; /* Requests that a quota refused or delayed. */
     atomic_uint_fast64_t refused[ESK_REFUSAL_COUNT];
-    unsigned references; /* Protected by the registry's lock. */
+    atomic_int_fast64_t used_ms;     /* When this node last saw the key in use; 0 if never. */
+    atomic_uint_fast64_t used_bytes; /* The traffic that used_ms accounts for. */
+    unsigned references;             /* Protected by the registry's lock. */
     struct esk_usage_registry *registry;
 };
 

@@ -106,6 +106,8 @@ def test_the_compose_file_forms_a_cluster_with_two_listeners(make_network, data_
                  for port in service["ports"] if port["target"] == 19092}
     assert len(published) == 3 and advertised(f"{machines[0].host}:19092") == published
     assert advertised(f"{machines[0].host}:9092") == {f"{name}:9092" for name in services}
+    for host, status in (("page.example:19000", 403), ("localhost:19000", 404), ("esker-1", 404)):
+        assert containers[0].client().delete("/topics/t", headers={"Host": host}).status == status
     _, program, *check = services["esker-1"]["healthcheck"]["test"]
     assert program == "esk" and containers[0].run_esk(*check) == 0
     replace_first_volume(cluster, containers)
@@ -151,6 +153,19 @@ def test_the_chart_forms_a_cluster_that_survives_a_rolling_restart(render, make_
             assert restarted.address.endswith(f":{ports[request['port']]}")
             assert restarted.client().get(request["path"]).status == 200
     replace_first_volume(cluster.settle(), containers)
+
+
+def test_the_chart_limits_host_names_without_authentication_or_when_asked(render):
+    def hosts(*values):
+        pod = render(*values)["StatefulSet", "esker"]["spec"]["template"]["spec"]
+        return {host for argument in pod["containers"][0]["args"]
+                if argument.startswith("--allowed-hosts=")
+                for host in argument.partition("=")[2].split(",")}
+
+    assert hosts() == set()
+    assert hosts("auth=off") >= {"esker", "esker.shop.svc",
+                                 "$(POD_NAME).esker-nodes.shop.svc.cluster.local"}
+    assert hosts("allowedHosts={ui.example}") == hosts("auth=off") | {"ui.example"}
 
 
 def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):

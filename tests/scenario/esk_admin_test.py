@@ -28,7 +28,7 @@ def test_a_key_from_creation_to_revocation(secured):
                                shown).groups()
     listed = secured.admin_esk("key", "list").stdout.split("\n")
     assert listed[0].split() == ["KEY", "NAME", "RULES", "PRODUCE", "B/S", "CONSUME", "B/S",
-                                 "CREATED"]
+                                 "CREATED", "EXPIRES", "LAST", "USED"]
     row = next(line.split() for line in listed if line.startswith(key))
     assert row[1:5] == ["orders-writer", "write:orders,read:billing", "1048576", "-"]
     secured.admin_esk("topic", "create", "orders")

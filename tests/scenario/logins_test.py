@@ -77,9 +77,9 @@ def test_wrong_passwords_throttle_only_their_user_at_their_address(guarded):
 @pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-256"])
 def test_a_throttled_kafka_client_is_disconnected_so_that_it_retries(guarded, mechanism):
     def is_disconnected(_):
-        with pytest.raises((Refused, EOFError)) as refusal:
+        with pytest.raises((Refused, ConnectionError)) as refusal:
             log_in(guarded.kafka(), "wrong", mechanism, "ann")
-        return refusal.type is EOFError
+        return refusal.type is ConnectionError
 
     until(lambda: any(at_once(15, is_disconnected)), "a disconnect")
     guarded.wait_for_event("audit", status=429, name="ann", mechanism=mechanism)

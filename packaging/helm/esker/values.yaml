@@ -20,6 +20,10 @@ clusterKey:
 # "required" or "off" (with the quotes).
 auth: required
 
+# Further host names by which HTTP clients reach the nodes, such as that of an Ingress. If auth is
+# "off" or this list is not empty, only these names and those of the Services and pods are served.
+allowedHosts: []
+
 tls:
   # A Secret of the type kubernetes.io/tls. If it is set, all client listeners use TLS.
   existingSecret: ""

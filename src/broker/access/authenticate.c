@@ -74,14 +74,16 @@ bool esk_broker_auth_required(const struct esk_broker_shard *shard) {
 enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_slice token,
                                      struct esk_caller *caller, struct esk_error *error) {
     *caller = (struct esk_caller){0};
+    struct esk_key *key =
+        token.size > 0 && token.size <= ESK_TOKEN_BYTES_MAX ? find_key(shard, token) : NULL;
     if (!shard->broker->options.auth_required) {
         caller->admin = true;
+        caller->proved_key_id = key != NULL ? key->about.id : 0;
         return ESK_OK;
     }
     if (token.size == 0) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "a key is required");
     }
-    struct esk_key *key = token.size <= ESK_TOKEN_BYTES_MAX ? find_key(shard, token) : NULL;
     if (key == NULL) {
         return esk_caller_revoked_error(error);
     }
@@ -91,7 +93,7 @@ enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_
 
 struct esk_caller esk_broker_caller_of(const struct esk_broker_shard *shard, struct esk_key *key) {
     if (!shard->broker->options.auth_required) {
-        return (struct esk_caller){.admin = true};
+        return (struct esk_caller){.admin = true, .proved_key_id = key->about.id};
     }
     return eski_caller_of_key(shard, key);
 }

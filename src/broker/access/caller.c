@@ -42,6 +42,9 @@ void esk_caller_watch(const struct esk_caller *caller, struct esk_key_watch *wat
 }
 
 enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_error *error) {
+    if (caller->key != NULL && caller->key->about.expires_ms != 0) {
+        return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the key has expired or was revoked");
+    }
     return caller->expiry != NULL
                ? esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the token has expired")
                : esk_caller_revoked_error(error);

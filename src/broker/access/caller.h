@@ -36,11 +36,13 @@ struct esk_caller {
     /* The client's IPv6 or IPv4-mapped address, which ACLs match as the host; zero if unknown. */
     uint8_t address[ESK_CLIENT_ADDRESS_BYTES];
     struct esk_block *groups; /* The groups from a token (identity/user_groups.h), or NULL. */
+    /* With authentication off, the key that the client has proved all the same; 0 if none. */
+    uint64_t proved_key_id;
 };
 
 bool esk_broker_auth_required(const struct esk_broker_shard *shard);
-/* Sets *caller to the identity for `token`; release it with esk_caller_release. The token is
- * ignored if authentication is off. Returns ESK_ERR_UNAUTHENTICATED if the token is empty or
+/* Sets *caller to the identity for `token`; release it with esk_caller_release. Any token is
+ * accepted if authentication is off. Returns ESK_ERR_UNAUTHENTICATED if the token is empty or
  * matches no key. Takes well under 1 us for a recently seen token. */
 enum esk_err esk_broker_authenticate(struct esk_broker_shard *shard, struct esk_slice token,
                                      struct esk_caller *caller, struct esk_error *error);

@@ -96,6 +96,15 @@ uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
 
 /* --- Changing a quota --- */
 
+bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
+                                const struct esk_quota_entity *entity) {
+    struct esk_key *key;
+    return entity->user_match == ESK_QUOTA_MATCH_NAME &&
+           entity->client_match == ESK_QUOTA_MATCH_NONE &&
+           esk_client_quotas_find(&shard->catalogue.client_quotas, entity) == NULL &&
+           esk_broker_key_find(shard, entity->user, &key, NULL) != ESK_ERR_NOT_FOUND;
+}
+
 static enum esk_err decide_quota(struct esk_change *change, const struct esk_catalogue *catalogue,
                                  struct esk_catalogue_change *entry, struct esk_error *error) {
     const struct esk_client_quota_change *operation =

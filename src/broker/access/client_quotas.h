@@ -23,6 +23,11 @@ uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
 /* Returns this shard's copy of the quotas, borrowed for this loop iteration. */
 const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard);
 
+/* Returns whether the entity's quotas are stored with an API key. A quota that was set before the
+ * user had a key stays a client quota until it is removed. */
+bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
+                                const struct esk_quota_entity *entity);
+
 /* An operation as described in broker.h. */
 struct esk_client_quota_change {
     /* The entity and its new rates. A rate may be ESK_QUOTA_UNCHANGED, and 0 removes it. */

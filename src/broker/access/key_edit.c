@@ -34,6 +34,14 @@ static enum esk_err edit_grants(const struct esk_key_edit *edit, struct esk_key_
     return esk_grant_check(&edit->grant, error);
 }
 
+static void set_verifiers(const struct esk_key_edit *edit, struct esk_key_description *key) {
+    if (edit->kind == ESK_KEY_SET_VERIFIER) {
+        key->verifiers[edit->hash] = *edit->verifier;
+    } else {
+        memcpy(key->verifiers, edit->verifier, sizeof key->verifiers);
+    }
+}
+
 static enum esk_err edit_description(const struct esk_key_edit *edit,
                                      struct esk_key_description *key, struct esk_grant *grants,
                                      struct esk_error *error) {
@@ -50,7 +58,9 @@ static enum esk_err edit_description(const struct esk_key_edit *edit,
         }
         break;
     case ESK_KEY_SET_VERIFIER:
-        key->verifiers[edit->hash] = *edit->verifier;
+    case ESK_KEY_CREATE_USER:
+    case ESK_KEY_SET_PASSWORD:
+        set_verifiers(edit, key);
         break;
     case ESK_KEY_REMOVE_VERIFIER:
         if (key->verifiers[edit->hash].iterations == 0) {
@@ -74,7 +84,7 @@ static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct
     key->owner = key->id;
     /* No known secret has this hash. */
     esk_random_bytes(editing->platform, key->hash, sizeof(key->hash));
-    key->verifiers[edit->hash] = *edit->verifier;
+    set_verifiers(edit, key);
     enum esk_err err = esk_id_check(key->name, "name", error);
     if (err == ESK_OK) {
         err = eski_keys_check_room(keys, key, error);
@@ -91,8 +101,13 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
     const struct esk_key_edit *edit = editing->edit;
     struct esk_key *key;
     enum esk_err err = esk_keys_find_user(&catalogue->keys, edit->user, &key, error);
-    if (err == ESK_ERR_NOT_FOUND && edit->kind == ESK_KEY_SET_VERIFIER) {
+    if (err == ESK_ERR_NOT_FOUND &&
+        (edit->kind == ESK_KEY_SET_VERIFIER || edit->kind == ESK_KEY_CREATE_USER)) {
         return decide_new_key(editing, &catalogue->keys, entry, error);
+    }
+    if (edit->kind == ESK_KEY_CREATE_USER) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "a user or key with this name exists; set its password instead");
     }
     if (err != ESK_OK) {
         return err;
@@ -103,10 +118,9 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
     struct esk_key_description edited = key->about;
     err = edit_description(edit, &edited, grants, error);
-    if (key->admin && catalogue->keys.admins == 1 &&
-        !esk_grants_have_admin(edited.grants, edited.grant_count)) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "it is the last admin key: create another one first");
+    if (err == ESK_OK && !esk_grants_have_admin(edited.grants, edited.grant_count)) {
+        err = eski_keys_check_other_admin(&catalogue->keys, key, esk_wall_ms(editing->platform),
+                                          error);
     }
     if (err == ESK_OK && !edit->is_dry_run) {
         *entry = esk_keys_edit_change(&edited, &editing->room);
@@ -129,6 +143,7 @@ void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing 
         .done = edit_done,
         /* As with a revocation, removing access must work even when the disk is full. */
         .frees_room = kind == ESK_KEY_REMOVE_GRANT || kind == ESK_KEY_REMOVE_VERIFIER,
+        .reach = kind == ESK_KEY_SET_PASSWORD ? ESK_REACH_ALL_NODES : ESK_REACH_LIVE_NODES,
     };
     esk_change_submit(shard, &editing->change);
 }

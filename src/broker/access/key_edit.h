@@ -13,6 +13,9 @@ enum esk_key_edit_kind {
     ESK_KEY_SET_QUOTAS,
     ESK_KEY_SET_VERIFIER, /* Creates the key, without grants or a secret, if it does not exist. */
     ESK_KEY_REMOVE_VERIFIER,
+    /* For these two, `verifier` is an array with one verifier for each hash. */
+    ESK_KEY_CREATE_USER,  /* Fails with ESK_ERR_CONFLICT if a key has the name. */
+    ESK_KEY_SET_PASSWORD, /* Lists the nodes that have not confirmed it in change.missing. */
 };
 
 #define ESK_QUOTA_UNCHANGED UINT64_MAX

@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-#define SALT_BYTES 24
-
 static enum esk_err unknown_key(uint64_t id, struct esk_error *error) {
     char text[ESK_KEY_ID_BYTES];
     esk_key_id_format(id, text);
@@ -41,6 +39,7 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
         .owner = creation->key_id,
         .replaces = creation->replaces,
         .created_ms = creation->created_ms,
+        .expires_ms = creation->expires_ms,
         .produce_bytes_per_sec = creation->produce_bytes_per_sec,
         .consume_bytes_per_sec = creation->consume_bytes_per_sec,
         .name = creation->name,
@@ -49,6 +48,14 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
     };
     memcpy(description.hash, creation->hash, sizeof(description.hash));
     memcpy(description.verifiers, creation->verifiers, sizeof(description.verifiers));
+    if (creation->expires_ms != 0 && creation->expires_ms <= creation->created_ms) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "expires_ms must be in the future, in milliseconds since 1970");
+    }
+    if (creation->expires_ms != 0 && !esk_broker_has_level(creation->shard->broker, ESK_LEVEL_3)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "keys can expire only after every node has been upgraded");
+    }
     if (creation->replaces != 0) {
         const struct esk_key *replaced = esk_keys_find(keys, creation->replaces);
         if (replaced == NULL) {
@@ -62,7 +69,9 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
     }
     *entry = esk_keys_create_change(&description, &creation->grant_bytes);
     /* Point the entry at the creation's hash, because `description` is a local variable. */
-    entry->key_created.hash = esk_slice(creation->hash, sizeof(creation->hash));
+    if (entry->kind == ESK_CATALOGUE_KEY_CREATED) {
+        entry->key_created.hash = esk_slice(creation->hash, sizeof(creation->hash));
+    }
     return ESK_OK;
 }
 
@@ -83,12 +92,7 @@ void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_cr
     esk_secret_format(bits, creation->secret);
     esk_secret_wipe(bits, sizeof(bits));
     esk_secret_hash(esk_slice_text(creation->secret), creation->hash);
-    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
-        uint8_t salt[SALT_BYTES];
-        esk_random_bytes(platform, salt, sizeof(salt));
-        esk_scram_from_password(hash, esk_slice_text(creation->secret),
-                                esk_slice(salt, sizeof(salt)), &creation->verifiers[hash]);
-    }
+    esk_scram_from_password(platform, esk_slice_text(creation->secret), creation->verifiers);
     do {
         esk_random_bytes(platform, &creation->key_id, sizeof(creation->key_id));
     } while (creation->key_id == 0 || esk_owner_is_keyless(creation->key_id));
@@ -132,16 +136,25 @@ void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creati
 
 /* --- Revoking an API key --- */
 
+enum esk_err eski_keys_check_other_admin(const struct esk_keys *keys, const struct esk_key *key,
+                                         int64_t now_ms, struct esk_error *error) {
+    return !key->admin || esk_keys_have_admin(keys, key, now_ms)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CONFLICT,
+                          "it is the last admin key: create another one first");
+}
+
 static enum esk_err revoke_decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                                   struct esk_catalogue_change *entry, struct esk_error *error) {
-    uint64_t id = ESK_CONTAINER(change, struct esk_key_revocation, change)->key_id;
+    const struct esk_key_revocation *revocation =
+        ESK_CONTAINER(change, struct esk_key_revocation, change);
+    uint64_t id = revocation->key_id;
     const struct esk_key *key = esk_keys_find(&catalogue->keys, id);
     if (key == NULL) {
         return unknown_key(id, error);
     }
-    if (key->admin && catalogue->keys.admins == 1) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "it is the last admin key: create another one first");
+    if (eski_keys_check_other_admin(&catalogue->keys, key, revocation->now_ms, error) != ESK_OK) {
+        return ESK_ERR_CONFLICT;
     }
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_KEY_REVOKED, .key_revoked = {id}};
     return ESK_OK;
@@ -150,11 +163,11 @@ static enum esk_err revoke_decide(struct esk_change *change, const struct esk_ca
 static void revoke_done(struct esk_change *change, enum esk_err err) {
     struct esk_key_revocation *revocation =
         ESK_CONTAINER(change, struct esk_key_revocation, change);
-    revocation->error = change->error;
     revocation->done(revocation, err);
 }
 
 void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation) {
+    revocation->now_ms = esk_wall_ms(shard->broker->options.platform);
     revocation->change = (struct esk_change){.decide = revoke_decide,
                                              .done = revoke_done,
                                              .frees_room = true,

@@ -15,6 +15,7 @@ struct esk_key_creation {
     uint64_t consume_bytes_per_sec;
     /* The id of a key whose groups and producer ids the new key shares; 0 if none. */
     uint64_t replaces;
+    int64_t expires_ms; /* A time in the future, or 0 for never. */
     void (*done)(struct esk_key_creation *creation, enum esk_err err);
     /* Outputs: */
     uint64_t key_id;
@@ -31,7 +32,7 @@ struct esk_key_creation {
 };
 /* Creates an API key. `done` receives ESK_ERR_INVALID for an invalid field (the message names it),
  * ESK_ERR_NOT_FOUND if the key to replace does not exist, and ESK_ERR_CONFLICT if ESK_KEYS_MAX keys
- * exist already. */
+ * exist already or the cluster is not ready for keys that expire. */
 void esk_broker_key_create(struct esk_broker_shard *shard, struct esk_key_creation *creation);
 /* Validates the name and grants of a new key. Any thread may call this. */
 enum esk_err esk_key_creation_check(const struct esk_key_creation *creation,
@@ -40,8 +41,8 @@ enum esk_err esk_key_creation_check(const struct esk_key_creation *creation,
 struct esk_key_revocation {
     uint64_t key_id;
     void (*done)(struct esk_key_revocation *revocation, enum esk_err err);
-    struct esk_error error; /* Output. */
-    /* Internal state: */
+    /* Internal state, except for the outputs of `change`: */
+    int64_t now_ms;
     struct esk_change change;
 };
 /* Revokes an API key. When `done` runs, all nodes except those in change.missing refuse the key.
@@ -52,6 +53,12 @@ void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revoca
  * is valid for the current loop iteration. */
 enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
                                  struct esk_key **key, struct esk_error *error);
+
+/* Records that a client has logged in with the key, and ends the key's sessions in this shard when
+ * it expires. Returns ESK_ERR_UNAUTHENTICATED if it has expired. The key must have been found in
+ * this loop iteration. */
+enum esk_err esk_broker_key_use(struct esk_broker_shard *shard, struct esk_key *key,
+                                struct esk_error *error);
 
 /* All keys in this shard's copy of the catalogue, sorted by name and then id. Each key is retained
  * until esk_key_list_fini, which must run in the same loop. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Creates the first API key: an admin named "bootstrap", whose secret is written to a file in the
+/* Creates the first admin key, named "bootstrap", whose secret is written to a file in the
  * data folder. The file is written before the key is stored. A crash in between leaves a secret
- * that matches no key, and the next start creates both again. Once any key exists, the file is
- * never touched, even if it was changed or deleted. */
+ * that matches no key, and the next start creates both again. While an admin key exists, the file
+ * is never touched, even if it was changed or deleted. */
 #include "broker/access/keys_private.h"
 
 #include <stdlib.h>
@@ -15,6 +15,7 @@ struct bootstrap {
     struct esk_broker_shard *shard0;
     struct esk_grant everything;
     struct esk_key_creation creation;
+    bool has_keys;
     enum esk_err err;
     atomic_bool is_done;
 };
@@ -22,6 +23,32 @@ struct bootstrap {
 static void created(struct esk_key_creation *creation, enum esk_err err) {
     struct bootstrap *bootstrap = ESK_CONTAINER(creation, struct bootstrap, creation);
     bootstrap->err = err;
+    atomic_store(&bootstrap->is_done, true);
+}
+
+/* Runs in shard 0, and names the creation if an admin key is needed. */
+static void inspect_run(struct esk_mail *mail) {
+    struct bootstrap *bootstrap = ESK_CONTAINER(mail, struct bootstrap, mail);
+    const struct esk_broker_options *options = &bootstrap->shard0->broker->options;
+    const struct esk_keys *keys = &bootstrap->shard0->catalogue.keys;
+    uint64_t acls = esk_acl_table_count(bootstrap->shard0->catalogue.acls.table);
+    bootstrap->has_keys = keys->by_id.count > 0;
+    if (!options->auth_required && acls > 0) {
+        ESK_LOG(
+            options->log, ESK_LOG_WARN, "acls-not-enforced",
+            "ACLs are stored, but they are not enforced until the broker runs with --auth required",
+            esk_field_u64("acls", acls));
+    } else if (options->auth_required && keys->admins == 0) {
+        /* A second key with a user's name would end that user's logins. */
+        bool is_taken = esk_map_get(&keys->by_name, esk_slice_text("bootstrap")) != NULL;
+        bootstrap->creation.name = esk_slice_text(is_taken ? "bootstrap-admin" : "bootstrap");
+    } else if (options->auth_required &&
+               !esk_keys_have_admin(keys, NULL, esk_wall_ms(options->platform))) {
+        esk_log_line(options->log, ESK_LOG_WARN, "no-admin-key",
+                     "all admin keys have expired; run esk key rescue in a cluster, or create a "
+                     "key under --auth off on a single broker",
+                     NULL, 0);
+    }
     atomic_store(&bootstrap->is_done, true);
 }
 
@@ -38,7 +65,7 @@ static enum esk_err store_secret(struct esk_broker *broker, const char *secret,
         esk_file_store_private(broker->options.platform, path, esk_slice_text(line), error);
     if (err == ESK_OK) {
         ESK_LOG(broker->options.log, ESK_LOG_INFO, "bootstrap-key",
-                "there are no keys: the secret of a first one, an admin, is in this file; make "
+                "there is no admin key: the secret of a first one is in this file; make "
                 "others with it, then delete the file",
                 esk_field_text("file", path));
     }
@@ -48,10 +75,10 @@ static enum esk_err store_secret(struct esk_broker *broker, const char *secret,
     return err;
 }
 
-/* Waits for the key creation to finish. Returns false if the broker has failed. */
-static bool wait_until_created(struct bootstrap *bootstrap) {
+/* Waits for shard 0 to finish a step. Returns false if the broker has failed. */
+static bool wait_for_step(struct bootstrap *bootstrap) {
     struct esk_broker *broker = bootstrap->shard0->broker;
-    while (!atomic_load(&bootstrap->is_done)) {
+    while (!atomic_exchange(&bootstrap->is_done, false)) {
         if (atomic_load(&broker->failed)) {
             return false;
         }
@@ -65,7 +92,15 @@ enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *er
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     bootstrap->everything = (struct esk_grant){ESK_ACTION_ADMIN, esk_slice_text("*")};
     bootstrap->shard0 = shard0;
-    bootstrap->creation.name = esk_slice_text("bootstrap");
+    eski_post(shard0, &bootstrap->mail, inspect_run);
+    /* On failure `bootstrap` is not freed, because shard 0's loop may still refer to it. */
+    if (!wait_for_step(bootstrap)) {
+        return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
+    }
+    if (bootstrap->creation.name.size == 0) {
+        free(bootstrap);
+        return ESK_OK;
+    }
     bootstrap->creation.grants = &bootstrap->everything;
     bootstrap->creation.grant_count = 1;
     bootstrap->creation.done = created;
@@ -74,16 +109,21 @@ enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *er
     esk_secret_wipe(bootstrap->creation.secret, sizeof(bootstrap->creation.secret));
     if (err == ESK_OK) {
         eski_post(shard0, &bootstrap->mail, bootstrap_run);
-        /* On failure `bootstrap` is not freed, because shard 0's loop may still refer to it. */
-        if (!wait_until_created(bootstrap)) {
+        if (!wait_for_step(bootstrap)) {
             return esk_fail(error, ESK_ERR_IO, "the disk failed during the start");
         }
         err = bootstrap->err;
-        if (err != ESK_OK && error != NULL) {
+        if (err != ESK_OK) {
             *error = bootstrap->creation.error;
         }
     }
-    if (err != ESK_OK) {
+    if (err != ESK_OK && bootstrap->has_keys) { /* The existing keys' clients can be served. */
+        ESK_LOG(broker->options.log, ESK_LOG_WARN, "no-admin-key",
+                "the first admin key could not be stored, so " FILE_NAME
+                " is not valid; the next start tries again",
+                esk_field_text("error", error->text));
+        err = ESK_OK;
+    } else if (err != ESK_OK) {
         esk_wrap(error, "the first key");
     }
     free(bootstrap);

@@ -14,7 +14,7 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
  * run in a loop. The next step is esk_change_submit. */
 void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_creation *creation);
 
-/* Creates the first key, for a broker that requires authentication and has no keys
+/* Creates the first admin key if the broker needs one, and warns of access settings without effect
  * (keys_bootstrap.c). Runs on the main thread after the loops have started. */
 enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *error);
 
@@ -32,6 +32,12 @@ static inline struct esk_caller eski_caller_of_key(const struct esk_broker_shard
 }
 struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
                                           enum esk_principal_source source, struct esk_slice name);
+
+/* Returns ESK_ERR_CONFLICT if no unexpired admin key would remain without this key (keys.c). */
+enum esk_err eski_keys_check_other_admin(const struct esk_keys *keys, const struct esk_key *key,
+                                         int64_t now_ms, struct esk_error *error);
+/* Stops the timer of key_monitor.c, after shard->stopping is set. */
+void eski_key_monitor_stop(struct esk_broker_shard *shard);
 
 /* Frees a shard's cache of authenticated tokens (authenticate.c). Accepts NULL. */
 void eski_token_cache_destroy(struct eski_token_cache *cache);

@@ -9,6 +9,7 @@
 /* The operation on each type of resource. With ESK_ACL_NONE, only an admin key passes a check. */
 struct esk_need {
     enum esk_acl_operation topic, group, transactional_id, cluster, or_cluster;
+    bool login; /* See esk_need_check_login. */
 };
 
 enum esk_need_protocol { ESK_NEED_KAFKA, ESK_NEED_HTTP, ESK_NEED_ES01 };
@@ -31,5 +32,10 @@ enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_
                                   struct esk_slice topic, struct esk_error *error);
 enum esk_err esk_need_check_cluster(const struct esk_need *need, const struct esk_caller *caller,
                                     struct esk_error *error);
+/* Returns ESK_ERR_FORBIDDEN if the need asks for a login, some node requires authentication, and
+ * the caller has not logged in. On a node with authentication off, only an admin key counts as a
+ * login. Call it in the shard's loop. */
+enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
+                                  const struct esk_caller *caller, struct esk_error *error);
 
 #endif

@@ -51,6 +51,7 @@ static bool any_key_may(const struct esk_broker_shard *shard, struct esk_slice s
          esk_u64_map_next(&shard->catalogue.keys.by_id, &position, NULL, &value);) {
         struct esk_key *key = value;
         if (key->about.owner == owner &&
+            !esk_key_has_expired(key, esk_wall_ms(shard->broker->options.platform)) &&
             check_once(esk_broker_caller_of(shard, key), stored, action, topic)) {
             return true;
         }

@@ -19,6 +19,7 @@ enum esk_node_condition {
     ESK_CONDITION_RELAYED = 1 << 6,
     ESK_CONDITION_REPLICAS_LOST = 1 << 8,
     ESK_CONDITION_REPLICAS_CONTRADICTED = 1 << 9,
+    ESK_CONDITION_SECURITY_DIFFERS = 1 << 20, /* Not sent: each node reads it from the catalogue. */
 };
 
 /* Returns the conditions that hold for this node now. Any thread may call it; it does not block. */

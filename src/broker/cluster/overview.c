@@ -6,6 +6,7 @@
 #include "broker/cluster/dead_nodes.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/leaders_private.h"
+#include "catalogue/node_security.h"
 #include "catalogue/plan.h"
 
 static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
@@ -33,6 +34,9 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         if (node->member->id == shard->broker->node) {
             node->status.is_full = !has_room;
             node->status.conditions = esk_broker_conditions(shard->broker);
+        }
+        if (esk_node_security_differs(nodes, node->member)) {
+            node->status.conditions |= ESK_CONDITION_SECURITY_DIFFERS;
         }
     }
 }

@@ -8,6 +8,7 @@
 #include "broker/cluster/conditions.h"
 #include "broker/cluster/founding.h"
 #include "broker/cluster/integrity_private.h"
+#include "catalogue/node_security.h"
 #include "partition/replicas.h"
 
 #include <stdlib.h>
@@ -103,11 +104,22 @@ static bool needs_listeners(const struct eski_registration *registration) {
            esk_broker_has_level(broker, ESK_LEVEL_DEPLOYMENT);
 }
 
+/* Returns whether this node's security settings must be written. */
+static bool needs_security(const struct eski_registration *registration) {
+    const struct esk_broker *broker = registration->shard0->broker;
+    const struct esk_node *old =
+        esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
+    const char *settings = broker->options.security_settings;
+    return old != NULL && settings != NULL && esk_broker_has_level(broker, ESK_LEVEL_3) &&
+           (old->security == NULL || strcmp(old->security, settings) != 0);
+}
+
 /* Returns whether this node has anything to record about itself. */
 static bool needs_entry(const struct eski_registration *registration) {
     struct esk_catalogue_change entry;
     return eski_dead_nodes_next_entry(registration->shard0, &entry) ||
-           needs_description(registration) || needs_listeners(registration);
+           needs_description(registration) || needs_listeners(registration) ||
+           needs_security(registration);
 }
 
 static enum esk_err decide_maintenance(struct esk_change *change,
@@ -127,6 +139,9 @@ static enum esk_err decide_maintenance(struct esk_change *change,
     } else if (needs_listeners(registration)) {
         *entry =
             esk_node_listeners_entry(registration->shard0->broker->node, registration->listeners);
+    } else if (needs_security(registration)) {
+        const struct esk_broker *broker = registration->shard0->broker;
+        *entry = esk_node_security_entry(broker->node, broker->options.security_settings);
     } else if (change->reach == ESK_REACH_THIS_NODE) {
         bool waits = eski_balancer_decide(registration->shard0, entry, change->placements);
         registration->plan_ns = esk_loop_now_ns(registration->shard0->loop) +

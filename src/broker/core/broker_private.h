@@ -59,6 +59,7 @@ struct esk_broker_shard {
     bool stopping;
     char *journal_folder;
     struct eski_token_cache *token_cache; /* See authenticate.c; NULL until first used. */
+    struct eski_key_monitor *key_monitor; /* See key_monitor.c; NULL until first used. */
     struct esk_metrics *metrics;
     /* The most entries that one step of a listing has handled; see steps.h. */
     struct esk_counter step_entries_max;
@@ -78,7 +79,6 @@ struct esk_broker {
     struct esk_uuid former_uuid; /* The cluster that a refounding gave up; may be unset. */
     /* The catalogue replica id that this node got when it joined; 0 if it founded the cluster. */
     uint64_t catalogue_replica;
-    bool lacks_keys;              /* No API key existed at the start. */
     bool is_refounding;           /* This start turns the folder into a new cluster of one node. */
     struct esk_cluster *cluster;  /* NULL in a standalone broker. */
     struct eski_changes *changes; /* Owned by shard 0. */

@@ -32,6 +32,8 @@ struct esk_broker_options {
     const char *join;
     const char *rack;      /* May be NULL. */
     const char *node_name; /* Borrowed; may be NULL. */
+    /* See catalogue/node_security.h. Borrowed; if NULL, the node records no settings. */
+    const char *security_settings;
     /* The time after which a dead node's replicas are rebuilt (0: never), and the disk space that
      * a rebuild leaves free. Both default to ESK_OPTION_AUTOMATIC. */
     uint64_t rebuild_after_ms, rebuild_reserve_bytes;

@@ -67,6 +67,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         esk_metrics_destroy(shard->metrics);
         free(shard->journal_folder);
         eski_token_cache_destroy(shard->token_cache);
+        free(shard->key_monitor);
         esk_catalogue_fini(&shard->catalogue);
     }
     free(broker->shards);

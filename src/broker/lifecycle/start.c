@@ -105,15 +105,6 @@ static void follow_catalogue_run(struct esk_mail *mail) {
     eski_cluster_identify(shard, eski_shard_step_done);
 }
 
-static void count_keys_run(struct esk_mail *mail) {
-    struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    if (shard->index == 0) {
-        shard->broker->lacks_keys =
-            shard->catalogue.keys.by_id.count == 0 && eski_trusts_catalogue(shard->broker);
-    }
-    eski_shard_step_done(shard);
-}
-
 static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *error) {
     eski_changes_init(&broker->shards[0]);
     if (broker->options.network != NULL) {
@@ -131,8 +122,7 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     }
     if (!eski_run_in_shards(broker, serve_run) ||
         !eski_run_in_shards(broker, follow_catalogue_run) ||
-        (broker->cluster != NULL && !eski_node_start(broker)) ||
-        (broker->options.auth_required && !eski_run_in_shards(broker, count_keys_run))) {
+        (broker->cluster != NULL && !eski_node_start(broker))) {
         return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
     }
     atomic_store(&broker->serving, true);
@@ -211,7 +201,7 @@ static enum esk_err complete_start(struct esk_broker *broker, struct esk_error *
     if (err == ESK_OK) {
         err = eski_reconcile_finish(broker, error);
     }
-    if (err == ESK_OK && broker->lacks_keys) {
+    if (err == ESK_OK && eski_trusts_catalogue(broker)) {
         err = eski_keys_bootstrap(broker, error);
     }
     if (err == ESK_OK && broker->cluster != NULL && !broker->options.has_listeners) {
@@ -281,6 +271,7 @@ static void drain_run(struct esk_mail *mail) {
     eski_cleaning_stop(shard);
     esk_broker_tier_stop(shard);
     eski_history_stop(shard);
+    eski_key_monitor_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_group_coordinator_stop(shard);
     eski_transaction_coordinator_stop(shard);

@@ -243,3 +243,28 @@ enum esk_err esk_lines_check(const char *const *paths, uint32_t path_count, bool
     }
     return err;
 }
+
+enum esk_err esk_lines_read_all(const char *path, size_t bytes_max, struct esk_buffer *text,
+                                struct esk_error *error) {
+    struct esk_lines lines;
+    struct esk_slice line;
+    enum esk_err err = ESK_OK;
+    esk_lines_init(&lines, &path, 1);
+    for (enum esk_lines_state state = ESK_LINES_WAIT; err == ESK_OK && state != ESK_LINES_END;) {
+        state = esk_lines_next(&lines, true, &line, error);
+        if (state == ESK_LINES_FAILED) {
+            err = ESK_ERR_IO;
+        } else if (state == ESK_LINES_LINE && text->size + line.size > bytes_max) {
+            err = esk_fail(error, ESK_ERR_TOO_LARGE, "%s has more than %zu bytes",
+                           esk_lines_name(&lines), bytes_max);
+        } else if (state == ESK_LINES_LINE) {
+            esk_buffer_append(text, line.data, line.size);
+            esk_buffer_u8(text, '\n');
+        }
+    }
+    while (text->size > 0 && text->data[text->size - 1] == '\n') {
+        text->size--;
+    }
+    esk_lines_fini(&lines);
+    return err;
+}

@@ -57,6 +57,11 @@ void esk_lines_begin_again(struct esk_lines *lines, int copy_fd);
 enum esk_lines_state esk_lines_next(struct esk_lines *lines, bool blocks, struct esk_slice *line,
                                     struct esk_error *error);
 
+/* Reads a small text file, or "-", into the empty buffer `text`. Line feeds separate the lines, and
+ * those at the end are removed. An error's message names the file. */
+enum esk_err esk_lines_read_all(const char *path, size_t bytes_max, struct esk_buffer *text,
+                                struct esk_error *error);
+
 /* Returns the total size of the files in bytes, or 0 if any is not a regular file. */
 uint64_t esk_lines_size(const struct esk_lines *lines);
 

@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk key create`, `list` and `revoke`. */
+/* Implements `esk key create`, `list`, `revoke` and `rescue`. */
+#include "esk/cli/lines.h"
+#include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "security/cluster_key/rescue.h"
 
+#include <ctype.h>
 #include <stdlib.h>
+
+#define KEY_FILE_BYTES_MAX 65536
 
 /* Writes an ACL rule given as ACTION:PREFIX, such as write:orders. */
 static int write_rule(struct esk_json_writer *writer, const char *text) {
@@ -33,6 +39,23 @@ static void write_rate(struct esk_json_writer *writer, const struct esk_argument
     }
 }
 
+static int write_expiry(struct esk_json_writer *writer, const char *text) {
+    int64_t now_ms = esk_now_ms(), expires_ms = 0;
+    uint64_t duration_ms;
+    if (esk_number_read(text, ESK_TOOL_DURATION, &duration_ms) &&
+        isalpha((unsigned char)text[strlen(text) - 1]) && duration_ms <= INT64_MAX / 2) {
+        expires_ms = now_ms + (int64_t)duration_ms;
+    } else if (!esk_timestamp_read(text, now_ms, &expires_ms) || expires_ms <= now_ms) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--expires '%s': allowed is a duration such as 90d, or a time in "
+                               "the future such as 2030-12-24T08:00Z",
+                               text);
+    }
+    esk_json_write_key(writer, "expires_ms");
+    esk_json_write_int64(writer, expires_ms);
+    return ESK_EXIT_DONE;
+}
+
 static int write_body(const struct esk_arguments *arguments, struct esk_buffer *body) {
     const struct esk_tool_value *rules = esk_arguments_value(arguments, "allow");
     struct esk_json_writer writer = esk_json_writer(body);
@@ -51,6 +74,9 @@ static int write_body(const struct esk_arguments *arguments, struct esk_buffer *
     esk_json_close_array(&writer);
     write_rate(&writer, arguments, "produce-rate", "produce_bytes_per_sec");
     write_rate(&writer, arguments, "consume-rate", "consume_bytes_per_sec");
+    if (code == ESK_EXIT_DONE && esk_arguments_given(arguments, "expires")) {
+        code = write_expiry(&writer, esk_arguments_text(arguments, "expires"));
+    }
     if (esk_arguments_given(arguments, "replaces")) {
         esk_json_write_key(&writer, "replaces");
         esk_json_write_text(&writer, esk_arguments_text(arguments, "replaces"));
@@ -59,15 +85,10 @@ static int write_body(const struct esk_arguments *arguments, struct esk_buffer *
     return code;
 }
 
-int esk_api_key_create(struct esk_session *session) {
-    struct esk_buffer body;
+/* Sends a request that creates a key, and prints the key. */
+static int create_key(struct esk_session *session, const char *path, struct esk_slice body) {
     struct esk_json_value root;
-    esk_buffer_init(&body);
-    int code = write_body(session->arguments, &body);
-    if (code == ESK_EXIT_DONE) {
-        code = esk_session_call(session, "POST", "/admin/keys", esk_buffer_slice(&body), &root);
-    }
-    esk_buffer_fini(&body);
+    int code = esk_session_call(session, "POST", path, body, &root);
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
@@ -81,6 +102,43 @@ int esk_api_key_create(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+int esk_api_key_create(struct esk_session *session) {
+    struct esk_buffer body = {0};
+    int code = write_body(session->arguments, &body);
+    if (code == ESK_EXIT_DONE) {
+        code = create_key(session, "/admin/keys", esk_buffer_slice(&body));
+    }
+    esk_buffer_fini(&body);
+    return code;
+}
+
+static int read_cluster_keys(const char *path, struct esk_cluster_keys *keys) {
+    struct esk_buffer text = {0};
+    struct esk_error error;
+    enum esk_err err = esk_lines_read_all(path, KEY_FILE_BYTES_MAX, &text, &error);
+    if (err == ESK_OK && (err = esk_cluster_keys_parse(esk_buffer_slice(&text), keys, &error))) {
+        esk_wrap(&error, "%s", path);
+    }
+    esk_buffer_fini(&text);
+    return err == ESK_OK ? ESK_EXIT_DONE : esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+}
+
+int esk_key_rescue(struct esk_session *session) {
+    struct esk_cluster_keys keys;
+    struct esk_json_value root;
+    char proof[ESK_RESCUE_PROOF_BYTES];
+    int code = read_cluster_keys(session->arguments->arguments[0], &keys);
+    code = code == ESK_EXIT_DONE ? esk_session_get(session, "/admin/rescue", &root) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    esk_rescue_prove(&keys.items[0], esk_json_field_text(&root, "challenge"), proof);
+    char *path = esk_path("/admin/rescue?proof=", proof, "");
+    code = create_key(session, path, esk_slice(NULL, 0));
+    free(path);
+    return code;
+}
+
 int esk_key_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
         {"KEY", "key_id", false},
@@ -89,6 +147,8 @@ int esk_key_list(struct esk_session *session) {
         {">PRODUCE B/S", "produce_bytes_per_sec", false},
         {">CONSUME B/S", "consume_bytes_per_sec", false},
         {"CREATED", "created_ms", true},
+        {"EXPIRES", "expires_ms", true},
+        {"LAST USED", "last_used_ms", true},
         {0},
     };
     return esk_listing_get(session, "/admin/keys", "keys", columns);

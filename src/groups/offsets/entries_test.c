@@ -219,6 +219,7 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("catalogue.node_described");
     check("catalogue.node_listeners");
     check("catalogue.node_named");
+    check("catalogue.node_security");
     check("catalogue.cluster_founded");
     check("catalogue.node_removed");
     check("catalogue.revision_reached");
@@ -228,6 +229,8 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("catalogue.next_group");
     check_in(GOLDEN_2, "catalogue.key_created");
     check("catalogue.key_edited");
+    check("catalogue.expiring_key_created");
+    check("catalogue.keys_used");
     check("catalogue.key_revoked");
     check("catalogue.acls_added");
     check("catalogue.acls_removed");

@@ -3,6 +3,7 @@
 #include "server/login/login_private.h"
 
 #include "base/time_units.h"
+#include "broker/access/keys.h"
 #include "broker/core/shards.h"
 #include "server/connection/connection.h"
 #include "server/connection/description.h"
@@ -71,6 +72,9 @@ static bool is_audited(const struct esk_login *login, enum esk_err err) {
 
 enum esk_err eski_login_finish(const struct esk_login *login, enum esk_err err) {
     struct esk_logins *logins = login->logins;
+    if (err == ESK_OK && login->caller->key != NULL) {
+        err = esk_broker_key_use(login->shard, login->caller->key, login->error);
+    }
     if (logins != NULL && is_audited(login, err)) {
         eski_login_audit_record(&logins->audit, login, err, esk_monotonic_ns(logins->platform));
     }

@@ -30,7 +30,7 @@ struct piece {
 static int give_key(gnutls_session_t session, const char *identity, gnutls_datum_t *key) {
     const struct eski_cipher *cipher = gnutls_transport_get_ptr(session);
     for (size_t i = 0; i < cipher->keys->count; i++) {
-        const struct eski_cluster_key *known = &cipher->keys->items[i];
+        const struct esk_cluster_key *known = &cipher->keys->items[i];
         if (strcmp(identity, known->identity) == 0 &&
             (key->data = gnutls_malloc(sizeof known->bytes)) != NULL) {
             key->size = sizeof known->bytes;
@@ -42,7 +42,7 @@ static int give_key(gnutls_session_t session, const char *identity, gnutls_datum
 }
 
 int eski_peers_make_credentials(struct eski_peer_network *peers) {
-    struct eski_cluster_key *first = &peers->keys.items[0];
+    struct esk_cluster_key *first = &peers->keys.items[0];
     const gnutls_datum_t key = {first->bytes, sizeof first->bytes};
     int code = gnutls_priority_init(&peers->priority, PRIORITY, NULL);
     code = code ? code : gnutls_psk_allocate_server_credentials(&peers->server);

@@ -84,7 +84,7 @@ static enum esk_err load_keys(struct eski_peer_network *peers, const char *path,
     enum esk_err err =
         esk_file_load(peers->platform, path, KEY_FILE_BYTES_MAX, &text, &size, error);
     if (err == ESK_OK) {
-        err = eski_cluster_keys_parse(esk_slice(text, size), &peers->keys, error);
+        err = esk_cluster_keys_parse(esk_slice(text, size), &peers->keys, error);
         esk_secret_wipe(text, size);
         free(text);
     }
@@ -121,6 +121,10 @@ enum esk_err esk_peers_create(const struct esk_peers_options *options, struct es
     }
     *network = &peers->network;
     return ESK_OK;
+}
+
+const struct esk_cluster_keys *esk_peers_keys(const struct esk_network *network) {
+    return &((const struct eski_peer_network *)network)->keys;
 }
 
 const char *esk_peers_address(const struct esk_network *network) {

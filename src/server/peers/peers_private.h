@@ -7,8 +7,8 @@
 
 #include "base/list.h"
 #include "runtime/poll.h"
+#include "security/cluster_key/keys.h"
 #include "server/connection/endpoint.h"
-#include "server/peers/keys.h"
 #include "server/peers/peers.h"
 #include "server/peers/resolver.h"
 
@@ -26,7 +26,7 @@ struct eski_peer_network {
     struct esk_network network;
     struct esk_platform *platform;
     struct eski_resolver *resolver;
-    struct eski_cluster_keys keys;
+    struct esk_cluster_keys keys;
     gnutls_priority_t priority;
     gnutls_psk_client_credentials_t client;
     gnutls_psk_server_credentials_t server;
@@ -57,7 +57,7 @@ struct eski_peer_port {
 
 struct eski_cipher {
     gnutls_session_t session;
-    const struct eski_cluster_keys *keys;
+    const struct esk_cluster_keys *keys;
     bool is_open;
     struct esk_link pieces; /* Parts of frames that wait to be encrypted. */
     size_t piece_bytes;

@@ -4,7 +4,7 @@
 
 #include "runtime/loop.h"
 #include "runtime/platform.h"
-#include "server/peers/keys.h"
+#include "security/cluster_key/keys.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -144,9 +144,9 @@ static void a_bad_key_file_is_named_by_its_line(void **state) {
         {OLD "\n" NEW "\n" OLD, "line 3: there may be two"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct eski_cluster_keys keys;
+        struct esk_cluster_keys keys;
         struct esk_error error = {0};
-        assert_int_equal(eski_cluster_keys_parse(esk_slice_text(cases[i][0]), &keys, &error),
+        assert_int_equal(esk_cluster_keys_parse(esk_slice_text(cases[i][0]), &keys, &error),
                          ESK_ERR_INVALID);
         assert_non_null(strstr(error.text, cases[i][1]));
     }

@@ -5,7 +5,8 @@
 #define ESK_SUPPORT_HTTP_FAKE_KEYS_H
 
 #include "broker/access/acls.h"
-#include "broker/access/keys.h"
+#include "broker/access/client_quotas.h"
+#include "broker/access/needs.h"
 #include "server/login/login.h"
 #include "support/http/fake_broker.h"
 
@@ -41,8 +42,44 @@ static inline void key_revoked(void *context, enum esk_err err) {
     revocation->done(revocation, err);
 }
 void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revocation *revocation) {
-    answer_later(shard, revocation, esk_fail(&revocation->error, ESK_ERR_NOT_FOUND, "no such key"),
+    answer_later(shard, revocation,
+                 esk_fail(&revocation->change.error, ESK_ERR_NOT_FOUND, "no such key"),
                  key_revoked);
+}
+
+enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
+                                  const struct esk_caller *caller, struct esk_error *error) {
+    (void)need, (void)shard, (void)caller, (void)error;
+    return ESK_OK;
+}
+enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
+                                 struct esk_key **key, struct esk_error *error) {
+    (void)shard, (void)user, (void)key;
+    return esk_fail(error, ESK_ERR_NOT_FOUND, "no such key");
+}
+static inline void key_edited(void *context, enum esk_err err) {
+    ((struct esk_key_editing *)context)->done(context, err);
+}
+void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing *editing) {
+    answer_later(shard, editing, ESK_OK, key_edited);
+}
+
+const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard) {
+    static const struct esk_client_quotas none;
+    (void)shard;
+    return &none;
+}
+bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
+                                const struct esk_quota_entity *entity) {
+    (void)shard, (void)entity;
+    return false;
+}
+static inline void quota_changed(void *context, enum esk_err err) {
+    ((struct esk_change *)context)->done(context, err);
+}
+void esk_broker_client_quota_change(struct esk_broker_shard *shard,
+                                    struct esk_client_quota_change *operation) {
+    answer_later(shard, &operation->change, ESK_OK, quota_changed);
 }
 
 void esk_broker_key_list(struct esk_broker_shard *shard, struct esk_key_list *list) {

@@ -20,6 +20,17 @@
 {{- join "," $addresses -}}
 {{- end -}}
 
+{{/* The value of --allowed-hosts: every form in which cluster DNS resolves the Services and the pod. */}}
+{{- define "esker.hosts" -}}
+{{- $name := include "esker.name" . -}}
+{{- $hosts := .Values.allowedHosts | default list -}}
+{{- range list $name (printf "%s-nodes" $name) (printf "$(POD_NAME).%s-nodes" $name) -}}
+{{- $full := printf "%s.%s" . $.Release.Namespace -}}
+{{- $hosts = concat $hosts (list . $full (printf "%s.svc" $full) (printf "%s.svc.%s" $full $.Values.clusterDomain)) -}}
+{{- end -}}
+{{- join "," $hosts -}}
+{{- end -}}
+
 {{- define "esker.selector" -}}
 app.kubernetes.io/name: esker
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -68,6 +68,9 @@ spec:
             - --join={{ include "esker.join" . }}
             - --advertise-kafka={{ $host }}:9092
             - --auth={{ .Values.auth }}
+            {{- if or (eq .Values.auth "off") .Values.allowedHosts }}
+            - --allowed-hosts={{ include "esker.hosts" . }}
+            {{- end }}
             - --log-format=json
             {{- if .Values.tls.existingSecret }}
             - --tls-cert=/run/secrets/tls/tls.crt

@@ -118,6 +118,8 @@ bool eski_access_authenticate(struct esk_request *request, const struct esk_http
     enum esk_err err = ESK_OK;
     if (esk_broker_auth_required(request->broker)) {
         err = esk_http_token_find(head, &token, &request->error);
+    } else if (request->route && request->shard->http->needs[request->route->operation]->login) {
+        (void)esk_http_token_find(head, &token, &request->error); /* For esk_need_check_login. */
     }
     if (err == ESK_OK) {
         err = log_in(request, head, token);

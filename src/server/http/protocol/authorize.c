@@ -73,6 +73,11 @@ bool eski_access_authorize(struct esk_request *request) {
     const struct esk_route *route = request->route;
     esk_caller_set_address(&request->caller, esk_connection_peer(request->connection).bytes);
     request->acl_version = esk_caller_acl_version(&request->caller);
+    if (esk_need_check_login(need_of(request), request->broker, &request->caller,
+                             &request->error)) {
+        eski_refuse(request, ESK_ERR_FORBIDDEN);
+        return false;
+    }
     if (names_one_of(route, "groups")) {
         request->group = decode_name(request);
     } else if (request->caller.admin) {
@@ -113,6 +118,8 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
 
 enum esk_err eski_access_authorize_run(struct esk_request *request, struct esk_error *error) {
     enum esk_err err = esk_request_authorize_again(request, error);
+    err = err ? err
+              : esk_need_check_login(need_of(request), request->broker, &request->caller, error);
     return err ? err : check_group(request, error);
 }
 

@@ -4,6 +4,7 @@
  * name is rebound to 127.0.0.1 can also read the responses. So the guard refuses requests that a
  * browser marks as coming from another site. On a loopback listener it also refuses a Host name
  * that only DNS could have resolved. Other clients send neither such headers nor such names.
+ * Behind a port mapping, the broker cannot know its names, so --allowed-hosts replaces that check.
  *
  * A page cannot set Sec-Fetch-Site, Origin or Host. It cannot send X-Forwarded-Host to another
  * origin without a preflight, which is refused. */
@@ -89,6 +90,37 @@ static bool is_listed_host(const struct esk_http *http, struct esk_slice name) {
     return false;
 }
 
+/* Returns whether a pattern of the list is the name, or is "*" followed by the name's end. */
+static bool is_allowed_name(const char *list, struct esk_slice name) {
+    for (size_t size; *(list += strspn(list, ", ")) != '\0'; list += size) {
+        size = strcspn(list, ", ");
+        size_t star = *list == '*';
+        const struct esk_slice pattern =
+            esk_slice(list + star, size - star - (list[size - 1] == '.'));
+        size_t skipped = star && name.size > pattern.size ? name.size - pattern.size : 0;
+        if (esk_http_name_equal(pattern, esk_slice(name.data + skipped, name.size - skipped))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool eski_guard_admits_host(struct esk_request *request, struct esk_slice host) {
+    const struct esk_http *http = request->shard->http;
+    const char *allowed = http->options.allowed_hosts;
+    struct esk_http_authority at;
+    if (allowed == NULL || host.size == 0 ||
+        (esk_http_authority_read(host, &at) &&
+         (esk_http_name_is_fixed(at.name) || is_allowed_name(allowed, at.name)))) {
+        return true;
+    }
+    eski_refuse(request,
+                esk_fail(&request->error, ESK_ERR_FORBIDDEN,
+                         "the host '%.*s' is not allowed; add its name to --allowed-hosts",
+                         (int)(host.size < 100 ? host.size : 100), (const char *)host.data));
+    return false;
+}
+
 /* Returns whether `host` is the shard's last accepted Host. One entry suffices, because nearly all
  * requests use the same name. */
 static bool is_known(const struct esk_request *request, struct esk_slice host) {
@@ -116,7 +148,7 @@ static bool check_host(struct esk_request *request, struct esk_slice host) {
     const struct esk_http *http = request->shard->http;
     uint16_t own = own_port(request);
     if (!esk_connection_listener(request->connection)->is_loopback || host.size == 0 ||
-        is_known(request, host)) {
+        http->options.allowed_hosts != NULL || is_known(request, host)) {
         return false;
     }
     struct esk_http_authority at;
@@ -135,7 +167,7 @@ static enum esk_err refuse_name(struct esk_request *request) {
     struct esk_slice name = request->unverified_host;
     return esk_fail(&request->error, ESK_ERR_FORBIDDEN,
                     "'%.*s' is no name that this machine's hosts file gives to a loopback address; "
-                    "use localhost, or start with --auth required",
+                    "use localhost, or start with --auth required or --allowed-hosts",
                     (int)(name.size < 100 ? name.size : 100), (const char *)name.data);
 }
 

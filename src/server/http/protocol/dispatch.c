@@ -112,7 +112,7 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
         eski_cors_preflight(request);
         return;
     }
-    if (!admit_or_refuse(request)) {
+    if (!admit_or_refuse(request) || !eski_guard_admits_host(request, head->host)) {
         return;
     }
     bool needs_no_key = !esk_broker_auth_required(request->broker) ||

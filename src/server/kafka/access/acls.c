@@ -144,6 +144,7 @@ void esk_kafka_create_acls(struct esk_kafka_call *call) {
     struct esk_acl_rows *rows = &own->change.rows;
     struct esk_error *error = esk_kafka_alloc(call, 1, sizeof *error);
     enum esk_err err = esk_authorize_cluster(call->caller, call->need->cluster, error);
+    err = err ? err : esk_need_check_login(call->need, call->broker, call->caller, error);
     rows->count = (size_t)request->creations.count;
     ESK_KAFKA_NEW(call, rows->items, rows->count);
     for (size_t i = 0; i < rows->count; i++) {
@@ -201,6 +202,7 @@ static void answer_deletions(struct esk_acl_change *change) {
 static enum esk_err match_filter(struct esk_kafka_call *call, const struct esk_acl *filter,
                                  struct esk_buffer *found, bool *is_full, struct esk_error *error) {
     enum esk_err err = esk_authorize_cluster(call->caller, call->need->cluster, error);
+    err = err ? err : esk_need_check_login(call->need, call->broker, call->caller, error);
     err = err ? err : esk_acl_filter_check(filter, error);
     if (err == ESK_OK && !*is_full) {
         const struct esk_acl_rows rows = esk_broker_acl_list(call->broker, filter, &call->arena);

@@ -220,16 +220,6 @@ static const char *read_rates(const altered_entry *entry, uint64_t rates[2]) {
     return NULL;
 }
 
-/* Returns whether the entity's quotas are stored with an API key. A quota that was set before the
- * user had a key stays a client quota until it is removed. */
-static bool is_of_key(const struct esk_kafka_call *call, const struct esk_quota_entity *entity) {
-    struct esk_key *key;
-    return entity->user_match == ESK_QUOTA_MATCH_NAME &&
-           entity->client_match == ESK_QUOTA_MATCH_NONE &&
-           esk_client_quotas_find(esk_broker_client_quotas(call->broker), entity) == NULL &&
-           esk_broker_key_find(call->broker, entity->user, &key, NULL) != ESK_ERR_NOT_FOUND;
-}
-
 static void quota_changed(struct esk_change *change, enum esk_err err);
 
 static void alter_next(struct alteration *own) {
@@ -248,7 +238,7 @@ static void alter_next(struct alteration *own) {
         if (*entry_result.code != 0) {
             continue;
         }
-        if (!is_of_key(call, &quota.entity)) {
+        if (!esk_broker_quota_is_of_key(call->broker, &quota.entity)) {
             own->operation = (struct esk_client_quota_change){
                 .quota = quota, .is_dry_run = request->validate_only, .change.done = quota_changed};
             esk_broker_client_quota_change(call->broker, &own->operation);

@@ -39,12 +39,17 @@ void eski_entry_result_refuse(struct eski_entry_result entry_result, int16_t cod
     }
 }
 
+static enum esk_err check_caller(const struct esk_kafka_call *call, struct esk_error *error) {
+    enum esk_err err = esk_need_check_cluster(call->need, call->caller, error);
+    return err ? err : esk_need_check_login(call->need, call->broker, call->caller, error);
+}
+
 void eski_entry_result_require_admin(struct esk_kafka_call *call,
                                      struct eski_entry_result entry_result) {
     struct esk_error error;
     enum esk_err err = esk_caller_is_revoked(call->caller)
                            ? esk_caller_ended_error(call->caller, &error)
-                           : esk_need_check_cluster(call->need, call->caller, &error);
+                           : check_caller(call, &error);
     if (err != ESK_OK && *entry_result.code == 0) {
         (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, error.text);
         *entry_result.code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
@@ -131,7 +136,7 @@ void eski_edits_run(struct esk_kafka_call *call, const void *response) {
     edits->response = response;
     edits->editing.done = on_edited;
     esk_kafka_charge(call, call->arena.bytes);
-    if (esk_need_check_cluster(call->need, call->caller, NULL) != ESK_OK) {
+    if (check_caller(call, NULL) != ESK_OK) {
         esk_kafka_audit(edits->call, esk_slice_text(""), ESK_ERR_FORBIDDEN);
     }
     run_next_edit(edits);

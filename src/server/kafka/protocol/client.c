@@ -41,7 +41,7 @@ static void on_revoked(struct esk_key_watch *watch) {
     struct eski_kafka_client *client = ESK_CONTAINER(watch, struct eski_kafka_client, watch);
     eski_kafka_client_disconnect(client, client->session.caller.expiry != NULL
                                              ? "its token has expired"
-                                             : "its key was revoked");
+                                             : "its key was revoked or has expired");
     esk_connection_abort(client->session.connection);
 }
 

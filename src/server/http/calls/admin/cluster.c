@@ -60,6 +60,9 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     if (member->listeners[0] != '\0') {
         write_listeners(writer, member->listeners);
     }
+    if (member->security != NULL) {
+        eski_write_text(writer, "security", member->security);
+    }
     eski_write_number(writer, "feature_level", member->level);
     eski_write_number(writer, "replicas", node->replicas);
     eski_write_number(writer, "leaders", node->leaders);

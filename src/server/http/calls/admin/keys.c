@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes that create, list and revoke API keys, and that describe the caller. */
-#include "server/http/calls/calls_private.h"
+#include "server/http/calls/admin/keys_private.h"
 
 #include "identity/user_groups.h"
 #include "wire/http/target.h"
@@ -15,8 +15,8 @@ struct create_call {
     struct esk_key_creation creation;
 };
 
-/* Reads a quota. An absent or null field leaves *quota at 0, which means no quota. */
-static enum esk_err read_quota(const struct esk_json_value *body, const char *name, uint64_t *quota,
+/* Reads a quota or an expiry. An absent or null field leaves *limit at 0, which means none. */
+static enum esk_err read_limit(const struct esk_json_value *body, const char *name, uint64_t *limit,
                                struct esk_error *error) {
     struct esk_json_value value;
     int64_t number;
@@ -24,7 +24,7 @@ static enum esk_err read_quota(const struct esk_json_value *body, const char *na
         return ESK_OK;
     }
     enum esk_err err = esk_body_integer(name, &value, 1, INT64_MAX, &number, error);
-    *quota = err ? 0 : (uint64_t)number;
+    *limit = err ? 0 : (uint64_t)number;
     return err;
 }
 
@@ -104,7 +104,8 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
     struct esk_key_creation *creation = &call->creation;
     struct esk_json_value value;
     static const char *const known[] = {
-        "name", "acls", "produce_bytes_per_sec", "consume_bytes_per_sec", "replaces", NULL};
+        "name",       "acls", "produce_bytes_per_sec", "consume_bytes_per_sec", "replaces",
+        "expires_ms", NULL};
     enum esk_err err = esk_body_object(body, error);
     if (err == ESK_OK) {
         err = esk_body_check("", body, known, error);
@@ -125,14 +126,17 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
         err = read_acls(request, &value, error);
     }
     if (err == ESK_OK) {
-        err = read_quota(body, "produce_bytes_per_sec", &creation->produce_bytes_per_sec, error);
+        err = read_limit(body, "produce_bytes_per_sec", &creation->produce_bytes_per_sec, error);
     }
     if (err == ESK_OK) {
-        err = read_quota(body, "consume_bytes_per_sec", &creation->consume_bytes_per_sec, error);
+        err = read_limit(body, "consume_bytes_per_sec", &creation->consume_bytes_per_sec, error);
     }
     if (err == ESK_OK) {
         err = read_replaces(body, &creation->replaces, error);
     }
+    uint64_t expires_ms = 0;
+    err = err ? err : read_limit(body, "expires_ms", &expires_ms, error);
+    creation->expires_ms = (int64_t)expires_ms;
     return err ? err : esk_key_creation_check(creation, error);
 }
 
@@ -143,7 +147,7 @@ static void write_id(struct esk_json_writer *writer, const char *name, uint64_t 
     esk_json_write_text(writer, text);
 }
 
-static void write_quota(struct esk_json_writer *writer, const char *name, uint64_t quota) {
+void eski_write_quota(struct esk_json_writer *writer, const char *name, uint64_t quota) {
     esk_json_write_key(writer, name);
     if (quota) {
         esk_json_write_uint64(writer, quota);
@@ -169,13 +173,16 @@ static void write_key(struct esk_json_writer *writer, const struct esk_key_descr
         esk_json_close_object(writer);
     }
     esk_json_close_array(writer);
-    write_quota(writer, "produce_bytes_per_sec", key->produce_bytes_per_sec);
-    write_quota(writer, "consume_bytes_per_sec", key->consume_bytes_per_sec);
+    eski_write_quota(writer, "produce_bytes_per_sec", key->produce_bytes_per_sec);
+    eski_write_quota(writer, "consume_bytes_per_sec", key->consume_bytes_per_sec);
     if (key->replaces) {
         write_id(writer, "replaces", key->replaces);
     }
     esk_json_write_key(writer, "created_ms");
     esk_json_write_int64(writer, key->created_ms);
+    if (key->expires_ms != 0) {
+        eski_write_number(writer, "expires_ms", (uint64_t)key->expires_ms);
+    }
 }
 
 /* Erases the secret from the request's memory. */
@@ -197,6 +204,7 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
         .id = creation->key_id,
         .replaces = creation->replaces,
         .created_ms = creation->created_ms,
+        .expires_ms = creation->expires_ms,
         .produce_bytes_per_sec = creation->produce_bytes_per_sec,
         .consume_bytes_per_sec = creation->consume_bytes_per_sec,
         .name = creation->name,
@@ -255,8 +263,11 @@ static bool fill_keys(struct esk_request *request, struct esk_buffer *out) {
         if (out->size + bound_of(key) > ESK_FILL_BYTES) {
             return false;
         }
-        request->position++;
+        int64_t used_ms = esk_key_last_used_ms(list->keys[request->position++]);
         write_key(&writer, key);
+        if (used_ms != 0) {
+            eski_write_number(&writer, "last_used_ms", (uint64_t)used_ms);
+        }
         esk_json_close_object(&writer);
     }
     esk_json_close_array(&writer);
@@ -295,14 +306,13 @@ enum esk_err eski_key_revoke_read(struct esk_request *request, const struct esk_
     return ESK_OK;
 }
 
-static void revoked(struct esk_key_revocation *revocation, enum esk_err err) {
-    struct esk_request *request =
-        ESK_CONTAINER(revocation, struct revoke_call, revocation)->request;
+void eski_respond_to_change(struct esk_request *request, const struct esk_change *change,
+                            enum esk_err err) {
     if (err) {
-        esk_respond_error(request, err, &revocation->error);
+        esk_respond_error(request, err, &change->error);
         return;
     }
-    const struct esk_node_set *missing = &revocation->change.missing;
+    const struct esk_node_set *missing = &change->missing;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     if (missing->count > 0) {
@@ -310,6 +320,11 @@ static void revoked(struct esk_key_revocation *revocation, enum esk_err err) {
     }
     esk_json_close_object(&writer);
     esk_respond(request, missing->count > 0 ? 202 : 200);
+}
+
+static void revoked(struct esk_key_revocation *revocation, enum esk_err err) {
+    eski_respond_to_change(ESK_CONTAINER(revocation, struct revoke_call, revocation)->request,
+                           &revocation->change, err);
 }
 
 void eski_key_revoke_run(struct esk_request *request) {

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses the cluster key file. Blank lines and lines that begin with # are skipped. */
-#include "server/peers/keys.h"
-
-#include "security/secret.h"
+#include "security/cluster_key/keys.h"
 
 #include <ctype.h>
-#include <gnutls/gnutls.h>
+#include <gnutls/crypto.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -29,20 +27,22 @@ static struct esk_slice take_key_line(struct esk_slice *text) {
     return esk_slice(start, size);
 }
 
-static bool decode_key(struct esk_slice line, struct eski_cluster_key *key) {
+static bool decode_key(struct esk_slice line, struct esk_cluster_key *key) {
     const gnutls_datum_t digits = {(uint8_t *)(uintptr_t)line.data, (unsigned)line.size};
     size_t size = sizeof key->bytes;
     if (line.size != 2 * size || gnutls_hex_decode(&digits, key->bytes, &size) != 0) {
         return false;
     }
-    uint8_t hash[ESK_SECRET_HASH_BYTES];
-    esk_secret_hash(esk_slice(key->bytes, size), hash);
+    uint8_t hash[32];
+    if (gnutls_hash_fast(GNUTLS_DIG_SHA256, key->bytes, size, hash) != 0) {
+        return false;
+    }
     (void)snprintf(key->identity, sizeof key->identity, "%016" PRIx64, esk_load_u64(hash));
     return true;
 }
 
-enum esk_err eski_cluster_keys_parse(struct esk_slice text, struct eski_cluster_keys *keys,
-                                     struct esk_error *error) {
+enum esk_err esk_cluster_keys_parse(struct esk_slice text, struct esk_cluster_keys *keys,
+                                    struct esk_error *error) {
     keys->count = 0;
     if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
         return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16 or no text: save it as UTF-8");
@@ -55,7 +55,7 @@ enum esk_err eski_cluster_keys_parse(struct esk_slice text, struct eski_cluster_
         if (line.size == 0 || line.data[0] == '#') {
             continue;
         }
-        if (keys->count == ESKI_CLUSTER_KEYS_MAX) {
+        if (keys->count == ESK_CLUSTER_KEYS_MAX) {
             return esk_fail(error, ESK_ERR_INVALID, "line %u: there may be two keys at most",
                             number);
         }

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps callers who have not logged in from managing access. Keys and ACLs belong to the whole
+ * cluster, so a node or a listener without authentication would otherwise open all the others. */
+#include "broker/access/needs.h"
+#include "broker/core/broker_private.h"
+#include "catalogue/node_security.h"
+
+enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
+                                  const struct esk_caller *caller, struct esk_error *error) {
+    const struct esk_broker *broker = shard->broker;
+    if (!need->login) {
+        return ESK_OK;
+    }
+    if (broker->options.auth_required) {
+        return caller->source != ESK_PRINCIPAL_ANONYMOUS
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_FORBIDDEN,
+                              "this request needs a login, whatever ACLs allow to User:ANONYMOUS");
+    }
+    const struct esk_key *key = esk_keys_find(&shard->catalogue.keys, caller->proved_key_id);
+    if (key != NULL && key->admin &&
+        !esk_key_has_expired(key, esk_wall_ms(broker->options.platform))) {
+        return ESK_OK;
+    }
+    const struct esk_nodes *nodes = &shard->catalogue.nodes;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (nodes->all[i].id != broker->node && esk_node_requires_auth(&nodes->all[i])) {
+            return esk_fail(error, ESK_ERR_FORBIDDEN,
+                            "node %u requires authentication, so this request needs an admin key",
+                            nodes->all[i].id);
+        }
+    }
+    return ESK_OK;
+}

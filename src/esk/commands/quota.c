@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `esk quota list`, `set` and `delete`. */
+#include "esk/commands/commands.h"
+#include "esk/output/listing.h"
+
+struct member {
+    const char *option, *name;
+};
+static const struct member parts[] = {{"user", "user"}, {"client-id", "client_id"}};
+static const struct member rates[] = {{"produce-rate", "produce_bytes_per_sec"},
+                                      {"consume-rate", "consume_bytes_per_sec"}};
+
+static int require_either(const struct esk_arguments *arguments, const struct member pair[2]) {
+    return esk_arguments_given(arguments, pair[0].option) ||
+                   esk_arguments_given(arguments, pair[1].option)
+               ? ESK_EXIT_DONE
+               : esk_print_error(ESK_EXIT_USAGE, "give --%s, --%s or both", pair[0].option,
+                                 pair[1].option);
+}
+
+static int put_quota(struct esk_session *session, bool removes) {
+    const struct esk_arguments *arguments = session->arguments;
+    if (require_either(arguments, parts) || (!removes && require_either(arguments, rates))) {
+        return ESK_EXIT_USAGE;
+    }
+    struct esk_buffer body = {0};
+    struct esk_json_writer writer = esk_json_writer(&body);
+    esk_json_open_object(&writer);
+    for (size_t i = 0; i < 2; i++) {
+        if (esk_arguments_given(arguments, parts[i].option)) {
+            esk_json_write_key(&writer, parts[i].name);
+            esk_json_write_text(&writer, esk_arguments_text(arguments, parts[i].option));
+        }
+        if (!removes && !esk_arguments_given(arguments, rates[i].option)) {
+            continue;
+        }
+        uint64_t rate = removes ? 0 : esk_arguments_number(arguments, rates[i].option);
+        esk_json_write_key(&writer, rates[i].name);
+        if (rate != 0) {
+            esk_json_write_uint64(&writer, rate);
+        } else {
+            esk_json_write_null(&writer);
+        }
+    }
+    esk_json_close_object(&writer);
+    int code = esk_listing_do(session, "PUT", "/admin/quotas", esk_buffer_slice(&body), "quota %s",
+                              removes ? "deleted" : "set");
+    esk_buffer_fini(&body);
+    return code;
+}
+
+int esk_quota_set(struct esk_session *session) {
+    return put_quota(session, false);
+}
+
+int esk_quota_delete(struct esk_session *session) {
+    return put_quota(session, true);
+}
+
+int esk_quota_list(struct esk_session *session) {
+    static const struct esk_column columns[] = {
+        {"USER", "user", false},
+        {"CLIENT ID", "client_id", false},
+        {">PRODUCE B/S", "produce_bytes_per_sec", false},
+        {">CONSUME B/S", "consume_bytes_per_sec", false},
+        {0},
+    };
+    return esk_listing_get(session, "/admin/quotas", "quotas", columns);
+}

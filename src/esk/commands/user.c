@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `esk user`. A password is never an argument, because other users of the machine can
+ * read the arguments. */
+#include "esk/cli/interrupt.h"
+#include "esk/cli/lines.h"
+#include "esk/commands/commands.h"
+#include "esk/output/listing.h"
+#include "model/names.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define INPUT_BYTES_MAX 4096 /* The longest line that a terminal delivers. */
+
+/* Reads one line from the terminal. The line stays empty after a signal. */
+static void ask(const char *prompt, struct esk_buffer *line) {
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    uint8_t *text = esk_buffer_grow(line, INPUT_BYTES_MAX);
+    fputs(prompt, stderr);
+    ssize_t size =
+        esk_interrupt_poll(&input, 1, -1) > 0 ? read(STDIN_FILENO, text, INPUT_BYTES_MAX) : 0;
+    line->size = size > 0 ? (size_t)size - (text[size - 1] == '\n') : 0;
+    fputs("\n", stderr);
+}
+
+static enum esk_err ask_twice(const struct termios *usual, struct esk_buffer *password,
+                              struct esk_error *error) {
+    struct termios silent = *usual;
+    struct esk_buffer again = {0};
+    silent.c_lflag &= ~(tcflag_t)ECHO;
+    esk_interrupt_begin(); /* Ctrl-C must not leave the echo off. */
+    tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+    ask("New password: ", password);
+    if (password->size > 0) {
+        ask("Repeat the password: ", &again);
+    }
+    tcsetattr(STDIN_FILENO, TCSANOW, usual);
+    esk_interrupt_end();
+    bool is_same = esk_slice_equal(esk_buffer_slice(password), esk_buffer_slice(&again));
+    esk_buffer_fini(&again);
+    return is_same ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "the two passwords differ");
+}
+
+static int read_password(const char *path, struct esk_buffer *password) {
+    struct termios terminal;
+    struct esk_error error;
+    enum esk_err err =
+        path == NULL && tcgetattr(STDIN_FILENO, &terminal) == 0
+            ? ask_twice(&terminal, password, &error)
+            : esk_lines_read_all(path != NULL ? path : "-", INPUT_BYTES_MAX, password, &error);
+    if (err != ESK_OK) {
+        return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
+    }
+    if (password->size == 0 || memchr(password->data, '\n', password->size) != NULL ||
+        !esk_utf8_valid(esk_buffer_slice(password))) {
+        return esk_print_error(ESK_EXIT_FAILED, "the password must be one line of UTF-8 text");
+    }
+    return ESK_EXIT_DONE;
+}
+
+static int send_password(struct esk_session *session, bool is_new_user) {
+    const char *name = session->arguments->arguments[0];
+    struct esk_buffer password = {0}, body = {0};
+    int code = read_password(esk_arguments_text(session->arguments, "password-file"), &password);
+    if (code == ESK_EXIT_DONE) {
+        struct esk_json_writer writer = esk_json_writer(&body);
+        esk_json_open_object(&writer);
+        if (is_new_user) {
+            esk_json_write_key(&writer, "name");
+            esk_json_write_text(&writer, name);
+        }
+        esk_json_write_key(&writer, "password");
+        esk_json_write_string(&writer, esk_buffer_slice(&password));
+        esk_json_close_object(&writer);
+        char *path = esk_path("/admin/users/", name, "/password");
+        code = is_new_user ? esk_listing_do(session, "POST", "/admin/users",
+                                            esk_buffer_slice(&body), "%s created", name)
+                           : esk_listing_do(session, "PUT", path, esk_buffer_slice(&body),
+                                            "%s has a new password", name);
+        free(path);
+    }
+    esk_buffer_fini(&password);
+    esk_buffer_fini(&body);
+    return code;
+}
+
+int esk_user_create(struct esk_session *session) {
+    return send_password(session, true);
+}
+
+int esk_user_password(struct esk_session *session) {
+    return send_password(session, false);
+}
+
+int esk_user_list(struct esk_session *session) {
+    static const struct esk_column columns[] = {
+        {"USER", "name", false},
+        {"KEY", "key_id", false},
+        {"CREATED", "created_ms", true},
+        {"LAST USED", "last_used_ms", true},
+        {0},
+    };
+    return esk_listing_get(session, "/admin/keys", "keys", columns);
+}
+
+int esk_user_delete(struct esk_session *session) {
+    return esk_listing_delete_each(session, "/admin/users/", "deleted");
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The routes that give a new admin key to a holder of the cluster key. They need no login. */
+#include "server/http/calls/calls_private.h"
+
+#include "security/cluster_key/rescue.h"
+
+struct rescue_call {
+    struct esk_request *request;
+    struct esk_query_parameter proof;
+    struct esk_grant everything;
+    struct esk_key_creation creation;
+    char key_id[ESK_KEY_ID_BYTES];
+};
+
+static struct esk_rescue *find_or_refuse(struct esk_request *request) {
+    struct esk_rescue *rescue = esk_request_options(request)->rescue;
+    if (rescue == NULL) {
+        esk_respond_error_text(request, ESK_ERR_CONFLICT,
+                               "a single broker has no cluster key; restart it with --auth off on "
+                               "a loopback address, and create an admin key");
+    }
+    return rescue;
+}
+
+void eski_rescue_challenge_run(struct esk_request *request) {
+    const struct esk_rescue *rescue = find_or_refuse(request);
+    char challenge[ESK_RESCUE_CHALLENGE_BYTES];
+    if (rescue != NULL) {
+        esk_rescue_challenge(rescue, challenge);
+        struct esk_json_writer writer = esk_respond_begin(request);
+        esk_json_open_object(&writer);
+        eski_write_text(&writer, "challenge", challenge);
+        esk_json_close_object(&writer);
+        esk_respond(request, 200);
+    }
+}
+
+enum esk_err eski_rescue_read(struct esk_request *request, const struct esk_json_value *body,
+                              struct esk_error *error) {
+    struct rescue_call *call = esk_request_call(request, sizeof *call);
+    (void)body;
+    call->proof = (struct esk_query_parameter){.name = "proof", .is_text = true};
+    return esk_query_read(request, &call->proof, 1, error);
+}
+
+static void on_created(struct esk_key_creation *creation, enum esk_err err) {
+    struct rescue_call *call = ESK_CONTAINER(creation, struct rescue_call, creation);
+    struct esk_request *request = call->request;
+    if (err) {
+        esk_respond_error(request, err, &creation->error);
+        return;
+    }
+    esk_key_id_format(creation->key_id, call->key_id);
+    request->target = esk_slice_text(call->key_id);
+    ESK_LOG(esk_request_options(request)->log, ESK_LOG_WARN, "admin-key-rescued",
+            "a client has created an admin key with the cluster key",
+            esk_field_text("key", call->key_id));
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "key_id", call->key_id);
+    eski_write_text(&writer, "secret", creation->secret);
+    esk_json_close_object(&writer);
+    esk_secret_wipe(creation->secret, sizeof creation->secret);
+    esk_respond(request, 201);
+}
+
+void eski_rescue_run(struct esk_request *request) {
+    struct rescue_call *call = esk_request_call(request, sizeof *call);
+    struct esk_rescue *rescue = find_or_refuse(request);
+    uint64_t next;
+    if (rescue == NULL) {
+        return;
+    }
+    esk_random_bytes(esk_request_options(request)->platform, &next, sizeof next);
+    if (!esk_rescue_accept(rescue, call->proof.text, next)) {
+        esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
+                               "the proof does not match this node's cluster key and challenge; "
+                               "check the key, and connect to the node directly");
+        return;
+    }
+    call->everything = (struct esk_grant){ESK_ACTION_ADMIN, esk_slice_text("*")};
+    call->creation = (struct esk_key_creation){.name = esk_slice_text("rescue"),
+                                               .grants = &call->everything,
+                                               .grant_count = 1,
+                                               .done = on_created};
+    esk_broker_key_create(request->broker, &call->creation);
+}

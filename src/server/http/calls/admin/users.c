@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The routes that create and delete users and set passwords. A user is the API key with that name.
+ * A password is hashed on the helper thread, and only its SCRAM verifiers are stored. */
+#include "server/http/calls/admin/keys_private.h"
+
+#include "broker/access/key_edit.h"
+#include "wire/http/target.h"
+
+#define PASSWORD_BYTES_MAX 1024
+
+static enum esk_err read_path_user(struct esk_request *request, struct esk_error *error) {
+    return esk_http_percent_decode(request->parameters[0], &request->arena, &request->target)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "the user's name has invalid percent-encoding");
+}
+
+/* --- Creating a user, and setting a password --- */
+
+struct password_call {
+    struct esk_request *request;
+    struct esk_slice password;
+    struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
+    struct esk_key_edit edit;
+    struct esk_key_editing editing;
+    struct esk_mail mail;
+};
+
+static enum esk_err read_text(struct esk_request *request, const struct esk_json_value *body,
+                              const char *name, struct esk_slice *text, struct esk_error *error) {
+    struct esk_json_value value;
+    struct esk_slice given = {0};
+    enum esk_err err = esk_json_find(body, name, &value)
+                           ? esk_body_text(name, &value, &given, error)
+                           : esk_body_missing(name, error);
+    err = err ? err : esk_request_keep(request, &given, error);
+    *text = err ? esk_slice(NULL, 0) : given;
+    return err;
+}
+
+static enum esk_err read_password(struct esk_request *request, const struct esk_json_value *body,
+                                  const char *const *known, struct esk_error *error) {
+    struct password_call *call = esk_request_call(request, sizeof *call);
+    enum esk_err err = esk_body_object(body, error);
+    err = err ? err : esk_body_check("", body, known, error);
+    err = err ? err : read_text(request, body, "password", &call->password, error);
+    if (err == ESK_OK && (call->password.size == 0 || call->password.size > PASSWORD_BYTES_MAX ||
+                          !esk_text_is_printable(call->password))) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "password must have 1 to %d bytes, and no control characters",
+                        PASSWORD_BYTES_MAX);
+    }
+    return err;
+}
+
+enum esk_err eski_user_create_read(struct esk_request *request, const struct esk_json_value *body,
+                                   struct esk_error *error) {
+    static const char *const known[] = {"name", "password", NULL};
+    uint64_t id;
+    enum esk_err err = read_password(request, body, known, error);
+    err = err ? err : read_text(request, body, "name", &request->target, error);
+    if (err == ESK_OK &&
+        (esk_key_id_parse(request->target, &id) ||
+         esk_slice_equal(request->target, esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME)))) {
+        return esk_fail(error, ESK_ERR_INVALID, "name must not be ANONYMOUS or look like a key id");
+    }
+    return err;
+}
+
+enum esk_err eski_password_put_read(struct esk_request *request, const struct esk_json_value *body,
+                                    struct esk_error *error) {
+    static const char *const known[] = {"password", NULL};
+    enum esk_err err = read_path_user(request, error);
+    return err ? err : read_password(request, body, known, error);
+}
+
+static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
+    struct esk_request *request = ESK_CONTAINER(editing, struct password_call, editing)->request;
+    if (err != ESK_OK || editing->edit->kind != ESK_KEY_CREATE_USER) {
+        eski_respond_to_change(request, &editing->change, err);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_close_object(&writer);
+    esk_respond(request, 201);
+}
+
+static void on_hashed(struct esk_mail *mail) {
+    struct password_call *call = ESK_CONTAINER(mail, struct password_call, mail);
+    esk_broker_key_edit(call->request->broker, &call->editing);
+}
+
+static void hash_on_helper(struct esk_mail *mail) {
+    struct password_call *call = ESK_CONTAINER(mail, struct password_call, mail);
+    esk_scram_from_password(esk_request_options(call->request)->platform, call->password,
+                            call->verifiers);
+    mail->run = on_hashed;
+    esk_post(&esk_broker_shard_loop(call->request->broker)->executor, mail);
+}
+
+static void store_password(struct esk_request *request, enum esk_key_edit_kind kind) {
+    struct password_call *call = esk_request_call(request, sizeof *call);
+    call->edit =
+        (struct esk_key_edit){.kind = kind, .user = request->target, .verifier = call->verifiers};
+    /* Whoever sets an admin's password becomes that admin. */
+    call->editing = (struct esk_key_editing){
+        .edit = &call->edit, .spares_admins = !request->caller.admin, .done = on_edited};
+    call->mail.run = hash_on_helper;
+    esk_request_to_helper(request, &call->mail);
+}
+
+void eski_user_create_run(struct esk_request *request) {
+    store_password(request, ESK_KEY_CREATE_USER);
+}
+
+void eski_password_put_run(struct esk_request *request) {
+    store_password(request, ESK_KEY_SET_PASSWORD);
+}
+
+/* --- Deleting a user --- */
+
+struct delete_call {
+    struct esk_request *request;
+    struct esk_key_revocation revocation;
+};
+
+static void on_revoked(struct esk_key_revocation *revocation, enum esk_err err) {
+    eski_respond_to_change(ESK_CONTAINER(revocation, struct delete_call, revocation)->request,
+                           &revocation->change, err);
+}
+
+void eski_user_delete_run(struct esk_request *request) {
+    struct delete_call *call = esk_request_call(request, sizeof *call);
+    struct esk_error error;
+    struct esk_key *key = NULL;
+    enum esk_err err = read_path_user(request, &error);
+    err = err ? err : esk_broker_key_find(request->broker, request->target, &key, &error);
+    if (err) {
+        esk_respond_error(request, err, &error);
+        return;
+    }
+    call->revocation = (struct esk_key_revocation){.key_id = key->about.id, .done = on_revoked};
+    esk_broker_key_revoke(request->broker, &call->revocation);
+}
