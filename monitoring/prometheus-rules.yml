@@ -37,6 +37,13 @@ groups:
       severity: critical
     annotations:
       summary: "This node sees partitions that refuse writes. Run esk status for the reasons."
+  - alert: EskerSecuritySettingsDiffer
+    expr: "esker_cluster_health_reason{reason='security_differs'} > 0"
+    for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The nodes have different security settings, so clients can choose the weakest. Compare them in GET /cluster."
   - alert: EskerClusterDegraded
     expr: "esker_cluster_health == 1"
     for: 10m
@@ -127,7 +134,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The TLS certificate expires within a week. Replace the certificate files and send SIGHUP to the broker."
+      summary: "The TLS certificate expires within a week. Replace the certificate files."
   - alert: EskerLimitConnections
     expr: "increase(esker_limit_refusals_total{limit='connections'}[10m]) > 0 or esker_limit_used{limit='connections'} / (esker_limit_max{limit='connections'} > 0) > 0.8"
     for: 1m

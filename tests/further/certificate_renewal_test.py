@@ -33,7 +33,7 @@ def test_changed_files_are_used_once_they_are_complete(make_broker, data_root):
                              ("client-ca", authority.certificate)):
             (data_root / folder / name).write_bytes(source.read_bytes())
     (data_root / "..data").symlink_to("first")
-    options = []
+    options = ["--bind-binary", "127.0.0.1:0"]
     for name in ("cert", "key", "client-ca"):
         (data_root / name).symlink_to(f"..data/{name}")
         options += [f"--tls-{name}", str(data_root / name)]

@@ -68,7 +68,8 @@ def test_authentication_is_turned_on_and_off_node_by_node(make_cluster):
     assert cluster[1].events("acls-not-enforced")
     assert cluster.settle()[3].stop() == 0
     assert cluster.settle()[1].client().post("/admin/keys", ADMIN_KEY).status == 403
-    assert cluster[1].client(key=rescue(cluster[1], cluster.key_file)).get("/admin/keys").json["keys"]
+    secret = rescue(cluster[1], cluster.key_file)
+    assert cluster[1].client(key=secret).get("/admin/keys").status == 200
     cluster[3].start("--auth", "off")
     until(lambda: cluster[1].client().post("/admin/keys", ADMIN_KEY).status == 201)
 
@@ -93,7 +94,7 @@ def test_the_cluster_key_replaces_an_expired_admin_while_a_node_is_dead(make_clu
     file = data_root / "copy.key"
     file.write_text("0" * 64)
     assert "does not match" in cluster[2].esk("key", "rescue", str(file), check=False).stderr
-    file.write_bytes(b"\xef\xbb\xbf# A comment\r\n" + cluster.key_file.read_bytes().strip() + b"\r\n")
+    file.write_bytes(b"\xef\xbb\xbf# Ours\r\n" + cluster.key_file.read_bytes().strip() + b"\r\n")
     until(lambda: cluster[2].client().get("/cluster/health").status == 200)
     secret = rescue(cluster[2], file)
     until(lambda: cluster[1].client(key=secret).get("/admin/keys").status == 200)
@@ -103,7 +104,8 @@ def test_the_cluster_key_replaces_an_expired_admin_while_a_node_is_dead(make_clu
     text = f"esker rescue {client.get('/admin/rescue').json['challenge']}"
     proof = hmac.digest(bytes.fromhex(cluster.key_file.read_text()), text.encode(), "sha256").hex()
     assert [cluster[node].client().post(f"/admin/rescue?proof={given}").status
-            for node, given in [(2, ""), (1, proof), (2, proof), (2, proof)]] == [403, 403, 201, 403]
+            for node, given in [(2, ""), (1, proof), (2, proof), (2, proof)]] == [
+        403, 403, 201, 403]
 
 
 def test_nothing_new_is_stored_until_every_node_is_upgraded(make_cluster):

@@ -82,9 +82,12 @@ def test_everything_comes_back(make_broker, restored, data_root):
 
     copy = restored(file.read_bytes(), *broker.options, "--shards", "3")
     for path in ("/topics", "/topics/t/config", "/topics/t/consume?partition=2&offset=0", "/groups",
-                 "/groups/g/offsets", "/admin/keys", "/schemas", "/schemas/ids/1"):
+                 "/groups/g/offsets", "/schemas", "/schemas/ids/1"):
         answer = copy.client(key=admin.key).get(path)
         assert (answer.status, answer.json) == (200, admin.get(path).json), path
+    before, after = ([{**row, "last_used_ms": 0} for row in client.get("/admin/keys").json["keys"]]
+                     for client in (admin, copy.client(key=admin.key)))
+    assert before == after
     user = copy.client(key=key)
     assert len(user.get(f"/groups/g/assignment?member_id={member}").json["assignment"]) == 3
     assert user.produce("t", record, {**record, "sequence": 8}, producer_id="p") == [

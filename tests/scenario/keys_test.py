@@ -226,7 +226,9 @@ def test_a_key_is_shown_as_it_was_made_but_for_its_secret(guarded, admin):
     assert [key["name"] for key in listed] == ["a first one", "bootstrap", "orders-writer"]
     assert listed[2] == made
     guarded.restart()
-    assert guarded.admin().get("/admin/keys").json["keys"] == listed
+    again = guarded.admin().get("/admin/keys").json["keys"]
+    assert again[1].pop("last_used_ms") >= listed[1].pop("last_used_ms")
+    assert again == listed
 
 
 @pytest.mark.parametrize("change, text", [

@@ -14,7 +14,7 @@ from harness.waiting import attempts, until
 
 @pytest.fixture
 def guarded(make_broker):
-    broker = make_broker("--auth", "required")
+    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
     broker.root = logged_in(broker.kafka(), broker.bootstrap_key())
     for user in ("ann", "bob"):
         set_password(broker.root, user, "pä:ss")
@@ -91,7 +91,7 @@ def test_wrong_keys_keep_their_error_and_never_stop_a_right_key(guarded):
         if number % 2:
             return guarded.client(key="wrong").get("/topics").status
         with Es01Client(guarded.door("binary"), token=b"wrong") as client:
-            return client.status
+            return client.welcome[0]
 
     assert at_once(30, attempt) == [2, 401] * 15
     assert guarded.admin().get("/topics").status == 200

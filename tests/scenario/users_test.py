@@ -18,7 +18,7 @@ from harness.waiting import until
 
 @pytest.fixture
 def guarded(make_broker):
-    return make_broker("--auth", "required")
+    return make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
 
 
 def esk(broker, *arguments, **more):
