@@ -97,6 +97,8 @@ ACCEPTED = [
     ("PROTOBUF", builtin("confluent/type/variant", "confluent.type.Variant"), {"a": {}}),
     ("PROTOBUF", builtin("google/protobuf/api", "google.protobuf.Api"),
      {"a": {"sourceContext": {"fileName": "f"}}}),
+    ("PROTOBUF", """message M { optional google.type.Month a = 1 [(tags) = ["a", "b"]]; }
+     extend google.protobuf.FieldOptions { repeated string tags = 1088; }""", {"a": "MAY"}),
     ("PROTOBUF", 'import public "google/protobuf/duration.proto";', "1s"),
     *(("PROTOBUF", builtin(f"google/type/{file}", f"google.type.{name}"), {"a": value})
       for file, name, value in GOOGLE_TYPES)]
@@ -132,7 +134,7 @@ def test_an_import_takes_schemas_that_a_registration_refuses(client):
     client.create_topic("t")
     flawed = [("AVRO", record({"name": "a", "type": "string", "default": None}), {"a": "x"}),
               ("JSON", {"properties": {"a": {"required": True}}}, {"a": 1}),
-              ("PROTOBUF", "message M { optional Unknown a = 1; }", {})]
+              ("PROTOBUF", "message M { optional Unknown a = 1; reserved 1; }", {})]
     for number, (kind, schema, value) in enumerate(flawed, 7):
         path = f"{kind}/versions"
         assert post(client, path, schema, kind).json["error_code"] == 42201

@@ -3,6 +3,8 @@
  * codec links them by their full names. */
 #include "schema/protobuf/codec_private.h"
 
+#include <stdio.h>
+
 #define TEXT(literal)                                                                              \
     { (const uint8_t *)(literal), sizeof(literal) - 1 }
 
@@ -107,3 +109,24 @@ static const char well_known[] =
 
 const struct esk_schema_source eski_proto_builtin_types = {
     TEXT(well_known), common_types, sizeof common_types / sizeof common_types[0]};
+
+bool eski_proto_is_builtin_type(struct esk_slice full_name) {
+    const char *name = (const char *)full_name.data;
+    char package[80], definition[80];
+    const char *dot = full_name.size < 64 ? memrchr(name, '.', full_name.size) : NULL;
+    if (dot == NULL) {
+        return false;
+    }
+    (void)snprintf(package, sizeof package, "package %.*s;", (int)(dot - name), name);
+    (void)snprintf(definition, sizeof definition, " %.*s {", (int)(name + full_name.size - dot - 1),
+                   dot + 1);
+    /* The options messages of descriptor.proto are only extended, so they need no definition. */
+    bool is_found =
+        strstr(well_known, package) != NULL &&
+        (strstr(well_known, definition) != NULL || strstr(definition, "Options {") != NULL);
+    for (size_t i = 0; !is_found && i < sizeof common_types / sizeof common_types[0]; i++) {
+        const char *text = (const char *)common_types[i].text.data;
+        is_found = strstr(text, package) != NULL && strstr(text, definition) != NULL;
+    }
+    return is_found;
+}

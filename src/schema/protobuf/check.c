@@ -42,9 +42,11 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
         } else if (esk_map_put(&names, field->name, field) != NULL) {
             err = eski_proto_refuse(set, "two fields are called", field->name);
         } else if (message->file->edition == ESKI_PROTO_3 && field->label == ESKI_PROTO_REQUIRED) {
-            err = eski_proto_refuse(set, "proto3 has no required fields, such as", field->name);
+            err = eski_proto_refuse_if_strict(set, "proto3 has no required fields, such as",
+                                              field->name);
         } else if (reserved != NULL && !reserved->is_for_extensions) {
-            err = eski_proto_refuse(set, "its number or name is reserved, at field", field->name);
+            err = eski_proto_refuse_if_strict(set, "its number or name is reserved, at field",
+                                              field->name);
         } else if (reserved != NULL) {
             err = eski_proto_refuse_if_strict(set, "its number is for extensions, at field",
                                               field->name);

@@ -216,8 +216,9 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
     /* The type is unknown. It may be a message or an enum in a file that was not supplied. */
     type->name = name;
     type->kind = ESKI_PROTO_NAMED;
-    return file->lacks_imports ? ESK_OK
-                               : eski_proto_refuse_if_strict(set, "unknown type", type->name);
+    return file->lacks_imports || eski_proto_is_builtin_type(name)
+               ? ESK_OK
+               : eski_proto_refuse_if_strict(set, "unknown type", type->name);
 }
 
 /* --- Applying the features of protobuf editions --- */

@@ -209,7 +209,8 @@ static enum esk_err take_value(struct eski_proto_parser *parser, struct esk_buff
         eski_proto_quote(value, err ? esk_slice("", 0) : bytes);
         return err;
     }
-    if (eski_token_is(parser, "{")) {
+    /* Unlike protoc, Confluent's parser takes a list here, and its printer writes one. */
+    if (eski_token_is(parser, "{") || eski_token_is(parser, "[")) {
         return take_braces(parser, value);
     }
     if (eski_token_is(parser, "-") || eski_token_is(parser, "+")) {
