@@ -22,7 +22,8 @@
 enum esk_schema_unions {
     ESK_UNIONS_PLAIN, /* The bare value, which is encoded as the first branch that fits. */
     ESK_UNIONS_NAMED, /* {"BRANCH":value} wherever the bare value would get another branch. */
-    /* The bare value, which is refused if it may have been decoded from another branch. */
+    /* The bare value, which is refused if it may have been decoded from another branch, or
+     * from another Protobuf message. */
     ESK_UNIONS_STRICT,
 };
 

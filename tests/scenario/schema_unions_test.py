@@ -91,7 +91,7 @@ def test_esk_writes_back_the_bytes_of_a_record_that_it_could_not_decode(broker, 
     assert {name: copy[name] for name in record} == record
 
 
-def test_esk_says_what_a_line_does_not_show(broker, client):
+def test_esk_does_not_guess_what_a_line_does_not_show(broker, client):
     client.create_topic("t")
     schema_id = register(client, "t-value", "message A {} message B {}", "PROTOBUF")
     broker.esk("produce", "t", "--schema-message", "B", stdin="{}\n")
@@ -100,3 +100,11 @@ def test_esk_says_what_a_line_does_not_show(broker, client):
     warnings = broker.esk("consume", "t", "--decode").stderr
     assert "--schema-message B" in warnings
     assert "offset 1: the value is an encoded null" in warnings
+    for line, number, reason in (("{}", "1", "fits both A and B"), ("null", "2", "tombstone")):
+        command = ["produce", "t", "--schema-id", number]
+        assert reason in broker.esk(*command, stdin=line, check=False).stderr
+        broker.esk(*command, "--unions", "plain", stdin=line)
+    broker.esk("produce", "t", "--encode", stdin="null")
+    whole = register(client, "w", "message A { optional B b = 1; } message B {}", "PROTOBUF")
+    broker.esk("produce", "t", "--schema-id", str(whole), stdin="{}")
+    assert stored(client, "t")[2:] == [framed(schema_id, b"\0"), None, None, framed(whole, b"\0")]

@@ -178,7 +178,7 @@ static void warn_of_loss(struct esk_printer *printer, const struct esk_json_valu
         (void)esk_print_error(
             0,
             "partition %" PRId64 ", offset %" PRId64
-            ": the value is an encoded null, which would be written back as a tombstone",
+            ": the value is an encoded null, which can only be written back as a tombstone",
             record->partition, record->offset);
     }
 }

@@ -47,6 +47,7 @@ struct eski_proto_table {
     enum eski_proto_form form;
     const struct eski_proto_message *message; /* NULL for an enum or a map's entry. */
     bool is_closed;
+    bool is_field_type;                /* Some field has this type. */
     struct eski_proto_member *members; /* Sorted by number. */
     size_t count, capacity, required_count;
     struct esk_map by_name; /* name or JSON name -> member */

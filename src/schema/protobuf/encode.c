@@ -406,6 +406,26 @@ static void put_indexes(const struct encoder *encoder, const struct eski_proto_m
     esk_buffer_varint(encoder->out, index);
 }
 
+/* Refuses a value that may have been decoded from another message of the file than `first`. A
+ * message that is the type of a field is not taken for a kind of record. */
+static bool check_no_rival(const struct encoder *encoder, const struct eski_proto_table *first,
+                           const struct esk_json_value *value) {
+    size_t size = encoder->out->size;
+    for (const struct eski_proto_table *at = encoder->tables->first;
+         at != NULL && eski_spend(encoder->conversion, 1); at = at->next) {
+        if (at != first && !at->is_field_type && at->message != NULL &&
+            !at->message->is_map_entry && at->message->file == first->message->file &&
+            at->message->file->set == &encoder->tables->own && encode_message(encoder, at, value)) {
+            return ESKI_REFUSE(
+                encoder->conversion,
+                "fits both %.*s and %.*s; name the message, or set unions to plain for the first",
+                ESKI_SHOWN(first->full_name), ESKI_SHOWN(at->full_name));
+        }
+        encoder->out->size = size;
+    }
+    return !encoder->conversion->is_aborted;
+}
+
 bool eski_proto_encode(const void *state, struct eski_conversion *conversion,
                        const struct esk_json_value *value) {
     const struct encoder encoder = {conversion, state, conversion->out};
@@ -429,5 +449,7 @@ bool eski_proto_encode(const void *state, struct eski_conversion *conversion,
     } else {
         put_indexes(&encoder, message, 0);
     }
-    return encode_message(&encoder, table, value);
+    bool is_strict = name.size == 0 && conversion->workspace->unions == ESK_UNIONS_STRICT;
+    return encode_message(&encoder, table, value) &&
+           (!is_strict || check_no_rival(&encoder, table, value));
 }

@@ -172,7 +172,11 @@ static void link_member(const struct eski_proto_tables *tables, struct eski_prot
         member->kind != ESKI_PROTO_ENUM && member->kind != ESKI_PROTO_NAMED) {
         return;
     }
-    member->type = esk_map_get(&tables->by_name, member->type_name);
+    struct eski_proto_table *type = esk_map_get(&tables->by_name, member->type_name);
+    if (type != NULL) {
+        type->is_field_type = true;
+    }
+    member->type = type;
     member->kind = member->type == NULL               ? ESKI_PROTO_NAMED
                    : member->type->message == NULL    ? ESKI_PROTO_ENUM
                    : member->kind == ESKI_PROTO_GROUP ? ESKI_PROTO_GROUP

@@ -64,15 +64,29 @@ static enum esk_err append_text_key(struct esk_json_document *document, struct e
     return ESK_OK;
 }
 
+/* A null that was decoded from a record must not delete that record's key. */
+static enum esk_err check_tombstone(struct eski_schema_encoding *encoding,
+                                    struct esk_buffer *scratch, struct esk_error *error) {
+    if (encoding->unions == ESK_UNIONS_STRICT &&
+        esk_schema_set_encode(&encoding->schemas, false, encoding->ids[0], esk_slice_text("null"),
+                              encoding->messages[0], scratch, NULL) == ESK_OK) {
+        return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
+                        "null may be a tombstone or a value of schema %" PRIu32
+                        "; set unions to plain for a tombstone",
+                        encoding->ids[0]);
+    }
+    return ESK_OK;
+}
+
 static enum esk_err encode_part(struct eski_schema_encoding *encoding,
                                 struct esk_json_document *document, bool is_key,
                                 struct esk_slice *part, struct esk_buffer *scratch) {
     struct esk_request *request = encoding->request;
     struct esk_error *error = &encoding->produce->error;
-    if (part->data == NULL) {
-        return ESK_OK;
-    }
     scratch->size = 0;
+    if (part->data == NULL) {
+        return is_key ? ESK_OK : check_tombstone(encoding, scratch, error);
+    }
     enum esk_err err =
         encoding->ids[is_key] == 0
             ? append_text_key(document, *part, scratch, error)
