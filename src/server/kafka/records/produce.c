@@ -244,8 +244,12 @@ static void check_on_helper(struct esk_kafka_call *call) {
 static void on_turn_ended(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
     if (produce->unchecked != NULL) {
-        produce->unattended_turns += esk_connection_is_abandoned(call->session->connection);
-        if (produce->unattended_turns <= (produce->acks == 0 ? UNATTENDED_TURNS_MAX : 0)) {
+        const struct esk_connection *connection = call->session->connection;
+        bool is_stopped =
+            esk_connection_stopping(connection) && !esk_connection_is_open(connection);
+        produce->unattended_turns += esk_connection_is_abandoned(connection);
+        if (produce->unattended_turns <=
+            (produce->acks == 0 && !is_stopped ? UNATTENDED_TURNS_MAX : 0)) {
             esk_kafka_defer(call, check_on_helper, on_turn_ended);
             return;
         }
