@@ -70,6 +70,8 @@ def case_quotas_and_credentials(s):
     s.ask_all("set", "AlterClientQuotas", Entries=entry())
     s.ask_all("set", "DescribeClientQuotas", Components=reader)
     s.ask("unknown", "AlterClientQuotas", Entries=entry("colour"))
+    for key in "request_percentage", "controller_mutation_rate", "colour":
+        s.ask(f"{key} removed", "AlterClientQuotas", Entries=entry(key, Remove=True))
     s.ask("negative", "AlterClientQuotas", Entries=entry(value=-1))
     s.ask("removed", "AlterClientQuotas", Entries=entry(Remove=True))
     s.ask("removed", "DescribeClientQuotas", Components=reader)
