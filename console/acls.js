@@ -59,6 +59,7 @@ function checkDialog() {
       h('div.fields', field('User', input('user', { required: true, placeholder: 'alice' })),
         field('Operation', select('operation', OPERATIONS))),
       resourceFields('orders'),
+      field('Groups in the token', input('groups', { placeholder: 'none' })),
       field('Address of the client', input('host', { placeholder: 'unknown' })),
       result,
     ],

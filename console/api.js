@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Talking to the broker. A request is plain data, {method, path, query, body}: the same one is sent
 // and shown as a curl command, so the two cannot differ.
+import { credentialHeaders, hasCredentials } from './credentials.js';
 import { parse, stringify } from './json.js';
 
-const KEY = 'esker-key';
 const ANSWER_WAIT_MS = 20000; // for a read's head; then the broker counts as away
 
 /** Tells of 'away', 'back' and 'unauthorised'. `identity` is the answer of /whoami. */
 export const session = Object.assign(new EventTarget(), { identity: null, isAway: false });
 
-export const hasKey = () => sessionStorage.getItem(KEY) !== null;
-export const setKey = key => sessionStorage.setItem(KEY, key);
-export const forgetKey = () => sessionStorage.removeItem(KEY);
 export const isAdmin = () => session.identity.admin;
 
 /** Decides only which buttons appear. Only an admin can read ACLs, so everyone gets the buttons
@@ -43,7 +40,7 @@ export function curlOf(request) {
   const first = ['curl', request.flags, request.method && `-X ${request.method}`];
   return [
     [...first, quoted(urlOf(request))].filter(Boolean).join(' '),
-    session.identity.key && '-H "Authorization: Bearer $ESK_KEY"',
+    hasCredentials() && '-H "Authorization: Bearer $ESK_KEY"',
     request.body && `-d ${quoted(stringify(request.body))}`,
   ].filter(Boolean).join(' \\\n  ');
 }
@@ -71,11 +68,12 @@ export async function whenVisible() {
 /** The Response of a request that succeeded. Waits while the tab is hidden. */
 export async function send(request, signal) {
   await whenVisible();
+  const headers = request.headers ?? await credentialHeaders();
   const late = new AbortController();
   const timer = request.method ? 0 : setTimeout(() => late.abort(), ANSWER_WAIT_MS);
   const response = await fetch(urlOf(request), {
     method: request.method,
-    headers: hasKey() ? { 'X-Es-Key': sessionStorage.getItem(KEY) } : {},
+    headers,
     body: request.body && stringify(request.body),
     cache: 'no-store',
     signal: AbortSignal.any([late.signal, signal ?? late.signal]),
@@ -87,8 +85,11 @@ export async function send(request, signal) {
   if (response.ok) return response;
   const answer = await response.json().catch(() => ({}));
   signal?.throwIfAborted();
-  if (response.status === 401) session.dispatchEvent(new Event('unauthorised'));
-  throw new ApiError(response.status, answer.error ?? response.statusText);
+  const error = new ApiError(response.status, answer.error ?? response.statusText);
+  if (response.status === 401 && !request.headers) {
+    session.dispatchEvent(new CustomEvent('unauthorised', { detail: error }));
+  }
+  throw error;
 }
 
 /** The decoded answer. */

@@ -5,23 +5,26 @@
 // the signal ends its requests and timers. One that sets `onaddress` stays while only `rest` and
 // `query` change.
 import { aclsPage } from './acls.js';
-import { call, forgetKey, hasKey, isAdmin, queryText, session, setKey } from './api.js';
+import { call, isAdmin, queryText, session } from './api.js';
 import { clusterPage } from './cluster.js';
 import { connectionsPage } from './connections.js';
 import { consumersPage } from './consumers.js';
+import { forgetCredentials, hasCredentials, setCredentials } from './credentials.js';
 import { fill, h, update } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { keysPage } from './keys.js';
+import { returnFromProvider } from './oidc.js';
 import { overviewPage } from './overview.js';
 import { retryMs } from './panel.js';
 import { recordsPage } from './records.js';
 import { replicasPage } from './replicas.js';
 import { subjectPage, subjectsPage } from './schemas.js';
 import { settingsPage } from './settings.js';
+import { signInPage } from './sign_in.js';
 import { clock, setZone, zone, zones } from './time.js';
 import { partitionsPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
-import { button, field, heading, input, link, problem, select, soft } from './widgets.js';
+import { button, heading, link, problem, select, soft } from './widgets.js';
 
 const ROUTES = [
   [/^\/?$/, overviewPage],
@@ -109,26 +112,15 @@ function followAddress() {
 
 // --- signing in ---
 
-function askForKey(wasRefused) {
+function askToSignIn(cause = {}) {
   leavePage();
-  forgetKey();
+  forgetCredentials();
   session.identity = null;
-  const key = input('key', { type: 'password', required: true, pattern: ' *[!-~]+ *' });
-  const onsubmit = event => {
-    event.preventDefault();
-    setKey(key.value.trim());
-    enter();
-  };
   fill(part('sections'));
   fill(part('session'));
-  fill(main, h('form.card.stack.gate', { onsubmit },
-    h('h1', 'Sign in'),
-    field('Key', key, 'The API key is kept only in this browser tab. ' +
-      'The first admin key is in the file bootstrap.key in the data folder.'),
-    wasRefused && problem(new Error('The broker does not know this key, or it was revoked.')),
-    h('div.row', h('button.primary', 'Sign in'))));
+  fill(main, signInPage(enter, cause));
   document.title = 'Sign in · Esker';
-  key.focus();
+  main.querySelector('button, input').focus();
 }
 
 async function enter() {
@@ -138,16 +130,17 @@ async function enter() {
     if (error.status !== 401) fill(main, heading('Esker'), problem(error, enter));
     return;
   }
-  const { key } = session.identity;
+  const { key, user = key?.name } = session.identity;
   const onchange = ({ target }) => {
     setZone(target.value);
     showPage();
     target.focus();
   };
   fill(part('session'), select('zone', zones, { value: zone, 'aria-label': 'Time zone', onchange }),
-    key && [soft(key.name), button('Sign out', () => askForKey(false), 'small')],
-    !hasKey() && session.identity.auth === 'required' &&
-      button('Sign in', () => askForKey(false), 'small'));
+    user && soft(user),
+    session.identity.auth === 'required' && (hasCredentials()
+      ? button('Sign out', () => askToSignIn({ hasSignedOut: true }), 'small')
+      : button('Sign in', () => askToSignIn(), 'small')));
   showPage();
 }
 
@@ -176,7 +169,8 @@ function showConnection() {
 
 session.addEventListener('away', showConnection);
 session.addEventListener('back', showConnection);
-session.addEventListener('unauthorised', () => askForKey(hasKey()));
+session.addEventListener('unauthorised',
+  ({ detail }) => askToSignIn({ error: hasCredentials() && detail }));
 addEventListener('hashchange', followAddress);
 addEventListener('keydown', event => {
   if (event.key === '/' && !event.target.closest('input, textarea, select, dialog')) {
@@ -184,4 +178,7 @@ addEventListener('keydown', event => {
     main.querySelector('[type=search]')?.focus();
   }
 });
-enter();
+returnFromProvider().then(credentials => {
+  if (credentials) setCredentials(credentials);
+  enter();
+}, error => hasCredentials() ? enter() : askToSignIn({ error }));

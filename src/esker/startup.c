@@ -28,6 +28,7 @@
 #include "server/http/http.h"
 #include "server/kafka/apis.h"
 #include "server/login/login.h"
+#include "server/login/session.h"
 #include "server/peers/peers.h"
 #include "server/telemetry/telemetry.h"
 #include "server/trace/trace.h"
@@ -440,6 +441,9 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     startup->logins = requires_auth(startup)
                           ? esk_logins_create(startup->platform, startup->oidc, startup->log)
                           : NULL;
+    if (startup->logins != NULL && startup->network != NULL) {
+        esk_logins_share_sessions(startup->logins, esk_peers_keys(startup->network));
+    }
     make_es01(startup);
     make_kafka(startup);
     make_http(startup);

@@ -216,7 +216,7 @@ def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_br
     keys.submit(name="shop")
     keys.rows("Keys", 1)
     tab.call("Page.bringToFront")
-    tab.see("or it was revoked")
+    tab.see("or was revoked")
 
 
 def test_a_key_that_may_write_only_through_an_acl_can_produce(make_broker, visit):

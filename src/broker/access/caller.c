@@ -45,7 +45,7 @@ enum esk_err esk_caller_ended_error(const struct esk_caller *caller, struct esk_
     if (caller->key != NULL && caller->key->about.expires_ms != 0) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the key has expired or was revoked");
     }
-    return caller->expiry != NULL
+    return caller->expiry != NULL && caller->expiry->has_passed
                ? esk_fail(error, ESK_ERR_UNAUTHENTICATED, "the token has expired")
                : esk_caller_revoked_error(error);
 }

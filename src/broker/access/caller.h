@@ -32,7 +32,7 @@ struct esk_caller {
     struct esk_acl_table *acls; /* The ACLs in the catalogue of the caller's shard, or NULL. */
     enum esk_principal_source source;
     struct esk_block *keyless_name; /* The name from a certificate or a token, or else NULL. */
-    struct esk_expiry *expiry;      /* NULL unless `source` is ESK_PRINCIPAL_TOKEN. */
+    struct esk_expiry *expiry;      /* The end of an OIDC or session token, or else NULL. */
     /* The client's IPv6 or IPv4-mapped address, which ACLs match as the host; zero if unknown. */
     uint8_t address[ESK_CLIENT_ADDRESS_BYTES];
     struct esk_block *groups; /* The groups from a token (identity/user_groups.h), or NULL. */
@@ -80,8 +80,8 @@ struct esk_caller esk_caller_retain(const struct esk_caller *caller);
 void esk_caller_release(struct esk_caller *caller); /* Leaves the caller with no permissions. */
 
 static inline bool esk_caller_is_revoked(const struct esk_caller *caller) {
-    return caller->key != NULL ? caller->key->revoked
-                               : caller->expiry != NULL && caller->expiry->has_passed;
+    return (caller->key != NULL && caller->key->revoked) ||
+           (caller->expiry != NULL && caller->expiry->has_passed);
 }
 /* Watches for the revocation of the caller, as esk_key_watch does for a key. Does nothing if the
  * caller cannot be revoked. End the watch with esk_key_watch_end before releasing the caller. */

@@ -17,6 +17,7 @@ struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_o
     struct esk_logins *logins = esk_alloc_zeroed(1, sizeof *logins);
     struct eski_digest keys[2];
     esk_random_bytes(platform, keys, sizeof keys);
+    esk_random_bytes(platform, logins->session_keys, sizeof logins->session_keys);
     logins->platform = platform;
     logins->oidc = oidc;
     logins->hasher = esk_worker_create(platform, "passwords", 1);
@@ -92,6 +93,9 @@ static enum esk_err login_secret(const struct esk_login *login) {
     }
     if (login->has_user) {
         return eski_login_password(login);
+    }
+    if (eski_login_is_session(login->secret)) {
+        return eski_login_session(login);
     }
     bool is_token = login->logins->oidc != NULL && esk_jwt_has_shape(login->secret);
     return is_token ? eski_login_token(login) : err;

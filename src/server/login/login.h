@@ -5,6 +5,7 @@
  *   1. An API key's secret gives that key, whatever else the client presents.
  *   2. With a user name (SASL PLAIN, HTTP Basic), any other secret is that user's password.
  *   3. Without a user name, a JWT gives the user that its claims name, until the token expires.
+ *      A session token (session.h) gives its key in the same way.
  *   4. Without any secret, the client's certificate gives the user that its subject maps to.
  *   5. Without either, a listener that is left open gives User:ANONYMOUS.
  *

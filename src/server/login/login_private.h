@@ -4,6 +4,7 @@
 #define ESK_SERVER_LOGIN_LOGIN_PRIVATE_H
 
 #include "platform/platform.h"
+#include "security/cluster_key/keys.h"
 #include "server/login/audit_private.h"
 #include "server/login/throttle_private.h"
 
@@ -16,6 +17,8 @@ struct esk_logins {
     struct eski_digests passwords; /* The pairs of verifiers and password that have matched. */
     /* The passwords that wait for the worker, counted by a hash of their source. */
     atomic_uint pending[ESKI_PENDING_SLOTS];
+    /* The first key signs session tokens, and each verifies them. An unused key is random. */
+    uint8_t session_keys[ESK_CLUSTER_KEYS_MAX][ESK_SECRET_HASH_BYTES];
     struct eski_login_audit audit;
     struct eski_throttle throttle;
 };
@@ -24,6 +27,9 @@ struct esk_logins {
  * eski_login_complete. */
 enum esk_err eski_login_password(const struct esk_login *login);
 enum esk_err eski_login_token(const struct esk_login *login);
+
+bool eski_login_is_session(struct esk_slice secret);
+enum esk_err eski_login_session(const struct esk_login *login); /* Never waits. */
 
 /* Sets the login's caller to a user that a certificate or a token names. */
 enum esk_err eski_login_keyless(const struct esk_login *login, enum esk_principal_source source,

@@ -90,6 +90,11 @@ static void on_logged_in(void *context, enum esk_err err, const struct esk_error
     esk_connection_wake(connection);
 }
 
+static bool accepts_basic(const struct esk_request *request) {
+    return eski_path_is_registry(request->path) ||
+           (request->route != NULL && request->route->operation == ESK_OPERATION_SESSION_CREATE);
+}
+
 static enum esk_err log_in(struct esk_request *request, const struct esk_http_head *head,
                            struct esk_slice secret) {
     struct esk_login login = {.logins = request->shard->http->options.logins,
@@ -101,8 +106,7 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
                               .error = &request->error,
                               .done = on_logged_in,
                               .context = request};
-    if (secret.size == 0 && esk_broker_auth_required(request->broker) &&
-        eski_path_is_registry(request->path)) {
+    if (secret.size == 0 && esk_broker_auth_required(request->broker) && accepts_basic(request)) {
         read_basic(request, head, &login);
     }
     enum esk_err err = esk_login_start(&login);

@@ -2,6 +2,16 @@
 /* Serves the web console's files, which the build embeds from console/. */
 #include "server/http/calls/calls_private.h"
 
+#include "identity/oidc.h"
+
+#define NOT_CACHED "\r\nCache-Control: no-cache\r\nVary: Accept"
+/* A worker has the policy of its own script. Only the provider's discovery document names the
+ * token endpoint, so this worker may connect anywhere, and the page keeps its strict policy. */
+#define OIDC_WORKER "oidc_worker.js"
+#define OIDC_WORKER_POLICY                                                                         \
+    "\r\nContent-Security-Policy: default-src 'none'; script-src 'self'; connect-src https: http:" \
+    "\r\nX-Content-Type-Options: nosniff"
+
 static const struct console_file {
     const char *name;
     const char *content_type;
@@ -19,12 +29,33 @@ static void respond_file(struct esk_request *request, struct esk_slice name) {
             (void)esk_respond_begin(request);
             esk_buffer_append_text(&request->text, file->text);
             request->response.content_type = file->content_type;
-            request->response.more = ESKI_PAGE_POLICY "\r\nCache-Control: no-cache\r\nVary: Accept";
+            request->response.more = strcmp(file->name, OIDC_WORKER) == 0
+                                         ? OIDC_WORKER_POLICY NOT_CACHED
+                                         : ESKI_PAGE_POLICY NOT_CACHED;
             esk_respond(request, 200);
             return;
         }
     }
     esk_respond_error_text(request, ESK_ERR_NOT_FOUND, "no such path");
+}
+
+/* Responds with the module that tells the console about the OIDC provider. None of it is secret. */
+static void respond_provider(struct esk_request *request) {
+    const struct esk_oidc_options *oidc = esk_request_options(request)->oidc;
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_buffer_append_text(&request->text, "export const provider = ");
+    if (oidc != NULL && oidc->console_client != NULL) {
+        esk_json_open_object(&writer);
+        eski_write_text(&writer, "issuer", oidc->policy.issuer);
+        eski_write_text(&writer, "client", oidc->console_client);
+        eski_write_text(&writer, "scope", oidc->console_scope);
+        esk_json_close_object(&writer);
+    } else {
+        esk_json_write_null(&writer);
+    }
+    request->response.content_type = "text/javascript; charset=utf-8";
+    request->response.more = ESKI_PAGE_POLICY NOT_CACHED;
+    esk_respond(request, 200);
 }
 
 static bool accepts(const struct esk_request *request, const char *type) {
@@ -41,5 +72,9 @@ void eski_console_run(struct esk_request *request) {
 }
 
 void eski_console_file_run(struct esk_request *request) {
-    respond_file(request, request->parameters[0]);
+    if (esk_slice_equal(request->parameters[0], esk_slice_text("provider.js"))) {
+        respond_provider(request);
+    } else {
+        respond_file(request, request->parameters[0]);
+    }
 }
