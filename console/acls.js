@@ -8,7 +8,7 @@ import { announce, badge, button, field, heading, input, select, writeButton } f
 
 const OPERATIONS = ['read', 'write', 'describe', 'create', 'delete', 'alter', 'describe_configs',
   'alter_configs', 'cluster_action', 'idempotent_write'];
-const TYPES = ['topic', 'group', ['transactional_id', 'transactional id'], 'cluster'];
+const TYPES = ['topic', 'group', ['transactional_id', 'transactional id'], 'subject', 'cluster'];
 
 const resourceOf = acl => acl.resource_type === 'cluster' ? 'cluster' :
   `${acl.resource_type} ${acl.resource_name}${acl.pattern_type === 'prefixed' ? ' (prefix)' : ''}`;

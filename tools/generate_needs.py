@@ -10,7 +10,7 @@ import tomllib
 from typing import Any
 
 PROTOCOLS = ("kafka", "http", "es01")
-RESOURCES = ("topic", "group", "transactional_id", "cluster", "or_cluster")
+RESOURCES = ("topic", "group", "transactional_id", "subject", "cluster", "or_cluster")
 OPERATIONS = ("Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction",
               "DescribeConfigs", "AlterConfigs", "IdempotentWrite")
 

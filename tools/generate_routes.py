@@ -43,6 +43,7 @@ struct esk_route {{
     enum esk_operation operation;
     unsigned concurrency; /* The most requests that one shard serves at a time; 0 for no limit. */
     bool has_body;
+    bool is_audited;
     enum esk_access access;
     unsigned segment_count;
     const char *segments[ESK_ROUTE_SEGMENTS_MAX]; /* NULL: a parameter */
@@ -124,6 +125,11 @@ ACLs can allow or deny a route as well. [Another table](acl-operations.md) has t
 | method | path | operation | needs | purpose |
 |---|---|---|---|---|
 {rows}
+## Routes in the audit trail
+
+[The audit trail](../guides/api-keys.md#the-audit-trail) has every POST, PUT and DELETE except
+these operations: {unaudited}.
+
 ## Routes with a concurrency limit
 
 The memory that these routes need grows with the number of partitions, groups or clients. Each
@@ -142,7 +148,7 @@ share a separate limit of the same size, so other keys cannot make them wait.
 {limited}"""
 
 FIELDS = {"method": str, "path": str, "operation": str, "read": str, "access": str, "body": bool,
-          "concurrency": int, "summary": str}
+          "concurrency": int, "audit": bool, "summary": str}
 NO_READER = "nothing"
 ACCESS = ("none", "key", "read", "write", "admin")
 METHODS = ("GET", "POST", "PUT", "DELETE")
@@ -160,6 +166,7 @@ def load(text):
         what = f"{route.get('method', '?')} {route.get('path', '?')}"
         route.setdefault("access", "admin")
         route.setdefault("concurrency", 0)
+        route.setdefault("audit", route.get("method") != "GET")
         route.setdefault("read", route.get("operation", ""))
         if set(route) != set(FIELDS):
             raise Invalid(f"{what}: fields must be {', '.join(FIELDS)}")
@@ -211,7 +218,8 @@ def render(routes):
         rows += (
             f"    {{ESK_HTTP_{route['method']}, ESK_OPERATION_{operation.upper()}, "
             f"{route['concurrency']}, "
-            f"{str(route['body']).lower()}, ESK_ACCESS_{route['access'].upper()},\n"
+            f"{str(route['body']).lower()}, {str(route['audit']).lower()}, "
+            f"ESK_ACCESS_{route['access'].upper()},\n"
             f"     {len(segments(route))}, {{{names}}},\n"
             f"     {reader(route)}, eski_{operation}_run}},\n"
         )
@@ -238,6 +246,8 @@ def render(routes):
                 f"| {r['summary']} |\n"
                 for r in routes
             ),
+            unaudited=", ".join(
+                f"`{r['operation']}`" for r in routes if r["method"] != "GET" and not r["audit"]),
             limited="".join(
                 f"| `{r['method']} {r['path']}` | {r['concurrency']} |\n"
                 for r in routes if r["concurrency"]

@@ -4,8 +4,10 @@
 #include "catalogue/catalogue.h"
 
 #include "base/list.h"
+#include "catalogue/former_names.h"
 #include "catalogue/raft_groups_private.h"
 #include "catalogue/topics_private.h"
+#include "model/feature_level.h"
 
 void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     eski_cluster_dissolve(catalogue);
@@ -48,6 +50,10 @@ static enum esk_err apply_to_cluster(struct esk_catalogue *catalogue,
     default:
         return esk_nodes_apply(&catalogue->nodes, change, error);
     }
+}
+
+static bool keeps_former_names(const struct esk_catalogue *catalogue) {
+    return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_3;
 }
 
 static enum esk_err apply_change(struct esk_catalogue *catalogue,
@@ -98,12 +104,13 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_TIER_CLAIMS:
     case ESK_CATALOGUE_TIER_TOPIC:
         return esk_tier_state_apply(&catalogue->tier_state, change, error);
+    case ESK_CATALOGUE_KEY_FORMER_NAMES:
     case ESK_CATALOGUE_KEY_CREATED:
     case ESK_CATALOGUE_EXPIRING_KEY_CREATED:
     case ESK_CATALOGUE_KEY_EDITED:
     case ESK_CATALOGUE_KEYS_USED:
     case ESK_CATALOGUE_KEY_REVOKED:
-        return esk_keys_apply(&catalogue->keys, change, error);
+        return esk_keys_apply(&catalogue->keys, change, keeps_former_names(catalogue), error);
     case ESK_CATALOGUE_ACLS_ADDED:
     case ESK_CATALOGUE_ACLS_REMOVED:
         return esk_acls_apply(&catalogue->acls, change, error);
@@ -206,6 +213,9 @@ static void machine_snapshot(struct esk_state_machine *machine,
     esk_client_quotas_snapshot(&catalogue->client_quotas, emit, context);
     esk_subscriptions_snapshot(&catalogue->subscriptions, emit, context);
     esk_producers_snapshot(&catalogue->producers, emit, context);
+    if (keeps_former_names(catalogue)) {
+        esk_former_names_snapshot(&catalogue->keys, emit, context);
+    }
     esk_keys_snapshot(&catalogue->keys, emit, context);
     esk_acls_snapshot(&catalogue->acls, emit, context);
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);

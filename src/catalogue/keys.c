@@ -2,6 +2,7 @@
 /* Applies, looks up and snapshots API keys; see keys.h. */
 #include "catalogue/keys.h"
 
+#include "catalogue/former_names.h"
 #include "model/names.h"
 #include "security/principal.h"
 
@@ -25,6 +26,7 @@ void esk_keys_fini(struct esk_keys *keys) {
         free(key);
     }
     esk_u64_map_fini(&keys->owners_in_keyless_range);
+    esk_former_names_drop_staged(keys);
     esk_u64_map_fini(&keys->by_id);
     esk_u64_map_fini(&keys->by_hash);
     esk_map_fini(&keys->by_name);
@@ -71,6 +73,29 @@ enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice us
     }
     *key = named;
     return ESK_OK;
+}
+
+static struct esk_key *next_namesake(const struct esk_key *key) {
+    return ESK_CONTAINER(key->same_name_link.next, struct esk_key, same_name_link);
+}
+
+struct esk_usage *esk_keys_find_quota(const struct esk_keys *keys, struct esk_slice name,
+                                      bool produces) {
+    const struct esk_key *first = esk_map_get(&keys->by_name, name);
+    struct esk_usage *found = NULL;
+    uint64_t lowest = 0;
+    for (const struct esk_key *key = first; key != NULL;
+         key = next_namesake(key) != first ? next_namesake(key) : NULL) {
+        uint64_t rate =
+            produces ? key->about.produce_bytes_per_sec : key->about.consume_bytes_per_sec;
+        /* The id breaks a tie, so that all shards charge the same budget. */
+        if (rate != 0 &&
+            (found == NULL || rate < lowest || (rate == lowest && key->about.id < found->key_id))) {
+            found = key->usage;
+            lowest = rate;
+        }
+    }
+    return found;
 }
 
 bool esk_keys_is_keyless_owner(const struct esk_keys *keys, uint64_t owner) {
@@ -259,10 +284,6 @@ static void count_owner(struct esk_keys *keys, uint64_t owner, bool adds) {
     }
 }
 
-static struct esk_key *next_namesake(const struct esk_key *key) {
-    return ESK_CONTAINER(key->same_name_link.next, struct esk_key, same_name_link);
-}
-
 /* Updates `shares_name` of all keys with the name of `first`, which has the old value. A key and
  * its replacement have one owner, and count as one user. */
 static void mark_namesakes(struct esk_key *first) {
@@ -335,7 +356,8 @@ static enum esk_err apply_edited(struct esk_keys *keys,
 
 static enum esk_err apply_created(struct esk_keys *keys,
                                   const struct esk_catalogue_key_created *created,
-                                  int64_t expires_ms, struct esk_error *error) {
+                                  int64_t expires_ms, bool inherits_names,
+                                  struct esk_error *error) {
     uint64_t id = created->key_id;
     if (esk_u64_map_remove(&keys->unconfirmed, id) != NULL) {
         const struct esk_catalogue_key_edited edited = {
@@ -373,19 +395,26 @@ static enum esk_err apply_created(struct esk_keys *keys,
         !read_verifiers(created->verifiers, &description)) {
         return fail_inconsistent(error, "no valid grants or verifiers", id);
     }
+    struct esk_buffer former_names = {0};
+    if (inherits_names) {
+        esk_former_names_inherit(keys, created);
+    }
+    esk_former_names_take(keys, created, &former_names);
+    description.former_names = esk_buffer_slice(&former_names);
     enter_key(keys, make_key(keys, &description));
+    esk_buffer_fini(&former_names);
     return ESK_OK;
 }
 
 static enum esk_err apply_expiring(struct esk_keys *keys,
                                    const struct esk_catalogue_expiring_key_created *entry,
-                                   struct esk_error *error) {
+                                   bool inherits_names, struct esk_error *error) {
     struct esk_catalogue_change inner;
     if (esk_catalogue_decode(entry->key, &inner, error) != ESK_OK ||
         inner.kind != ESK_CATALOGUE_KEY_CREATED) {
         return fail_inconsistent(error, "an expiry without a key", 0);
     }
-    return apply_created(keys, &inner.key_created, entry->expires_ms, error);
+    return apply_created(keys, &inner.key_created, entry->expires_ms, inherits_names, error);
 }
 
 static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
@@ -411,12 +440,16 @@ static enum esk_err apply_revoked(struct esk_keys *keys, uint64_t id, struct esk
 }
 
 enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_change *change,
-                            struct esk_error *error) {
+                            bool inherits_names, struct esk_error *error) {
     switch (change->kind) {
+    case ESK_CATALOGUE_KEY_FORMER_NAMES:
+        esk_former_names_stage(keys, change->key_former_names.key_id,
+                               change->key_former_names.names);
+        return ESK_OK;
     case ESK_CATALOGUE_KEY_CREATED:
-        return apply_created(keys, &change->key_created, 0, error);
+        return apply_created(keys, &change->key_created, 0, inherits_names, error);
     case ESK_CATALOGUE_EXPIRING_KEY_CREATED:
-        return apply_expiring(keys, &change->expiring_key_created, error);
+        return apply_expiring(keys, &change->expiring_key_created, inherits_names, error);
     case ESK_CATALOGUE_KEY_EDITED:
         return apply_edited(keys, &change->key_edited, error);
     case ESK_CATALOGUE_KEYS_USED:
@@ -443,6 +476,7 @@ void esk_keys_install_snapshot_end(struct esk_keys *keys) {
     }
     esk_u64_map_fini(&keys->unconfirmed);
     esk_u64_map_init(&keys->unconfirmed);
+    esk_former_names_drop_staged(keys);
 }
 
 void esk_keys_snapshot(const struct esk_keys *keys,

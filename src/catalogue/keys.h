@@ -19,6 +19,7 @@ struct esk_keys {
     struct esk_map by_name;     /* One key for each name; keys with equal names form a ring. */
     /* During a snapshot installation: the keys not yet found in the snapshot. */
     struct esk_u64_map unconfirmed;
+    struct esk_u64_map staged_names; /* Maps key ids to blocks; see former_names.h. */
     /* The owner ids that keys of earlier releases have in the range of esk_owner_is_keyless. Each
      * maps to the number of such keys. */
     struct esk_u64_map owners_in_keyless_range;
@@ -41,6 +42,10 @@ struct esk_key *esk_keys_find_hash(const struct esk_keys *keys,
  * if there is none, and ESK_ERR_CONFLICT if several keys have the name. */
 enum esk_err esk_keys_find_user(const struct esk_keys *keys, struct esk_slice user,
                                 struct esk_key **key, struct esk_error *error);
+/* Returns the usage of the key that has the lowest produce or consume quota among the keys with
+ * this name, or NULL if none of them has such a quota. */
+struct esk_usage *esk_keys_find_quota(const struct esk_keys *keys, struct esk_slice name,
+                                      bool produces);
 /* Returns whether an owner id is in the range of principals without a key, and no key has it. */
 bool esk_keys_is_keyless_owner(const struct esk_keys *keys, uint64_t owner);
 /* Returns whether an existing key's hash has the same first 8 bytes. */
@@ -62,9 +67,9 @@ struct esk_catalogue_change esk_keys_edit_change(const struct esk_key_descriptio
 /* Applies an entry about keys. Returns ESK_ERR_CORRUPT if it is invalid or inconsistent with the
  * state. If an edited key cannot be updated in place (esk_key_can_update), its current users see it
  * as revoked, and later authentications get a new struct. Thus no request in flight keeps a grant
- * that was withdrawn. */
+ * that was withdrawn. `inherits_names` is true from ESK_LEVEL_3 on; see former_names.h. */
 enum esk_err esk_keys_apply(struct esk_keys *keys, const struct esk_catalogue_change *change,
-                            struct esk_error *error);
+                            bool inherits_names, struct esk_error *error);
 /* Call these before and after a snapshot's payloads. In between, creating an existing key edits it.
  * At the end, the keys that the snapshot lacks are revoked. */
 void esk_keys_install_snapshot_begin(struct esk_keys *keys);

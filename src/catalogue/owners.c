@@ -27,7 +27,7 @@ void esk_owners_fini(struct esk_owners *owners) {
 
 uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group) {
     const struct row *row = esk_map_get(&owners->groups, group);
-    return row == NULL ? 0 : row->owner;
+    return row == NULL || row->owner == ESK_OWNER_AWAITED ? 0 : row->owner;
 }
 
 void esk_owners_each(const struct esk_owners *owners,
@@ -59,7 +59,7 @@ enum esk_err esk_owners_apply_owned(struct esk_owners *owners,
     row->owner = owned->owner;
     row->name_size = owned->group.size;
     memcpy(row->name, owned->group.data, owned->group.size);
-    esk_map_put(&owners->groups, owned->group, row);
+    free(esk_map_put(&owners->groups, owned->group, row));
     return ESK_OK;
 }
 

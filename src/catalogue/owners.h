@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "model/entries.h"
+#include "model/owner.h"
 
 struct esk_owners {
     struct esk_map groups;
@@ -18,6 +19,10 @@ void esk_owners_fini(struct esk_owners *owners);
 
 /* Returns the group's owner, or 0 for the anonymous owner or an unknown group. */
 uint64_t esk_owners_find(const struct esk_owners *owners, struct esk_slice group);
+/* Returns whether the group has a row. A group with ESK_OWNER_AWAITED has a row, but no owner. */
+static inline bool esk_owners_has_row(const struct esk_owners *owners, struct esk_slice group) {
+    return esk_map_get(&owners->groups, group) != NULL;
+}
 /* Visits every group that has an owner, in no particular order. */
 void esk_owners_each(const struct esk_owners *owners,
                      void (*visit)(void *context, struct esk_slice group, uint64_t owner),

@@ -84,6 +84,9 @@ static enum esk_err read_argument(struct esk_options *options, const char *argum
     }
     const char *value = equals ? equals + 1 : next;
     if (!value || (!equals && strncmp(value, "--", 2) == 0)) {
+        if (strcmp(description->value, "false|true") == 0) {
+            return eski_option_set(options, option, "true", where, error);
+        }
         return esk_fail(error, ESK_ERR_INVALID, "%s: its value is missing: %s", where,
                         description->value);
     }

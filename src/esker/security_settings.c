@@ -13,7 +13,7 @@
 static const enum esk_option compared[] = {
     ESK_OPTION_OIDC_ISSUER,       ESK_OPTION_OIDC_AUDIENCE,       ESK_OPTION_OIDC_USER_CLAIM,
     ESK_OPTION_OIDC_USER_PREFIX,  ESK_OPTION_OIDC_AUDIENCE_CLAIM, ESK_OPTION_OIDC_GROUPS_CLAIM,
-    ESK_OPTION_OIDC_ADMIN_GROUPS,
+    ESK_OPTION_OIDC_ADMIN_GROUPS, ESK_OPTION_STRICT_ACLS,
 };
 
 static void add(struct esk_buffer *out, const char *name, const char *value) {

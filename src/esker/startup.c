@@ -305,6 +305,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.network = startup->network;
     startup->security_settings = esk_security_settings(startup->options, startup->listeners);
     options.security_settings = startup->security_settings;
+    options.has_strict_acls = number(startup, ESK_OPTION_STRICT_ACLS) != 0;
     options.cluster_address = startup->node_address;
     esk_node_options_apply(startup->options, &options);
     options.has_listeners = true;

@@ -13,7 +13,7 @@ static const char *const field_names[] = {"resource type", "pattern type", "oper
                                           "permission"};
 static const char *const value_names[][VALUES_MAX] = {
     [ESK_ACL_FIELD_RESOURCE] = {NULL, "any", "topic", "group", "cluster", "transactional_id",
-                                "delegation_token", "user"},
+                                "delegation_token", "user", "subject"},
     [ESK_ACL_FIELD_PATTERN] = {NULL, "any", "match", "literal", "prefixed"},
     [ESK_ACL_FIELD_OPERATION] = {NULL, "any", "all", "read", "write", "create", "delete", "alter",
                                  "describe", "cluster_action", "describe_configs", "alter_configs",
@@ -107,6 +107,13 @@ enum esk_err esk_acl_check(const struct esk_acl *acl, struct esk_error *error) {
         !esk_acl_network_parse(acl->host).is_valid) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "a host with '/' must be a network, as in 10.0.0.0/8");
+    }
+    const unsigned of_subject = 1 << ESK_ACL_ALL | 1 << ESK_ACL_READ | 1 << ESK_ACL_WRITE |
+                                1 << ESK_ACL_DELETE | 1 << ESK_ACL_ALTER_CONFIGS;
+    if (acl->resource == ESK_RESOURCE_SUBJECT && !(of_subject >> acl->operation & 1)) {
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "the operation on a subject must be read, write, delete, alter_configs or all");
     }
     if (acl->resource == ESK_RESOURCE_CLUSTER &&
         !esk_slice_equal(acl->name, esk_slice_text(ESK_CLUSTER_RESOURCE_NAME))) {

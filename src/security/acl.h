@@ -17,6 +17,7 @@ enum esk_acl_resource {
     ESK_RESOURCE_TRANSACTIONAL_ID,
     ESK_RESOURCE_DELEGATION_TOKEN, /* ACLs of this type and the next are stored but never used. */
     ESK_RESOURCE_USER,
+    ESK_RESOURCE_SUBJECT, /* A schema subject. Kafka lacks this type, so its APIs never show it. */
 };
 
 enum esk_acl_pattern {

@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#define INDEXED_TYPES (ESK_RESOURCE_TRANSACTIONAL_ID - ESK_RESOURCE_TOPIC + 1)
+#define INDEXED_TYPES 5
 #define CACHED_DECISIONS_MAX 4096 /* A full cache is emptied. */
 #define CACHE_KEY_BYTES_MAX 256   /* A decision with longer names is not cached. */
 
@@ -49,7 +49,7 @@ struct contents {
     struct esk_map all;    /* Maps an ACL's stored form to its struct stored_acl. */
     struct esk_map users;  /* Maps a name without "User:" to its struct user. */
     struct esk_map groups; /* The same for a name without "Group:". */
-    struct user reserved;  /* The ACLs that give a name to some user. */
+    struct user reserved;  /* The ACLs that give a name, or all names, to some user. */
 };
 
 struct esk_acl_table {
@@ -63,6 +63,14 @@ struct esk_acl_table {
 };
 
 /* --- Name indexes --- */
+
+/* Returns the position of a resource type in struct user, or INDEXED_TYPES if it has no index. */
+static size_t position_of(enum esk_acl_resource resource) {
+    if (resource >= ESK_RESOURCE_TOPIC && resource <= ESK_RESOURCE_TRANSACTIONAL_ID) {
+        return resource - ESK_RESOURCE_TOPIC;
+    }
+    return resource == ESK_RESOURCE_SUBJECT ? INDEXED_TYPES - 1 : INDEXED_TYPES;
+}
 
 static void count_prefix(struct name_index *index, size_t size, bool adds) {
     struct prefix_size *sizes = (void *)index->prefix_sizes.data;
@@ -84,7 +92,7 @@ static void count_prefix(struct name_index *index, size_t size, bool adds) {
 
 static void update_user(struct user *user, const struct stored_acl *stored, bool adds) {
     const struct esk_acl *acl = &stored->acl;
-    struct name_index *index = &user->indexes[acl->resource - ESK_RESOURCE_TOPIC];
+    struct name_index *index = &user->indexes[position_of(acl->resource)];
     struct esk_map *map = acl->pattern == ESK_PATTERN_LITERAL ? &index->literal : &index->prefixed;
     struct bucket *bucket = esk_map_get(map, acl->name);
     size_t count = bucket != NULL ? bucket->count : 0;
@@ -127,7 +135,7 @@ static void fini_user(struct user *user) {
 }
 
 static bool reserves_name(const struct esk_acl *acl) {
-    return acl->permission == ESK_ACL_ALLOW && !esk_acl_is_wildcard(acl) &&
+    return acl->permission == ESK_ACL_ALLOW &&
            ((acl->resource == ESK_RESOURCE_GROUP && esk_acl_has_operation(acl, ESK_ACL_READ)) ||
             (acl->resource == ESK_RESOURCE_TRANSACTIONAL_ID &&
              esk_acl_has_operation(acl, ESK_ACL_WRITE)));
@@ -148,7 +156,7 @@ static void update_indexes(struct contents *contents, const struct stored_acl *s
     struct esk_map *users = take_type(&name, ESK_USER_PREFIX)         ? &contents->users
                             : take_type(&name, ESK_USER_GROUP_PREFIX) ? &contents->groups
                                                                       : NULL;
-    if (stored->acl.resource > ESK_RESOURCE_TRANSACTIONAL_ID || users == NULL) {
+    if (position_of(stored->acl.resource) == INDEXED_TYPES || users == NULL) {
         return;
     }
     struct user *user = esk_map_get(users, name);
@@ -304,10 +312,10 @@ static void search_bucket(struct search *search, const struct bucket *bucket) {
 /* Visits the matching ACLs that apply to *name, or those for all names if `name` is NULL. */
 static void search_user(struct search *search, const struct user *user,
                         enum esk_acl_resource resource, const struct esk_slice *name) {
-    if (user == NULL || resource < ESK_RESOURCE_TOPIC || resource > ESK_RESOURCE_TRANSACTIONAL_ID) {
+    if (user == NULL || position_of(resource) == INDEXED_TYPES) {
         return;
     }
-    const struct name_index *index = &user->indexes[resource - ESK_RESOURCE_TOPIC];
+    const struct name_index *index = &user->indexes[position_of(resource)];
     if (name == NULL) {
         void *bucket;
         for (size_t at = 0;
@@ -336,6 +344,11 @@ static void search_user(struct search *search, const struct user *user,
 static void search_client(struct search *search, const struct contents *contents,
                           enum esk_acl_resource resource, const struct esk_slice *name) {
     const struct esk_acl_client *client = search->client;
+    search->skips_allows = true;
+    for (struct esk_slice rest = client->former_names, former;
+         esk_former_name_next(&rest, &former);) {
+        search_user(search, esk_map_get(&contents->users, former), resource, name);
+    }
     search->skips_allows = client->is_name_ambiguous;
     search_user(search, esk_map_get(&contents->users, client->name), resource, name);
     search->skips_allows = false;
@@ -441,8 +454,8 @@ void esk_acl_table_each_match(struct esk_acl_table *table, const struct esk_acl_
     }
 }
 
-bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resource resource,
-                               struct esk_slice name, struct esk_buffer *rule) {
+static bool find_given(struct esk_acl_table *table, enum esk_acl_resource resource,
+                       struct esk_slice name, bool counts_wildcard, struct esk_buffer *rule) {
     if (esk_acl_table_count(table) == 0) {
         return false;
     }
@@ -450,5 +463,19 @@ bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resourc
     struct search search = {.visit = keep_first, .context = &deciding};
     pthread_mutex_lock(&table->lock);
     search_user(&search, &table->contents.reserved, resource, &name);
+    /* A search visits the wildcard last. */
+    if (deciding != NULL && !counts_wildcard && esk_acl_is_wildcard(deciding)) {
+        deciding = NULL;
+    }
     return end_search(table, deciding, rule) == ESK_ACL_ALLOW;
+}
+
+bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resource resource,
+                               struct esk_slice name, struct esk_buffer *rule) {
+    return find_given(table, resource, name, false, rule);
+}
+
+bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
+                                   struct esk_slice name) {
+    return find_given(table, resource, name, true, NULL);
 }

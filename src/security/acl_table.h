@@ -41,6 +41,8 @@ struct esk_acl_client {
     /* A zero address is unknown. It matches every host in a DENY, and only "*" in an ALLOW. */
     const uint8_t *address;
     struct esk_slice groups; /* A list as in identity/user_groups.h. */
+    /* See esk_former_name_next. These names match only a DENY, and never change for a key_id. */
+    struct esk_slice former_names;
 };
 
 /* Returns ESK_ACL_DENY if a DENY matches, otherwise ESK_ACL_ALLOW if an ALLOW matches, and
@@ -61,5 +63,8 @@ void esk_acl_table_each_match(struct esk_acl_table *table, const struct esk_acl_
  * as above. */
 bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resource resource,
                                struct esk_slice name, struct esk_buffer *rule);
+/* Works like esk_acl_table_is_reserved, but counts an ALLOW on the name "*" too. */
+bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
+                                   struct esk_slice name);
 
 #endif

@@ -43,10 +43,12 @@ static void publish_grants(struct esk_key *key, const struct esk_grant *grants, 
 
 struct esk_key *esk_key_create(const struct esk_key_description *description,
                                struct esk_usage *usage) {
-    struct esk_key *key = esk_alloc_zeroed(1, sizeof(*key) + description->name.size);
+    struct esk_key *key =
+        esk_alloc_zeroed(1, sizeof(*key) + description->name.size + description->former_names.size);
     uint8_t *at = (uint8_t *)(key + 1);
     key->about = *description;
     key->about.name = copy_after(&at, description->name);
+    key->about.former_names = copy_after(&at, description->former_names);
     publish_grants(key, description->grants, description->grant_count);
     key->admin = esk_grants_have_admin(description->grants, description->grant_count);
     esk_list_init(&key->same_name_link);

@@ -26,6 +26,7 @@ struct esk_key_description {
     uint64_t produce_bytes_per_sec; /* 0 means no quota. */
     uint64_t consume_bytes_per_sec;
     struct esk_slice name;
+    struct esk_slice former_names; /* See esk_former_name_next; the catalogue derives them. */
     const struct esk_grant *grants;
     uint32_t grant_count;
     uint8_t hash[ESK_SECRET_HASH_BYTES];
@@ -33,7 +34,7 @@ struct esk_key_description {
 };
 
 struct esk_key {
-    struct esk_key_description about; /* The key owns copies of the name and the grants. */
+    struct esk_key_description about; /* The key owns copies of the names and the grants. */
     _Atomic(struct eski_grant_set *) grant_set;
     struct esk_link same_name_link; /* Links the catalogue's keys that have the same name. */
     /* Another key has this name, and neither key is a rotation of the other. */

@@ -38,6 +38,16 @@ enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *e
     return ESK_OK;
 }
 
+bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name) {
+    const uint8_t *end = names->size > 0 ? memchr(names->data, '\0', names->size) : NULL;
+    if (end == NULL) {
+        return false;
+    }
+    *name = esk_slice(names->data, (size_t)(end - names->data));
+    *names = esk_slice(end + 1, names->size - name->size - 1);
+    return true;
+}
+
 uint64_t esk_principal_owner(enum esk_principal_source source, struct esk_slice name) {
     ESK_ASSERT(name.size <= ESK_PRINCIPAL_NAME_BYTES_MAX);
     uint8_t text[1 + ESK_PRINCIPAL_NAME_BYTES_MAX];

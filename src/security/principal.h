@@ -28,6 +28,10 @@ bool esk_text_is_printable(struct esk_slice text);
  * without control characters. `error` may be NULL. */
 enum esk_err esk_principal_name_check(struct esk_slice name, struct esk_error *error);
 
+/* A key's former names are the ids and names of the keys before it in its chain of rotations, each
+ * followed by a zero byte. Moves the first name from *names to *name, or returns false. */
+bool esk_former_name_next(struct esk_slice *names, struct esk_slice *name);
+
 #define ESK_KEYLESS_OWNER_BITS (UINT64_C(0xff) << 56)
 /* Returns the owner id of a principal that has no API key. The id is a hash of the source and the
  * name, so it is the same on every node and after every restart. */

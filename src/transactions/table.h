@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "model/entries.h"
+#include "model/owner.h"
 #include "transactions/sorted_map.h"
 
 #define ESK_TRANSACTIONAL_ID_BYTES_MAX 1024

@@ -246,6 +246,10 @@ esk_transaction_decide(const struct esk_transaction *state,
     decision.transition.next.groups = NULL;
     decision.transition.next.group_count = 0;
     decision.transition.next.changed_ms = now_ms;
+    if (state->owner == 0 && command->owner == ESK_OWNER_ACLS) {
+        /* A producer that runs during an upgrade sends no further InitProducerId. */
+        decision.transition.next.owner = ESK_OWNER_ACLS;
+    }
     decision.transition.err = deciders[command->action](&decision);
     check_decision(&decision);
     return decision.transition;

@@ -207,17 +207,17 @@ def remove_acls(s, creations):
     call_without_waiting(s, s.client, "DeleteAcls", Filters=filters)
 
 
-def run(side):
+def run(side, kinds=KINDS, reservations=RESERVATIONS):
     """Returns {request: {kind of ACL: verdict}}."""
     s = Session(side)
     await_coordinator(s)
     topic, reader = s.topic(), s.connect("reader")
-    s.call("CreateAcls", Creations=RESERVATIONS)
+    s.call("CreateAcls", Creations=reservations)
     s.until(lambda: s.call("FindCoordinator", 3, Key="~x", KeyType=1)["ErrorCode"] == Errors.NONE)
     s.until(lambda: s.call("InitProducerId", 5, TransactionalId="~x",
                            TransactionTimeoutMs=60000)["ErrorCode"] not in NOT_YET)
     table = {label: {} for label in requests(topic)}
-    for kind, creations in KINDS.items():
+    for kind, creations in kinds.items():
         call_without_waiting(s, s.client, "CreateTopics", Topics=[new_topic("~deleted")])
         s.call("OffsetCommit", GroupId="~g", Topics=at(topic))
         assert not any(row["ErrorCode"] for row in

@@ -2,13 +2,24 @@
 """All cases, how two sets of answers differ, and the answers that were agreed on."""
 import json
 
-from compare import access, groups, records, served, shares, telemetry, topics, transactions
+from compare import (
+    access,
+    authorization,
+    groups,
+    records,
+    served,
+    shares,
+    telemetry,
+    topics,
+    transactions,
+)
 from compare.session import Session
 from harness.broker import ROOT
 
 AGREED = ROOT / "tests" / "golden" / "kafka" / "agreed"
 CASES = {name.removeprefix("case_"): function
-         for module in (topics, access, groups, records, served, shares, telemetry, transactions)
+         for module in (topics, access, groups, records, served, shares, telemetry, transactions,
+                        authorization)
          for name, function in vars(module).items() if name.startswith("case_")}
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two brokers that are compared, set up alike: one node, SASL PLAIN, grants enforced, and the
-users "admin" and "reader", who may read no topic at first."""
+users "admin", "reader" and "billing". The last two may read no topic at first."""
 import contextlib
 import socket
 import subprocess
@@ -27,12 +27,14 @@ class Side:
 
 
 class Esker(Side):
-    def __init__(self, make_broker):
-        self.broker = make_broker("--auth", "required", "--group-initial-delay", "0ms")
+    def __init__(self, make_broker, *options):
+        self.broker = make_broker("--auth", "required", "--group-initial-delay", "0ms", *options)
         self.restart = self.broker.restart
-        reader = self.broker.admin().post("/admin/keys", {
-            "name": "reader", "acls": [{"action": "read", "topic_prefix": "nothing"}]}).json
-        self.passwords = {"admin": self.broker.bootstrap_key(), "reader": reader["secret"]}
+        grants = [{"action": "read", "topic_prefix": "nothing"}]
+        self.passwords = {"admin": self.broker.bootstrap_key()}
+        for name in ("reader", "billing"):
+            key = self.broker.admin().post("/admin/keys", {"name": name, "acls": grants})
+            self.passwords[name] = key.json["secret"]
 
     @property
     def address(self):
@@ -52,7 +54,7 @@ def properties(folder, door, controller):
         "sasl.mechanism.inter.broker.protocol": "PLAIN",
         "listener.name.sasl_plaintext.plain.sasl.jaas.config":
             "org.apache.kafka.common.security.plain.PlainLoginModule required username=admin "
-            "password=one user_admin=one user_reader=two;",
+            "password=one user_admin=one user_reader=two user_billing=three;",
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:admin;User:ANONYMOUS",
         "log.dirs": folder / "data",
@@ -80,7 +82,7 @@ class Kafka(Side):
         with socket.create_server(("127.0.0.1", 0)) as one, \
                 socket.create_server(("127.0.0.1", 0)) as other:
             self.address, controller = (f"127.0.0.1:{s.getsockname()[1]}" for s in (one, other))
-        self.passwords = {"admin": "one", "reader": "two"}
+        self.passwords = {"admin": "one", "reader": "two", "billing": "three"}
         self.path = folder / "server.properties"
         self.path.write_text("".join(
             f"{k}={v}\n" for k, v in properties(folder, self.address, controller).items()))

@@ -44,3 +44,9 @@ def test_esker_authorizes_every_api_as_kafka_does(kafka, make_broker):
     apis = {label.split()[0] for label in ours} | acl_kinds.WITHOUT_ACLS
     assert {definitions(api)[0]["apiKey"] for api in apis} == {
         api["ApiKey"] for api in esker.connect().call("ApiVersions", 0)["ApiKeys"]}
+
+
+def test_strict_acls_need_no_reservations_to_refuse_as_kafka_does(kafka, make_broker):
+    kinds = {"allow All on the topic": acl_kinds.KINDS["allow All on the topic"]}
+    esker = Esker(make_broker, "--strict-acls")
+    assert acl_kinds.run(esker, kinds, []) == acl_kinds.run(kafka, kinds, [])

@@ -201,6 +201,7 @@ def test_a_denied_topic_is_not_revealed_by_a_reference_or_by_the_cluster_routes(
     assert admin.http.post("/subjects/orders-value/versions", {"schema": '"int"'}).status == 200
     admin.http.create_topic("hr")
     admin.allow("eve", "Describe")
+    admin.allow("eve", "Read", "topic", "hr")
     probe = {"schema": '"R"', "references": [{"name": "R", "subject": "hr-value", "version": 1}]}
 
     def statuses():
@@ -281,7 +282,8 @@ def test_a_group_is_open_to_its_owner_and_to_whom_an_acl_allows(admin):
     assert [commits(admin, user, "own2") for user in (other, guest, admin)] == [False, True, True]
     assert other.http.get("/groups/%6Fwn2/offsets").status == 403
     admin.remove("own")
-    assert commits(admin, other, "own2") and not commits(admin, guest, "own2")
+    assert not commits(admin, other, "own2") and not commits(admin, guest, "own2")
+    assert commits(admin, other, "own3")
     admin.deny("o", "All", "group", "owned")
     assert not commits(admin, owner, "owned") and listed_groups(owner) == []
 
@@ -341,7 +343,8 @@ def test_a_transactional_id_is_open_to_its_owner_and_to_whom_an_acl_allows(admin
     admin.deny("guest", "Write", "transactional_id", "tx-2")
     assert (producer.send("orders", "v"), producer.end(True)) == (NO_ID, NO_ID)
     admin.remove("tx-")
-    assert Producer(other.kafka, "tx-2").code == NONE  # The guest did not claim it.
+    assert Producer(other.kafka, "tx-2").code == NO_ID
+    assert Producer(other.kafka, "tx-3").code == NONE
 
 
 def test_no_writer_can_fence_a_producer_whose_transactional_id_has_no_owner(admin):

@@ -85,11 +85,34 @@ struct esk_acl_rows esk_broker_acl_list(struct esk_broker_shard *shard,
 
 static void start_next(struct esk_acl_change *change);
 
+/* A change that takes rights away waits for all nodes, as a revocation does. It waits only once for
+ * nodes that do not confirm. */
+static enum esk_change_reach reach_of(const struct esk_acl_change *change, bool restricts) {
+    return restricts && change->missing.count == 0 ? ESK_REACH_ALL_NODES : ESK_REACH_LIVE_NODES;
+}
+
+static void note_missing(struct esk_acl_change *change, const struct esk_change *submitted) {
+    if (submitted->reach != ESK_REACH_ALL_NODES && change->missing.count == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < submitted->missing.count; i++) {
+        const uint32_t node = submitted->missing.nodes[i];
+        if (!esk_node_set_has(&change->missing, node)) {
+            esk_node_set_add(&change->missing, node);
+            ESK_LOG(change->shard->broker->options.log, ESK_LOG_WARN, "acls-not-confirmed",
+                    "a node has not confirmed a change of ACLs, and applies the old ACLs until it "
+                    "reconnects",
+                    esk_field_u64("node", node));
+        }
+    }
+}
+
 /* Gives the result to the rows in progress, and continues with the rows after them. */
 static void end_rows(struct esk_acl_change *change, enum esk_err err,
-                     const struct esk_error *error) {
+                     const struct esk_change *submitted) {
+    note_missing(change, submitted);
     const char *message =
-        err != ESK_OK ? esk_arena_text(change->arena, esk_slice_text(error->text)) : NULL;
+        err != ESK_OK ? esk_arena_text(change->arena, esk_slice_text(submitted->error.text)) : NULL;
     for (; change->first < change->end; change->first++) {
         struct esk_acl_row *row = &change->rows.items[change->first];
         if (row->err == ESK_OK) {
@@ -113,9 +136,10 @@ static enum esk_err decide_entry(struct esk_change *submitted,
     if (changed == 0) {
         return ESK_OK;
     }
-    if (!esk_broker_has_level(change->shard->broker, ESK_LEVEL_ACLS)) {
+    const enum esk_feature_level level = esk_acls_level(list);
+    if (!esk_broker_has_level(change->shard->broker, level)) {
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "ACLs need feature level %d: upgrade all nodes first", ESK_LEVEL_ACLS);
+                        "these ACLs need feature level %d: upgrade all nodes first", (int)level);
     }
     if (change->removes) {
         *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_ACLS_REMOVED,
@@ -140,11 +164,12 @@ static void on_written(struct esk_change *submitted, enum esk_err err) {
                 "required",
                 esk_field_u64("acls", esk_acl_table_count(change->shard->catalogue.acls.table)));
     }
-    end_rows(change, err, &submitted->error);
+    end_rows(change, err, submitted);
 }
 
 static void write_entry(struct esk_acl_change *change) {
     bool only_restricts = true;
+    bool restricts = false;
     esk_buffer_init(&change->list);
     for (; change->end < change->rows.count && change->list.size < ESK_ACL_ENTRY_BYTES &&
            change->rows.items[change->end].key_id == 0;
@@ -152,18 +177,20 @@ static void write_entry(struct esk_acl_change *change) {
         const struct esk_acl_row *row = &change->rows.items[change->end];
         if (row->err == ESK_OK) {
             esk_acl_encode(&row->acl, &change->list);
+            restricts |= (row->acl.permission == ESK_ACL_DENY) != change->removes;
             only_restricts &= row->acl.permission == ESK_ACL_DENY;
         }
     }
     /* As with a revocation, removing access must work even when the disk is full. */
     change->change = (struct esk_change){.decide = decide_entry,
                                          .done = on_written,
-                                         .frees_room = change->removes || only_restricts};
+                                         .frees_room = change->removes || only_restricts,
+                                         .reach = reach_of(change, restricts)};
     esk_change_submit(change->shard, &change->change);
 }
 
 static void on_grant_removed(struct esk_key_editing *editing, enum esk_err err) {
-    end_rows(ESK_CONTAINER(editing, struct esk_acl_change, editing), err, &editing->change.error);
+    end_rows(ESK_CONTAINER(editing, struct esk_acl_change, editing), err, &editing->change);
 }
 
 static void remove_grant(struct esk_acl_change *change) {
@@ -176,8 +203,10 @@ static void remove_grant(struct esk_acl_change *change) {
     esk_key_id_format(row->key_id, change->key_id);
     change->edit = (struct esk_key_edit){
         .kind = ESK_KEY_REMOVE_GRANT, .user = esk_slice_text(change->key_id), .grant = grant};
-    change->editing = (struct esk_key_editing){
-        .edit = &change->edit, .spares_admins = !change->caller->admin, .done = on_grant_removed};
+    change->editing = (struct esk_key_editing){.edit = &change->edit,
+                                               .spares_admins = !change->caller->admin,
+                                               .reach = reach_of(change, true),
+                                               .done = on_grant_removed};
     esk_broker_key_edit(change->shard, &change->editing);
 }
 
@@ -214,6 +243,7 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
     }
     change->shard = shard;
     change->first = 0;
+    change->missing.count = 0;
     start_next(change);
 }
 

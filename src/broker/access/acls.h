@@ -36,6 +36,9 @@ struct esk_acl_change {
     const struct esk_caller *caller; /* Decides which grants may be removed. */
     struct esk_arena *arena;         /* Holds the rows' messages; must have no limit. */
     void (*done)(struct esk_acl_change *change);
+    /* Output: the nodes that have not confirmed a new DENY, or the removal of an ALLOW or a grant.
+     */
+    struct esk_node_set missing;
     /* Internal state: */
     struct esk_broker_shard *shard;
     size_t first, end; /* The rows in progress. */
@@ -49,7 +52,7 @@ struct esk_acl_change {
  * connections too. Adding an existing ACL or removing an absent one succeeds. A row fails with
  * ESK_ERR_INVALID if it is invalid or is a grant of the caller's own key, and with
  * ESK_ERR_FORBIDDEN if it is an admin key's grant and the caller is not an admin. It fails with
- * ESK_ERR_CONFLICT at the limit of ESK_ACLS_MAX, or below ESK_LEVEL_ACLS. `done` may run before
+ * ESK_ERR_CONFLICT at the limit of ESK_ACLS_MAX, or below esk_acls_level. `done` may run before
  * this function returns. With authentication off, an addition logs a warning. */
 void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change *change);
 

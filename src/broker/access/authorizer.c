@@ -15,6 +15,7 @@ static struct esk_acl_client client_of(const struct esk_caller *caller,
     if (caller->key != NULL) {
         esk_key_id_format(caller->key_id, key_id);
         client.key_id = esk_slice_text(key_id);
+        client.former_names = caller->key->about.former_names;
         client.is_name_ambiguous |= atomic_load(&caller->key->shares_name);
     }
     client.groups = esk_caller_groups(caller);
@@ -58,7 +59,7 @@ static enum esk_rule decide_by_grants(const struct esk_key *key, enum esk_acl_op
     return grant != NULL ? ESK_RULE_GRANT : ESK_RULE_NONE;
 }
 
-enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operation operation,
+static enum esk_rule decide(const struct esk_caller *caller, enum esk_acl_operation operation,
                             enum esk_acl_resource resource, struct esk_slice name,
                             struct esk_buffer *acl) {
     if (caller->admin) {
@@ -85,9 +86,74 @@ enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operat
     if (resource == ESK_RESOURCE_TOPIC) {
         return decide_by_grants(caller->key, operation, name, acl);
     }
-    return resource == ESK_RESOURCE_GROUP || resource == ESK_RESOURCE_TRANSACTIONAL_ID
-               ? ESK_RULE_OWNERSHIP
+    bool has_owner = resource == ESK_RESOURCE_GROUP || resource == ESK_RESOURCE_TRANSACTIONAL_ID;
+    return has_owner && !caller->has_strict_acls ? ESK_RULE_OWNERSHIP : ESK_RULE_NONE;
+}
+
+/* Returns the topic of a subject under Confluent's default naming, or else the subject itself. */
+static struct esk_slice topic_of_subject(struct esk_slice subject) {
+    static const char *const suffixes[] = {"-key", "-value"};
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        size_t size = strlen(suffixes[i]);
+        if (subject.size > size &&
+            memcmp(subject.data + subject.size - size, suffixes[i], size) == 0) {
+            return esk_slice(subject.data, subject.size - size);
+        }
+    }
+    return subject;
+}
+
+/* The rules for the topics `orders-value` and `orders` apply to the subject `orders-value` too. A
+ * DENY that hides the subject refuses every operation. Read or Write on any of the three names
+ * permits reading, but only an ACL on the subject permits a change. */
+static enum esk_rule decide_subject(const struct esk_caller *caller,
+                                    enum esk_acl_operation operation, struct esk_slice subject,
+                                    struct esk_buffer *acl) {
+    const bool reads = operation == ESK_ACL_READ;
+    if (caller->admin || esk_acl_table_count(caller->acls) == 0) {
+        return decide(caller, operation, reads ? ESK_RESOURCE_TOPIC : ESK_RESOURCE_SUBJECT, subject,
+                      acl);
+    }
+    const struct esk_slice topic = topic_of_subject(subject);
+    const struct question {
+        enum esk_acl_operation operation;
+        enum esk_acl_resource resource;
+        struct esk_slice name;
+        bool can_permit, can_deny;
+    } questions[] = {
+        {operation, ESK_RESOURCE_SUBJECT, subject, true, true},
+        {reads ? ESK_ACL_WRITE : ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, reads, !reads},
+        {ESK_ACL_READ, ESK_RESOURCE_TOPIC, topic, reads, true},
+        {ESK_ACL_WRITE, ESK_RESOURCE_TOPIC, topic, reads, false},
+        {ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, topic, false, true},
+        {ESK_ACL_READ, ESK_RESOURCE_TOPIC, subject, reads, true},
+        {ESK_ACL_WRITE, ESK_RESOURCE_TOPIC, subject, reads, false},
+        {ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, subject, false, true},
+    };
+    const struct question *deciding = NULL;
+    for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
+        const struct question *asked = &questions[i];
+        enum esk_rule rule = decide(caller, asked->operation, asked->resource, asked->name, NULL);
+        if ((asked->can_deny && rule == ESK_RULE_DENY) ||
+            (deciding == NULL && asked->can_permit && esk_rule_permits(rule))) {
+            deciding = asked;
+        }
+    }
+    return deciding != NULL
+               ? decide(caller, deciding->operation, deciding->resource, deciding->name, acl)
                : ESK_RULE_NONE;
+}
+
+enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operation operation,
+                            enum esk_acl_resource resource, struct esk_slice name,
+                            struct esk_buffer *acl) {
+    return resource == ESK_RESOURCE_SUBJECT ? decide_subject(caller, operation, name, acl)
+                                            : decide(caller, operation, resource, name, acl);
+}
+
+bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller,
+                                         struct esk_slice subject) {
+    return decide(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, NULL) == ESK_RULE_DENY;
 }
 
 enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller,
@@ -106,6 +172,12 @@ enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller
     }
     if (rule == ESK_RULE_RESERVED) {
         return esk_fail(error, err, "an ACL gives this %s to another user or host", noun);
+    }
+    if (rule == ESK_RULE_ACLS_ONLY) {
+        return esk_fail(error, err,
+                        "the %s has been used through an ACL, so the key needs an ACL that allows "
+                        "the operation %s",
+                        noun, verb);
     }
     if (rule == ESK_RULE_OTHER_OWNER || rule == ESK_RULE_OWNERSHIP) {
         return esk_fail(error, err, "the %s belongs to another key", noun);
@@ -153,7 +225,7 @@ enum esk_err esk_caller_check(const struct esk_caller *caller, enum esk_action a
     return esk_authorize_topic(caller, operations[action], topic, error);
 }
 
-/* --- Lists and schema subjects --- */
+/* --- Lists --- */
 
 static enum esk_rule topic_rule(const struct esk_caller *caller, enum esk_acl_operation operation,
                                 struct esk_slice topic) {
@@ -174,37 +246,6 @@ bool esk_caller_sees_owned(const struct esk_caller *caller, enum esk_acl_resourc
                            struct esk_slice name, uint64_t owner) {
     enum esk_rule rule = esk_authorize(caller, ESK_ACL_DESCRIBE, resource, name, NULL);
     return rule == ESK_RULE_OWNERSHIP ? owner == caller->owner : esk_rule_permits(rule);
-}
-
-/* Returns the topic of a subject under Confluent's default naming, or else the subject itself. */
-static struct esk_slice topic_of_subject(struct esk_slice subject) {
-    static const char *const suffixes[] = {"-key", "-value"};
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        size_t size = strlen(suffixes[i]);
-        if (subject.size > size &&
-            memcmp(subject.data + subject.size - size, suffixes[i], size) == 0) {
-            return esk_slice(subject.data, subject.size - size);
-        }
-    }
-    return subject;
-}
-
-enum esk_rule esk_authorize_subject(const struct esk_caller *caller, struct esk_slice subject) {
-    if (caller->admin || esk_acl_table_count(caller->acls) == 0) {
-        return topic_rule(caller, ESK_ACL_READ, subject);
-    }
-    const struct esk_slice names[] = {subject, topic_of_subject(subject)};
-    enum esk_rule result = ESK_RULE_NONE;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        enum esk_rule read = topic_rule(caller, ESK_ACL_READ, names[i]);
-        enum esk_rule write = topic_rule(caller, ESK_ACL_WRITE, names[i]);
-        if (read == ESK_RULE_DENY ||
-            topic_rule(caller, ESK_ACL_DESCRIBE, names[i]) == ESK_RULE_DENY) {
-            return ESK_RULE_DENY;
-        }
-        result = esk_rule_permits(read) ? read : esk_rule_permits(write) ? write : result;
-    }
-    return result;
 }
 
 /* --- Questions about all names or all operations --- */
@@ -233,6 +274,25 @@ bool esk_caller_has_allow(const struct esk_caller *caller, enum esk_acl_operatio
     struct wanted_acl allow = {.permission = ESK_ACL_ALLOW};
     esk_caller_each_acl(caller, operation, resource, stop_at_wanted, &allow);
     return allow.is_found;
+}
+
+/* Clears the name in `context` when it finds a literal ALLOW for that name. */
+static bool stop_at_literal_allow(void *context, const struct esk_acl *acl) {
+    struct esk_slice *name = context;
+    if (acl->permission == ESK_ACL_ALLOW && acl->pattern == ESK_PATTERN_LITERAL &&
+        esk_slice_equal(acl->name, *name)) {
+        name->data = NULL;
+    }
+    return name->data != NULL;
+}
+
+bool esk_caller_has_literal_allow(const struct esk_caller *caller, enum esk_acl_operation operation,
+                                  struct esk_slice topic) {
+    if (topic_rule(caller, operation, topic) != ESK_RULE_ALLOW) {
+        return false;
+    }
+    esk_caller_each_acl(caller, operation, ESK_RESOURCE_TOPIC, stop_at_literal_allow, &topic);
+    return topic.data == NULL;
 }
 
 bool esk_caller_sees_broker_metrics(const struct esk_caller *caller) {

@@ -5,7 +5,7 @@
  *   2. A matching DENY refuses.
  *   3. A matching ALLOW permits.
  *   4. A key's grants permit operations on topics.
- *   5. For a key, ownership decides about groups and transactional ids.
+ *   5. For a key, ownership decides about groups and transactional ids, except with --strict-acls.
  *
  * The node that received a request decides, because only that node knows the principal and the
  * client's address. A forwarded request carries the result. No function blocks. Any thread may call
@@ -22,11 +22,14 @@ enum esk_rule {
     ESK_RULE_DENY,        /* Refused by an ACL. */
     ESK_RULE_OTHER_OWNER, /* Refused, because the group belongs to another key. */
     ESK_RULE_RESERVED,    /* Refused, because an ACL gives the unowned name to somebody else. */
+    ESK_RULE_ACLS_ONLY,   /* Refused, because the group has been used through an ACL. */
+    ESK_RULE_UNCLAIMABLE, /* Refused by the coordinator of a group that has no owner. */
     ESK_RULE_OWNERSHIP,   /* Permitted if the key owns the name or can claim it. */
     ESK_RULE_ADMIN,       /* This rule and the following ones permit the operation. */
     ESK_RULE_ALLOW,
     ESK_RULE_GRANT,
     ESK_RULE_OWNER,
+    ESK_RULE_REFERENCE, /* The registry lets a user read what a readable subject references. */
 };
 static inline bool esk_rule_refuses(enum esk_rule rule) {
     return rule < ESK_RULE_OWNERSHIP;
@@ -62,6 +65,18 @@ static inline uint64_t esk_caller_acl_version(const struct esk_caller *caller) {
            (caller->key != NULL && caller->key->shares_name);
 }
 
+/* Returns false if grants and ownership alone decide for the caller. */
+static inline bool esk_caller_has_acl_rules(const struct esk_caller *caller) {
+    return caller->has_strict_acls || esk_acl_table_count(caller->acls) > 0;
+}
+/* Returns whether a DENY matches. A request that another right permits asks this about the further
+ * resources that it would reveal or change. */
+static inline bool esk_caller_is_denied(const struct esk_caller *caller,
+                                        enum esk_acl_operation operation,
+                                        enum esk_acl_resource resource, struct esk_slice name) {
+    return esk_authorize(caller, operation, resource, name, NULL) == ESK_RULE_DENY;
+}
+
 /* Return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be NULL. */
 enum esk_err esk_authorize_topic(const struct esk_caller *caller, enum esk_acl_operation operation,
                                  struct esk_slice topic, struct esk_error *error);
@@ -75,15 +90,19 @@ static inline bool esk_caller_may_describe(const struct esk_caller *caller,
 /* Returns whether HTTP's lists and the metrics show the topic. They need Describe, but omit a topic
  * if DENY has left the key's grant nothing except Describe. */
 bool esk_caller_sees_topic(const struct esk_caller *caller, struct esk_slice topic);
-/* Decides whether the caller may read a schema subject. The rules for the topics `orders-value` and
- * `orders` both apply to the subject `orders-value`. Read or Write on one of them permits, and a
- * DENY of Read or Describe on one of them refuses. */
-enum esk_rule esk_authorize_subject(const struct esk_caller *caller, struct esk_slice subject);
+/* Decides whether the caller may read a schema subject. */
+static inline enum esk_rule esk_authorize_subject(const struct esk_caller *caller,
+                                                  struct esk_slice subject) {
+    return esk_authorize(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, NULL);
+}
 
 static inline bool esk_caller_may_read_subject(const struct esk_caller *caller,
                                                struct esk_slice subject) {
     return esk_rule_permits(esk_authorize_subject(caller, subject));
 }
+
+/* Returns whether a DENY of Read on the subject matches, whatever the rules for its topic say. */
+bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller, struct esk_slice subject);
 
 /* Calls `visit` for the ACLs of a resource type that match the caller and the operation, until it
  * returns false. `visit` must not call the authorizer. */
@@ -93,6 +112,9 @@ void esk_caller_each_acl(const struct esk_caller *caller, enum esk_acl_operation
 /* Returns whether an ALLOW matches the caller and the operation on some name of this type. */
 bool esk_caller_has_allow(const struct esk_caller *caller, enum esk_acl_operation operation,
                           enum esk_acl_resource resource);
+/* Returns whether an ALLOW with the topic's literal name permits the operation. */
+bool esk_caller_has_literal_allow(const struct esk_caller *caller, enum esk_acl_operation operation,
+                                  struct esk_slice topic);
 /* Returns whether the caller may see the metrics of the broker as a whole. They need Describe on
  * the cluster. Some of them name topics, so no DENY may hide a topic from the caller. */
 bool esk_caller_sees_broker_metrics(const struct esk_caller *caller);
@@ -109,7 +131,7 @@ struct esk_acl esk_acl_of_grant(const struct esk_grant *grant, struct esk_slice 
 /* --- Groups --- */
 
 /* The values for `owner` and `admin` in a request to a group's coordinator. When ACLs decide,
- * `owner` is an id that no key has. The coordinator never makes such an id the group's owner, and
+ * `owner` is an id that no key has. The coordinator records ESK_OWNER_ACLS for such an id, and
  * takes `admin` as the decision. */
 struct esk_group_access {
     uint64_t owner;

@@ -19,6 +19,7 @@
 
 struct esk_acl_table;
 struct esk_broker_shard;
+struct esk_keys;
 
 /* A zeroed caller has no permissions. With authentication off, every caller is {.admin = true}. */
 struct esk_caller {
@@ -30,6 +31,9 @@ struct esk_caller {
     bool admin;                 /* The caller has all permissions. */
     struct esk_key *key;        /* NULL unless `source` is ESK_PRINCIPAL_KEY. */
     struct esk_acl_table *acls; /* The ACLs in the catalogue of the caller's shard, or NULL. */
+    /* For a caller without a key: the keys in that catalogue, which hold the quotas of users. */
+    const struct esk_keys *keys;
+    bool has_strict_acls; /* Ownership gives the caller's key no right. */
     enum esk_principal_source source;
     struct esk_block *keyless_name; /* The name from a certificate or a token, or else NULL. */
     struct esk_expiry *expiry;      /* The end of an OIDC or session token, or else NULL. */

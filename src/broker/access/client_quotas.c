@@ -17,12 +17,6 @@ const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker
     return &shard->catalogue.client_quotas;
 }
 
-static bool key_has_quota(const struct esk_caller *caller, enum esk_quota quota) {
-    const struct esk_usage *usage = caller->key != NULL ? caller->key->usage : NULL;
-    return usage != NULL &&
-           (quota == ESK_QUOTA_PRODUCE ? usage->produce_rate : usage->consume_rate) != 0;
-}
-
 /* Returns the quota that applies, or NULL if the caller's API key decides. */
 static const struct esk_client_quota *find_quota(const struct esk_broker_shard *shard,
                                                  const struct esk_caller *caller,
@@ -37,7 +31,7 @@ static const struct esk_client_quota *find_quota(const struct esk_broker_shard *
             entity.user_match = precedence[u];
             entity.client_match = precedence[c];
             if (entity.user_match == ESK_QUOTA_MATCH_NAME &&
-                entity.client_match == ESK_QUOTA_MATCH_NONE && key_has_quota(caller, quota)) {
+                entity.client_match == ESK_QUOTA_MATCH_NONE && esk_quota_applies(caller, quota)) {
                 return NULL;
             }
             const struct esk_client_quota *found = esk_client_quotas_find(quotas, &entity);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Combines ACLs with the ownership of groups. Use through an ACL claims no group, and no key can
- * claim a group that an ACL gives to somebody. */
+/* Combines ACLs with the ownership of groups. No key can claim a group that has been used through
+ * an ACL, or that an ACL gives to somebody. */
 #include "broker/access/authorizer.h"
 
 #include "broker/core/broker_private.h"
@@ -14,6 +14,9 @@ enum esk_rule esk_broker_authorize(const struct esk_broker_shard *shard,
         return rule;
     }
     uint64_t owner = esk_owners_find(&shard->catalogue.owners, name);
+    if (owner == ESK_OWNER_ACLS) {
+        return ESK_RULE_ACLS_ONLY;
+    }
     if (owner != 0) {
         return owner == caller->owner ? ESK_RULE_OWNER : ESK_RULE_OTHER_OWNER;
     }
@@ -32,7 +35,7 @@ struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *s
                                                 struct esk_slice group, struct esk_error *error) {
     const struct esk_group_access by_key = {.owner = caller->owner, .admin = caller->admin};
     const struct esk_group_access by_acl = {.owner = acl_owner_of(caller), .admin = true};
-    if (caller->key != NULL ? esk_acl_table_count(caller->acls) == 0 : caller->admin) {
+    if (caller->key == NULL && caller->admin) {
         return by_key;
     }
     uint64_t owner = esk_owners_find(&shard->catalogue.owners, group);
@@ -40,7 +43,7 @@ struct esk_group_access esk_broker_group_access(const struct esk_broker_shard *s
         esk_broker_authorize(shard, caller, operation, ESK_RESOURCE_GROUP, group, NULL);
     switch (rule) {
     case ESK_RULE_ADMIN:
-        return owner == 0 &&
+        return (owner == 0 || owner == ESK_OWNER_ACLS) &&
                        esk_acl_table_is_reserved(caller->acls, ESK_RESOURCE_GROUP, group, NULL)
                    ? by_acl
                    : by_key;

@@ -143,7 +143,7 @@ void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing 
         .done = edit_done,
         /* As with a revocation, removing access must work even when the disk is full. */
         .frees_room = kind == ESK_KEY_REMOVE_GRANT || kind == ESK_KEY_REMOVE_VERIFIER,
-        .reach = kind == ESK_KEY_SET_PASSWORD ? ESK_REACH_ALL_NODES : ESK_REACH_LIVE_NODES,
+        .reach = kind == ESK_KEY_SET_PASSWORD ? ESK_REACH_ALL_NODES : editing->reach,
     };
     esk_change_submit(shard, &editing->change);
 }

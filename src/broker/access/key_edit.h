@@ -33,6 +33,7 @@ struct esk_key_edit {
 struct esk_key_editing {
     const struct esk_key_edit *edit;
     bool spares_admins; /* An edit of an admin key fails with ESK_ERR_FORBIDDEN. */
+    enum esk_change_reach reach;
     void (*done)(struct esk_key_editing *editing, enum esk_err err);
     struct esk_change change;       /* Internal, except that change.error has the error message. */
     struct esk_key_description key; /* Internal, as are the next two members. */

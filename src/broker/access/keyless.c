@@ -12,6 +12,7 @@ struct esk_caller eski_caller_without_key(const struct esk_broker_shard *shard,
     return (struct esk_caller){
         .owner = esk_principal_owner(source, name),
         .acls = shard->catalogue.acls.table,
+        .keys = shard->broker->options.auth_required ? &shard->catalogue.keys : NULL,
         .source = source,
         .keyless_name = source == ESK_PRINCIPAL_ANONYMOUS ? NULL : esk_block_copy(name),
     };

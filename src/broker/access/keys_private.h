@@ -27,6 +27,7 @@ static inline struct esk_caller eski_caller_of_key(const struct esk_broker_shard
         .admin = key->admin,
         .key = esk_key_retain(key),
         .acls = shard->catalogue.acls.table,
+        .has_strict_acls = shard->broker->options.has_strict_acls,
         .source = ESK_PRINCIPAL_KEY,
     };
 }

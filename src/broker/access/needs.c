@@ -14,20 +14,43 @@ const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char
     return &esk_need_default;
 }
 
+static bool hides_offsets_view(const struct esk_need *need, struct esk_slice topic) {
+    return need->topic == ESK_ACL_CREATE &&
+           esk_slice_equal(topic, esk_slice_text("__consumer_offsets"));
+}
+
+enum esk_rule esk_need_decide(const struct esk_need *need, const struct esk_caller *caller,
+                              enum esk_acl_resource resource, struct esk_slice name,
+                              struct esk_buffer *acl) {
+    if (!caller->admin && hides_offsets_view(need, name)) {
+        return ESK_RULE_NONE;
+    }
+    enum esk_rule rule = esk_authorize(
+        caller, resource == ESK_RESOURCE_TOPIC ? need->topic : need->subject, resource, name, acl);
+    return rule == ESK_RULE_NONE && esk_authorize_cluster(caller, need->or_cluster, NULL) == ESK_OK
+               ? esk_authorize(caller, need->or_cluster, ESK_RESOURCE_CLUSTER, name, acl)
+               : rule;
+}
+
 enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_caller *caller,
                                   struct esk_slice topic, struct esk_error *error) {
-    if (need->topic == ESK_ACL_CREATE && !caller->admin &&
-        esk_slice_equal(topic, esk_slice_text("__consumer_offsets"))) {
+    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_TOPIC, topic, NULL);
+    if (esk_rule_permits(rule)) {
+        return ESK_OK;
+    }
+    if (hides_offsets_view(need, topic)) {
         return esk_fail(error, ESK_ERR_FORBIDDEN,
                         "only an admin key may create a topic that hides the view of the commits");
     }
-    enum esk_rule rule = esk_authorize(caller, need->topic, ESK_RESOURCE_TOPIC, topic, NULL);
-    if (esk_rule_permits(rule) ||
-        (rule != ESK_RULE_DENY &&
-         esk_authorize_cluster(caller, need->or_cluster, NULL) == ESK_OK)) {
-        return ESK_OK;
-    }
     return esk_rule_refuse(rule, caller, need->topic, ESK_RESOURCE_TOPIC, error);
+}
+
+enum esk_err esk_need_check_subject(const struct esk_need *need, const struct esk_caller *caller,
+                                    struct esk_slice subject, struct esk_error *error) {
+    enum esk_rule rule = esk_need_decide(need, caller, ESK_RESOURCE_SUBJECT, subject, NULL);
+    return esk_rule_permits(rule)
+               ? ESK_OK
+               : esk_rule_refuse(rule, caller, need->subject, ESK_RESOURCE_SUBJECT, error);
 }
 
 enum esk_err esk_need_check_cluster(const struct esk_need *need, const struct esk_caller *caller,

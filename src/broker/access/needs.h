@@ -8,7 +8,7 @@
 
 /* The operation on each type of resource. With ESK_ACL_NONE, only an admin key passes a check. */
 struct esk_need {
-    enum esk_acl_operation topic, group, transactional_id, cluster, or_cluster;
+    enum esk_acl_operation topic, group, transactional_id, subject, cluster, or_cluster;
     bool login; /* See esk_need_check_login. */
 };
 
@@ -26,10 +26,16 @@ extern const struct esk_need esk_need_default;        /* The need of a request w
  * its frequent requests once, when it starts. */
 const struct esk_need *esk_need_find(enum esk_need_protocol protocol, const char *name);
 
-/* Check the need's operation on a topic or on the cluster, and accept `or_cluster` instead unless a
- * DENY matches the topic. They return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be NULL. */
+/* Decides about the need's operation on a topic or a subject, and accepts `or_cluster` instead
+ * unless a DENY matches. `acl` is as in esk_authorize. */
+enum esk_rule esk_need_decide(const struct esk_need *need, const struct esk_caller *caller,
+                              enum esk_acl_resource resource, struct esk_slice name,
+                              struct esk_buffer *acl);
+/* These decide in the same way, and return ESK_OK or ESK_ERR_FORBIDDEN. `error` may be NULL. */
 enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_caller *caller,
                                   struct esk_slice topic, struct esk_error *error);
+enum esk_err esk_need_check_subject(const struct esk_need *need, const struct esk_caller *caller,
+                                    struct esk_slice subject, struct esk_error *error);
 enum esk_err esk_need_check_cluster(const struct esk_need *need, const struct esk_caller *caller,
                                     struct esk_error *error);
 /* Returns ESK_ERR_FORBIDDEN if the need asks for a login, some node requires authentication, and

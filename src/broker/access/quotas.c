@@ -3,17 +3,36 @@
 #include "broker/access/quotas.h"
 
 #include "base/time_units.h"
+#include "catalogue/keys.h"
 #include "observe/limits.h"
 #include "security/usage.h"
 
 #include <inttypes.h>
 
-static struct esk_usage *usage_of(const struct esk_caller *caller) {
+static struct esk_usage *usage_of(const struct esk_caller *caller, enum esk_quota quota) {
+    if (caller != NULL && caller->keys != NULL) {
+        return esk_keys_find_quota(caller->keys, esk_caller_name(caller),
+                                   quota == ESK_QUOTA_PRODUCE);
+    }
     return caller != NULL && caller->key != NULL ? caller->key->usage : NULL;
+}
+
+bool esk_quota_applies(const struct esk_caller *caller, enum esk_quota quota) {
+    const struct esk_usage *usage = usage_of(caller, quota);
+    return usage != NULL &&
+           (quota == ESK_QUOTA_PRODUCE ? usage->produce_rate : usage->consume_rate) != 0;
 }
 
 static void count(atomic_uint_fast64_t *counter, uint64_t more) {
     atomic_fetch_add_explicit(counter, more, memory_order_relaxed);
+}
+
+/* A caller that only shares the key's budget must not make the key look used. */
+static void count_bytes(const struct esk_caller *caller, atomic_uint_fast64_t *counter,
+                        uint64_t bytes) {
+    if (caller->key != NULL) {
+        count(counter, bytes);
+    }
 }
 
 static enum esk_err throttle(struct esk_usage *usage, const char *field, uint64_t rate,
@@ -30,7 +49,7 @@ static enum esk_err throttle(struct esk_usage *usage, const char *field, uint64_
 enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t bytes,
                                     uint64_t now_ns, uint32_t *retry_after_s,
                                     struct esk_error *error) {
-    struct esk_usage *usage = usage_of(caller);
+    struct esk_usage *usage = usage_of(caller, ESK_QUOTA_PRODUCE);
     if (usage == NULL) {
         return ESK_OK;
     }
@@ -49,7 +68,7 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
 }
 
 void esk_quota_complete_produce(const struct esk_caller *caller, uint64_t taken, uint64_t written) {
-    struct esk_usage *usage = usage_of(caller);
+    struct esk_usage *usage = usage_of(caller, ESK_QUOTA_PRODUCE);
     if (usage == NULL) {
         return;
     }
@@ -57,12 +76,12 @@ void esk_quota_complete_produce(const struct esk_caller *caller, uint64_t taken,
     if (rate != 0 && written < taken) {
         esk_budget_refund(&usage->produce, rate, taken - written);
     }
-    count(&usage->produced_bytes, written);
+    count_bytes(caller, &usage->produced_bytes, written);
 }
 
 enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t now_ns,
                                      uint32_t *retry_after_s, struct esk_error *error) {
-    struct esk_usage *usage = usage_of(caller);
+    struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
     uint64_t wait_ns;
     if (usage == NULL || usage->consume_rate == 0 ||
         esk_budget_has(&usage->consume, now_ns, &wait_ns)) {
@@ -73,7 +92,7 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
 }
 
 void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, uint64_t now_ns) {
-    struct esk_usage *usage = usage_of(caller);
+    struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
     if (usage == NULL || bytes == 0) {
         return;
     }
@@ -81,12 +100,12 @@ void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, u
     if (rate != 0) {
         esk_budget_charge(&usage->consume, rate, bytes, now_ns);
     }
-    count(&usage->consumed_bytes, bytes);
+    count_bytes(caller, &usage->consumed_bytes, bytes);
 }
 
 uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
                                uint64_t bytes, uint64_t now_ns) {
-    struct esk_usage *usage = usage_of(caller);
+    struct esk_usage *usage = usage_of(caller, quota);
     if (usage == NULL) {
         return 0;
     }
@@ -94,7 +113,7 @@ uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota q
     struct esk_budget *budget = produces ? &usage->produce : &usage->consume;
     uint64_t rate = produces ? usage->produce_rate : usage->consume_rate;
     uint64_t wait_ns;
-    count(produces ? &usage->produced_bytes : &usage->consumed_bytes, bytes);
+    count_bytes(caller, produces ? &usage->produced_bytes : &usage->consumed_bytes, bytes);
     if (rate == 0) {
         return 0;
     }
@@ -108,7 +127,7 @@ uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota q
 }
 
 uint32_t esk_quota_bound_consume(const struct esk_caller *caller, uint32_t bytes) {
-    const struct esk_usage *usage = usage_of(caller);
+    const struct esk_usage *usage = usage_of(caller, ESK_QUOTA_CONSUME);
     uint64_t rate = usage != NULL ? usage->consume_rate : 0;
     return rate != 0 && rate < bytes ? (uint32_t)rate : bytes;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Byte-rate quotas of API keys, shared by all shards and protocols. Bytes are counted as record
  * sizes (decoded key, value and headers). Each quota has a budget, a token bucket that holds one
- * second of traffic. Any thread may call these functions while the caller is retained. A NULL
- * caller, or a caller without a key (authentication off), has no quota and is not counted. */
+ * second of traffic. A caller without a key shares the budget of the key that has its name. A NULL
+ * caller, and every caller while authentication is off, has no quota and is not counted. These
+ * functions run in the caller's loop. */
 #ifndef ESK_BROKER_ACCESS_QUOTAS_H
 #define ESK_BROKER_ACCESS_QUOTAS_H
 
@@ -27,6 +28,7 @@ enum esk_err esk_quota_check_consume(const struct esk_caller *caller, uint64_t n
 void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, uint64_t now_ns);
 
 enum esk_quota { ESK_QUOTA_PRODUCE, ESK_QUOTA_CONSUME };
+bool esk_quota_applies(const struct esk_caller *caller, enum esk_quota quota);
 /* Charges `bytes`, as measured on the wire, even if the budget goes negative. This is for protocols
  * that delay a client instead of refusing it. Returns the milliseconds until the budget recovers,
  * or 0 if no delay is needed. */

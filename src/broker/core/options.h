@@ -67,6 +67,7 @@ struct esk_broker_options {
     uint64_t producer_interval_ms; /* The time between checks for idle producers. */
     uint64_t producer_idle_ms;  /* The idle time after which a producer expires; default 7 days. */
     uint64_t member_timeout_ms; /* How long a consumer group member may go without a heartbeat. */
+    bool has_strict_acls;       /* Ownership of a group or transactional id gives no right. */
     bool auth_required;         /* If true, every request needs an API key; if false, none does. */
 
     /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */

@@ -110,11 +110,21 @@ static void on_owner_assigned(struct eski_owner_assignment *owner_assignment, en
 void eski_coordinator_op_assign_owner(struct eski_coordinator_op *op) {
     const struct esk_group_request *request = op->request;
     op->owner_assignment.group = request->group;
-    op->owner_assignment.owner = request->owner;
+    op->owner_assignment.owner =
+        eski_consumer_group_next_owner(op->coordinator, request->group, request->owner);
     op->owner_assignment.admin = request->admin;
     op->owner_assignment.is_new_group = eski_coordinator_op_group_state(op) == NULL;
     op->owner_assignment.done = on_owner_assigned;
     eski_owner_assignment_start(op->coordinator, &op->owner_assignment);
+}
+
+/* Returns whether an admin is about to create the group without claiming it. */
+static bool creates_without_claim(const struct eski_coordinator_op *op) {
+    const struct esk_broker *broker = op->coordinator->broker;
+    return op->request->owner == 0 && broker->options.auth_required &&
+           esk_broker_has_level(broker, ESK_LEVEL_3) &&
+           eski_coordinator_op_group_state(op) == NULL &&
+           !esk_owners_has_row(&op->coordinator->catalogue.owners, op->request->group);
 }
 
 bool eski_coordinator_op_ensure_owner(struct eski_coordinator_op *op) {
@@ -125,7 +135,8 @@ bool eski_coordinator_op_ensure_owner(struct eski_coordinator_op *op) {
         return false;
     }
     if (eski_consumer_group_ownership(op->coordinator, request->group, request->owner,
-                                      request->admin) == ESKI_OWNED) {
+                                      request->admin) == ESKI_OWNED &&
+        !creates_without_claim(op)) {
         return true;
     }
     eski_coordinator_op_assign_owner(op);

@@ -49,6 +49,9 @@ void eski_classic_resume(struct eski_consumer_group *group, bool reassigns);
  * of its metadata is still in flight. */
 void eski_classic_abandon(struct eski_consumer_group *group);
 
+/* Returns the value for the owner row of an ownerless group that `owner` uses (ownerless.c). */
+uint64_t eski_consumer_group_next_owner(const struct esk_broker_shard *coordinator,
+                                        struct esk_slice group, uint64_t owner);
 /* Checks that the caller may use the group (ownerless.c). Returns ESK_ERR_FORBIDDEN if the group
  * belongs to another key, or if it has no owner and the caller may not read every topic that the
  * group has commits for or subscribes to. */

@@ -35,7 +35,7 @@ static enum esk_err decide_release(struct esk_change *change, const struct esk_c
     (void)error;
     struct esk_slice name =
         eski_consumer_group_name(ESK_CONTAINER(change, struct deletion, change)->group);
-    if (esk_owners_find(&catalogue->owners, name) != 0) {
+    if (esk_owners_has_row(&catalogue->owners, name)) {
         entry->kind = ESK_CATALOGUE_GROUP_RELEASED;
         entry->group_released = (struct esk_catalogue_group_released){name};
     }
@@ -44,7 +44,7 @@ static enum esk_err decide_release(struct esk_change *change, const struct esk_c
 
 static void release(struct deletion *deletion) {
     struct esk_broker_shard *shard = deletion->group->coordinator->shard;
-    if (esk_owners_find(&shard->catalogue.owners, eski_consumer_group_name(deletion->group)) == 0) {
+    if (!esk_owners_has_row(&shard->catalogue.owners, eski_consumer_group_name(deletion->group))) {
         deletion_end(deletion, ESK_OK);
         return;
     }
@@ -91,7 +91,7 @@ static enum esk_err check_deletion(const struct eski_consumer_group *group,
         return eski_classic_conflict(&job->error);
     }
     if (state == NULL && group->classic == NULL && !eski_can_purge_staged(shard, job->group) &&
-        esk_owners_find(&shard->catalogue.owners, job->group) == 0) {
+        !esk_owners_has_row(&shard->catalogue.owners, job->group)) {
         return eski_unknown_group_error(job->group, &job->error);
     }
     return ESK_OK;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides who may use a group that has no owner, because it was created while authentication was
  * off or was restored from tiered storage. The first key to use such a group becomes its owner, so
- * the key must be allowed to read every topic that the group reads.
+ * the key must be allowed to read every topic that the group reads. No key can claim a group that
+ * may have been used through an ACL.
  *
  * A request names the owner and not the key. While a key is being rotated, the old key and its
  * replacement have the same owner and share their groups, so both need the grants. A request does
@@ -78,6 +79,34 @@ static bool owner_reads_all(const struct esk_catalogue *catalogue, uint64_t owne
     return has_key;
 }
 
+static const struct esk_offsets *offsets_of(const struct esk_broker_shard *coordinator,
+                                            struct esk_slice group) {
+    return coordinator
+        ->offsets[esk_offsets_partition(group, coordinator->broker->options.offset_partitions)];
+}
+
+/* Returns whether the group has state of unknown origin, and an ACL lets somebody use the group. */
+static bool may_be_used_through_acl(const struct esk_broker_shard *coordinator,
+                                    struct esk_slice name) {
+    const struct esk_offsets *offsets = offsets_of(coordinator, name);
+    return !esk_owners_has_row(&coordinator->catalogue.owners, name) &&
+           (esk_offsets_group(offsets, name) != NULL ||
+            esk_staged_has_group(&offsets->staged, name)) &&
+           esk_acl_table_allows_somebody(coordinator->catalogue.acls.table, ESK_RESOURCE_GROUP,
+                                         name);
+}
+
+uint64_t eski_consumer_group_next_owner(const struct esk_broker_shard *coordinator,
+                                        struct esk_slice group, uint64_t owner) {
+    if (owner == 0) {
+        return ESK_OWNER_AWAITED;
+    }
+    bool is_of_acls = esk_keys_is_keyless_owner(&coordinator->catalogue.keys, owner) ||
+                      may_be_used_through_acl(coordinator, group);
+    return is_of_acls && esk_broker_has_level(coordinator->broker, ESK_LEVEL_3) ? ESK_OWNER_ACLS
+                                                                                : owner;
+}
+
 enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordinator,
                                            struct esk_slice group, uint64_t owner, bool admin,
                                            struct esk_error *error) {
@@ -89,10 +118,14 @@ enum esk_err eski_consumer_group_authorize(const struct esk_broker_shard *coordi
     if (ownership != ESKI_UNOWNED || admin) {
         return ownership == ESKI_FOREIGN ? eski_foreign_group_error(group, error) : ESK_OK;
     }
+    if (may_be_used_through_acl(coordinator, group)) {
+        return esk_fail(error, ESK_ERR_FORBIDDEN,
+                        "group '%.*s' has no owner, and an ACL lets another user use it; the key "
+                        "needs an ACL too",
+                        (int)group.size, (const char *)group.data);
+    }
     static const struct esk_commits none;
-    const struct esk_offsets *offsets =
-        coordinator
-            ->offsets[esk_offsets_partition(group, coordinator->broker->options.offset_partitions)];
+    const struct esk_offsets *offsets = offsets_of(coordinator, group);
     const struct esk_consumer_group_state *state = esk_offsets_group(offsets, group);
     struct esk_commits staged = esk_staged_overlay(&offsets->staged, group, &none);
     struct esk_map names = {0};

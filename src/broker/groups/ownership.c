@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Records which API key owns a group. The key's first join or commit creates the owner row in the
- * catalogue. The coordinator checks the row again before it writes, so that nothing is written to a
- * group that has meanwhile been deleted and taken by another key. */
+/* Records which API key owns a group, or that the group is used through ACLs. The first join or
+ * commit creates the owner row in the catalogue. The coordinator checks the row again before it
+ * writes, so that nothing is written to a group that has meanwhile been deleted and taken by
+ * another key. */
 #include "broker/groups/membership_private.h"
 
 #include "base/list.h"
@@ -22,7 +23,8 @@ enum eski_ownership eski_consumer_group_ownership(const struct esk_broker_shard 
         return ESKI_OWNED;
     }
     /* With an owner id that no key has, ACLs have decided; see struct esk_group_access. */
-    if (row == 0 && !esk_keys_is_keyless_owner(&shard->catalogue.keys, owner)) {
+    if (row == 0 && (!esk_keys_is_keyless_owner(&shard->catalogue.keys, owner) ||
+                     (admin && esk_broker_has_level(shard->broker, ESK_LEVEL_3)))) {
         return ESKI_UNOWNED;
     }
     return admin ? ESKI_OWNED : ESKI_FOREIGN;

@@ -14,7 +14,7 @@ void esk_group_listing_prepare(struct esk_group_listing *listing, const struct e
 void esk_group_listing_filter(const struct esk_broker_shard *shard,
                               struct esk_group_listing *listing, const struct esk_caller *caller,
                               bool sees_all) {
-    if (caller->admin || (!listing->admin && esk_acl_table_count(caller->acls) == 0)) {
+    if (caller->admin || (!listing->admin && !esk_caller_has_acl_rules(caller))) {
         return;
     }
     size_t kept = 0;

@@ -38,7 +38,8 @@ static void answer_at_home(struct esk_mail *mail) {
     change->error = pending->error;
     change->missing.count = 0;
     eski_operation_end(pending->home);
-    if (pending->is_written) {
+    /* A repeated change writes nothing, but a node may still lack the first attempt. */
+    if (pending->is_written || (pending->err == ESK_OK && change->reach == ESK_REACH_ALL_NODES)) {
         eski_change_await_propagation(pending->home, change);
     } else {
         change->done(change, pending->err);

@@ -268,8 +268,8 @@ static bool send_or_end(struct esk_broker_shard *shard, struct esk_produce *prod
     if (*err == ESK_OK && produce->condition.is_set) {
         *err = check_conditional(shard, produce);
     }
-    if (*err == ESK_OK && job->record_count > 0 && produce->caller != NULL &&
-        produce->caller->key != NULL) {
+    if (*err == ESK_OK && job->record_count > 0 &&
+        esk_quota_applies(produce->caller, ESK_QUOTA_PRODUCE)) {
         *err = esk_quota_take_produce(produce->caller, job->bytes,
                                       esk_monotonic_ns(shard->broker->options.platform),
                                       &produce->retry_after_s, &produce->error);

@@ -3,6 +3,8 @@
  * against the catalogue state to which they will be applied. */
 #include "broker/registry/schemas_private.h"
 
+#include "broker/access/authorizer.h"
+
 static struct esk_schema_operation *operation_of(struct esk_change *change) {
     return ESK_CONTAINER(change, struct esk_schema_operation, change);
 }
@@ -62,6 +64,14 @@ static enum esk_err check_referrer(struct esk_schema_operation *operation,
         return ESK_OK;
     }
     operation->fault = ESK_SCHEMA_FAULT_REFERRED_TO;
+    if (operation->caller != NULL &&
+        esk_authorize_subject(operation->caller,
+                              esk_slice(referrer->subject->name, referrer->subject->name_size)) ==
+            ESK_RULE_DENY) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "version %u of subject '%.200s' is referred to by another subject",
+                        schema->version, schema->subject->name);
+    }
     return esk_fail(error, ESK_ERR_CONFLICT,
                     "version %u of subject '%.200s' is referred to by version %u of '%.200s'",
                     schema->version, schema->subject->name, referrer->version,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Refuses an operation that would use a subject which an ACL denies to the caller. The result of a
+/* Refuses an operation that would use a subject which the caller may not read. The result of a
  * comparison reveals the schemas that took part in it, for example their field names in a
- * compatibility error. Only a DENY refuses: a key may reference a subject that its grants do not
- * cover. */
+ * compatibility error, and a registered reference makes its subject readable. */
 #include "broker/registry/schemas_private.h"
 
 #include "broker/access/authorizer.h"
@@ -48,6 +47,26 @@ enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
     if (reaches_denied_subject(&operation->shard->catalogue.schemas, caller, links)) {
         return esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
                         "an ACL denies access to a referenced subject");
+    }
+    return ESK_OK;
+}
+
+enum esk_err eski_schema_check_references(struct esk_schema_operation *operation) {
+    const struct esk_caller *caller = operation->caller;
+    enum esk_err err = eski_schema_check_denials(operation, operation->links);
+    /* Alter on the cluster permits every registration that no DENY forbids. */
+    if (err != ESK_OK || (operation->act == ESK_SCHEMA_REGISTER &&
+                          esk_authorize_cluster(caller, ESK_ACL_ALTER, NULL) == ESK_OK)) {
+        return err;
+    }
+    struct esk_schema_link link;
+    for (struct esk_slice links = operation->links; esk_schema_link_next(&links, &link);) {
+        if (!esk_broker_schema_may_read(operation->shard, caller, link.subject)) {
+            return esk_fail(
+                &operation->error, ESK_ERR_FORBIDDEN,
+                "the user needs a grant or an ACL to read the referenced subject '%.*s'",
+                (int)link.subject.size, (const char *)link.subject.data);
+        }
     }
     return ESK_OK;
 }

@@ -2,6 +2,7 @@
 /* Collects the schemas that a caller may use for a topic's records, and decodes and encodes with
  * them. A schema that the caller may not use gives the same error as one that does not exist, so
  * writing a record with another tenant's schema id reveals nothing about that schema. */
+#include "broker/access/authorizer.h"
 #include "broker/registry/codecs_private.h"
 #include "broker/registry/schemas.h"
 
@@ -36,7 +37,9 @@ static bool may_use(struct esk_schema_set *set, const struct esk_schema_view *vi
     const struct esk_subject *values = eski_topic_subject(set->shard, set->topic, false);
     const struct esk_subject *keys = eski_topic_subject(set->shard, set->topic, true);
     for (const struct esk_schema *at = view->schema; at != NULL; at = at->next_same) {
-        if (at->subject == values || at->subject == keys) {
+        if ((at->subject == values || at->subject == keys) &&
+            !esk_caller_is_denied_subject_itself(
+                set->caller, esk_slice(at->subject->name, at->subject->name_size))) {
             return true;
         }
     }

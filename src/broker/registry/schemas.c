@@ -280,7 +280,7 @@ static void read_run(struct esk_mail *mail) {
 }
 
 /* Rewrites references to version 0 (the newest) to actual version numbers, in place in
- * operation->links, and resolves all references unless an ACL denies one of them. */
+ * operation->links, and resolves all references if the caller may read them. */
 static enum esk_err fix_links(struct esk_schema_operation *operation) {
     const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
     struct esk_slice links = operation->links;
@@ -292,7 +292,7 @@ static enum esk_err fix_links(struct esk_schema_operation *operation) {
             esk_store_u32((uint8_t *)links.data - sizeof(uint32_t), newest->version);
         }
     }
-    enum esk_err err = eski_schema_check_denials(operation, operation->links);
+    enum esk_err err = eski_schema_check_references(operation);
     if (err != ESK_OK) {
         return err;
     }

@@ -79,5 +79,7 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation);
 /* Compares the text with the candidates and sets match, same_id and err. Runs on a helper
  * thread. */
 void eski_schema_compare(struct esk_schema_operation *operation);
+/* Also checks that the caller may read the subjects that the new text references (denials.c). */
+enum esk_err eski_schema_check_references(struct esk_schema_operation *operation);
 
 #endif

@@ -153,10 +153,10 @@ static enum esk_err decide_taking(void *payload, const struct esk_catalogue *cat
                         "the lost cluster has topic defaults; upgrade every node to restore them");
     }
     if (entry->kind == ESK_CATALOGUE_ACLS_ADDED && catalogue->nodes.count > 0 &&
-        catalogue->nodes.level < ESK_LEVEL_ACLS) {
+        catalogue->nodes.level < esk_acls_level(entry->acls_added.acls)) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "the source has ACLs, which need feature level %d: upgrade all nodes first",
-                        ESK_LEVEL_ACLS);
+                        (int)esk_acls_level(entry->acls_added.acls));
     }
     return err;
 }

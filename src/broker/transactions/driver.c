@@ -240,9 +240,20 @@ static struct esk_transaction_transition decide(struct eski_transaction_driver *
     int64_t fresh_id = driver->fresh_id;
     if (fresh_id >= 0 && command->owner == 0 && (state == NULL || state->owner == 0) &&
         driver->shard->broker->options.auth_required) {
-        fresh_id = (int64_t)esk_producer_id_make((uint64_t)fresh_id, UINT64_MAX);
+        fresh_id = (int64_t)esk_producer_id_make((uint64_t)fresh_id, ESK_OWNER_ACLS);
     }
     return esk_transaction_decide(state, command, fresh_id, driver_time_ms(driver));
+}
+
+/* Returns whether ACLs keep keys from claiming an id that has no owner. Such an id that has state
+ * may have been used through an ACL before ESK_LEVEL_3, so even the name "*" protects it. */
+static bool is_left_to_acls(const struct eski_transaction_driver *driver,
+                            const struct esk_transaction *state, struct esk_slice id) {
+    struct esk_acl_table *acls = driver->shard->catalogue.acls.table;
+    return state == NULL
+               ? esk_acl_table_is_reserved(acls, ESK_RESOURCE_TRANSACTIONAL_ID, id, NULL)
+               : state->owner == 0 &&
+                     esk_acl_table_allows_somebody(acls, ESK_RESOURCE_TRANSACTIONAL_ID, id);
 }
 
 static void serve_request(struct eski_transaction_driver *driver,
@@ -252,11 +263,8 @@ static void serve_request(struct eski_transaction_driver *driver,
         answer_request(request, ESK_OK);
         return;
     }
-    /* No key can use or claim an unowned id that an ACL gives to somebody. Those whom the ACL
-     * allows arrive as admins. */
-    if ((state == NULL || state->owner == 0) && request->command.owner != 0 &&
-        esk_acl_table_is_reserved(driver->shard->catalogue.acls.table,
-                                  ESK_RESOURCE_TRANSACTIONAL_ID, request->id, NULL)) {
+    if (request->command.owner != 0 && request->command.owner != ESK_OWNER_ACLS &&
+        is_left_to_acls(driver, state, request->id)) {
         if (!request->command.admin) {
             answer_request(request,
                            esk_fail(&request->rpc.error, ESK_ERR_FORBIDDEN,

@@ -15,6 +15,7 @@ static const struct resource_type {
     {"topic", {"write", "describe", "create"}, {"read", "describe"}},
     {"group", {NULL}, {"read"}},
     {"transactional-id", {"write", "describe"}, {NULL}},
+    {"subject", {"write"}, {"read"}},
     {"cluster", {NULL}, {NULL}},
 };
 #define TYPE_COUNT (sizeof types / sizeof *types)
@@ -95,8 +96,9 @@ static const char *find_mistake(const struct esk_arguments *arguments, bool remo
         bool applies;
         const char *message;
     } mistakes[] = {
-        {!GIVEN("topic") && !GIVEN("group") && !GIVEN("transactional-id") && !GIVEN("cluster"),
-         "name a resource with --topic, --group, --transactional-id or --cluster"},
+        {!GIVEN("topic") && !GIVEN("group") && !GIVEN("transactional-id") && !GIVEN("subject") &&
+             !GIVEN("cluster"),
+         "name a resource with --topic, --group, --transactional-id, --subject or --cluster"},
         {!has_principal && (!removes || has_role || GIVEN("operation")),
          "name a user with --allow-principal or --deny-principal"},
         {!has_principal && removes && !GIVEN("force"),
@@ -280,7 +282,7 @@ int esk_acl_check_command(struct esk_session *session) {
     if (colon == NULL && strcasecmp(words[2], CLUSTER->option) != 0) {
         return esk_print_error(ESK_EXIT_USAGE,
                                "the resource '%s' must be topic:NAME, group:NAME, "
-                               "transactional-id:NAME or cluster",
+                               "transactional-id:NAME, subject:NAME or cluster",
                                words[2]);
     }
     char *type = esk_text_format("%.*s", (int)strcspn(words[2], ":"), words[2]);

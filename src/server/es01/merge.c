@@ -11,6 +11,7 @@
 #include "server/es01/es01_private.h"
 
 #include "base/assert.h"
+#include "broker/access/quotas.h"
 #include "security/usage.h"
 
 #include <stdlib.h>
@@ -287,7 +288,7 @@ static void put(struct eski_es01_merge *merge, struct esk_slice bytes, uint32_t 
 /* Returns whether the caller has a produce quota. Quotas apply to each frame, so such frames are
  * not merged. */
 static bool has_quota(const struct esk_caller *caller) {
-    return caller->key && caller->key->usage && caller->key->usage->produce_rate;
+    return esk_quota_applies(caller, ESK_QUOTA_PRODUCE);
 }
 
 bool eski_es01_merge_add(struct eski_es01_client *client, uint32_t id, struct esk_slice topic,

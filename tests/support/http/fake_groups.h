@@ -95,6 +95,11 @@ static inline void group_request_done(void *context, enum esk_err err) {
 void esk_broker_queue_take(struct esk_broker_shard *shard, struct esk_queue_take *take) {
     answer_later(shard, &take->request, ESK_OK, group_request_done);
 }
+void esk_broker_group_describe(struct esk_broker_shard *shard,
+                               struct esk_group_description *description) {
+    (void)shard;
+    description->request.done(&description->request, ESK_OK);
+}
 void esk_broker_group_configure(struct esk_broker_shard *shard,
                                 struct esk_consumer_group_configuration *configuration) {
     answer_later(shard, &configuration->request, ESK_OK, group_request_done);

@@ -8,7 +8,7 @@
 void eski_audit(struct esk_request *request) {
     const struct esk_route *route = request->route;
     int status = request->response.status;
-    bool is_action = route && route->access == ESK_ACCESS_ADMIN && route->method != ESK_HTTP_GET;
+    bool is_action = route && route->is_audited && !request->skips_audit;
     if (!route || status == 401 || (!is_action && status != 403)) {
         return;
     }
@@ -21,7 +21,9 @@ void eski_audit(struct esk_request *request) {
                                                                                 : TARGET_BYTES_MAX);
     }
     const struct esk_log *log = request->shard->http->options.log;
-    if (is_action) {
+    request->skips_audit = true; /* An error may still replace the response. */
+    /* Refusals are limited, and so are the failures that a client without a login can cause. */
+    if (status != 403 && (status < 400 || route->access != ESK_ACCESS_NONE)) {
         esk_audit_action(&line, log);
     } else {
         esk_audit_refusal(&request->shard->refusals, &line,

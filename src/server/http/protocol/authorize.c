@@ -19,6 +19,13 @@ static bool names_one_of(const struct esk_route *route, const char *collection) 
 static enum esk_err check_admin_route(const struct esk_request *request, struct esk_error *error) {
     const struct esk_need *need = need_of(request);
     const struct esk_caller *caller = &request->caller;
+    if (need->subject != ESK_ACL_NONE) {
+        /* A subject in the body is checked by the handler. */
+        return request->topic.data == NULL &&
+                       esk_caller_has_allow(caller, need->subject, ESK_RESOURCE_SUBJECT)
+                   ? ESK_OK
+                   : esk_need_check_subject(need, caller, request->topic, error);
+    }
     if (need == &esk_need_default || need->topic == ESK_ACL_NONE) {
         return esk_need_check_cluster(need, caller, error);
     }
@@ -83,7 +90,9 @@ bool eski_access_authorize(struct esk_request *request) {
     } else if (request->caller.admin) {
         return true;
     } else if (route->access == ESK_ACCESS_READ || route->access == ESK_ACCESS_WRITE ||
-               names_one_of(route, "topics")) {
+               names_one_of(route, "topics") ||
+               (route->access == ESK_ACCESS_ADMIN && need_of(request)->subject != ESK_ACL_NONE &&
+                route->segment_count > 1)) {
         request->topic = decode_name(request);
     }
     enum esk_err err = check_route(request, &request->error);
@@ -131,4 +140,21 @@ bool esk_request_authorize(struct esk_request *request, struct esk_slice topic) 
         esk_respond_error(request, err, &error);
     }
     return err == ESK_OK;
+}
+
+enum esk_err esk_request_check_subject(const struct esk_request *request, struct esk_slice subject,
+                                       struct esk_error *error) {
+    return esk_need_check_subject(need_of(request), &request->caller, subject, error);
+}
+
+bool esk_request_refuse_if_denied(struct esk_request *request, enum esk_acl_operation operation,
+                                  enum esk_acl_resource resource, struct esk_slice name) {
+    struct esk_error error;
+    bool is_denied = esk_caller_is_denied(&request->caller, operation, resource, name);
+    if (is_denied) {
+        esk_respond_error(
+            request, esk_rule_refuse(ESK_RULE_DENY, &request->caller, operation, resource, &error),
+            &error);
+    }
+    return is_denied;
 }

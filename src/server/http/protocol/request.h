@@ -85,6 +85,7 @@ struct esk_request {
     enum esk_err refusal;
     /* The target of an administrative action for the audit log; empty to log the path. */
     struct esk_slice target;
+    bool skips_audit; /* The request is a dry run or a look-up, or already has its audit line. */
     uint64_t started_ns;
     uint64_t charged_bytes;                         /* Memory charged to the broker's budget. */
     struct esk_memory_reservation body_reservation; /* The memory for a large body. */
@@ -157,6 +158,12 @@ static inline void *esk_request_call(struct esk_request *request, size_t size) {
 /* Checks the operation that the route needs on a topic that is not in the path. The name must stay
  * valid as long as the request. On failure, responds with an error and returns false. */
 bool esk_request_authorize(struct esk_request *request, struct esk_slice topic);
+/* Checks the operation that the route needs on a subject. Returns ESK_OK or ESK_ERR_FORBIDDEN. */
+enum esk_err esk_request_check_subject(const struct esk_request *request, struct esk_slice subject,
+                                       struct esk_error *error);
+/* Responds with 403 and returns true if esk_caller_is_denied. */
+bool esk_request_refuse_if_denied(struct esk_request *request, enum esk_acl_operation operation,
+                                  enum esk_acl_resource resource, struct esk_slice name);
 /* Checks that the caller's key has not been revoked, and that ACLs have not changed so as to refuse
  * the request. Call it before sending records that the request has waited for. Returns
  * ESK_ERR_UNAUTHENTICATED or ESK_ERR_FORBIDDEN. `error` may be NULL. */

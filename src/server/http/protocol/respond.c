@@ -26,7 +26,6 @@ static void count(struct esk_request *request) {
     if (request->response.status >= 400) {
         esk_counter_add(&shard->errors[operation], 1);
     }
-    eski_audit(request);
     uint64_t now = esk_monotonic_ns(shard->http->options.platform);
     esk_histogram_record(&shard->durations[operation], now - request->started_ns);
 }
@@ -60,6 +59,7 @@ static void answer(struct esk_request *request, int status, esk_request_fill fil
     ESK_ASSERT(request->state != ESK_REQUEST_ANSWERING);
     request->state = ESK_REQUEST_ANSWERING;
     request->response.status = status;
+    eski_audit(request); /* The connection may close before the response is sent. */
     if (!request->response.content_type) {
         request->response.content_type = JSON;
     }
@@ -87,6 +87,10 @@ void esk_respond_empty(struct esk_request *request) {
 
 void esk_respond_fill(struct esk_request *request, esk_request_fill fill) {
     answer(request, 200, fill);
+}
+
+void esk_respond_fill_status(struct esk_request *request, int status, esk_request_fill fill) {
+    answer(request, status, fill);
 }
 
 /* --- Error responses --- */

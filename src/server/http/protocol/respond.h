@@ -12,6 +12,7 @@ struct esk_json_writer esk_respond_begin(struct esk_request *request);
 void esk_respond(struct esk_request *request, int status);
 void esk_respond_empty(struct esk_request *request); /* Responds with 200 and {}. */
 void esk_respond_fill(struct esk_request *request, esk_request_fill fill);
+void esk_respond_fill_status(struct esk_request *request, int status, esk_request_fill fill);
 /* Responds with an error. The client sees the message, unless the error is internal. */
 void esk_respond_error(struct esk_request *request, enum esk_err err,
                        const struct esk_error *error);

@@ -12,7 +12,7 @@
 
 /* Converts the filter of DescribeAcls or DeleteAcls, whose C types differ. */
 #define FILTER_OF(given)                                                                           \
-    ((struct esk_acl){(enum esk_acl_resource)(given)->resource_type_filter,                        \
+    ((struct esk_acl){resource_of((given)->resource_type_filter),                                  \
                       (enum esk_acl_pattern)(given)->pattern_type_filter,                          \
                       (enum esk_acl_operation)(given)->operation,                                  \
                       (enum esk_acl_permission)(given)->permission_type,                           \
@@ -25,6 +25,20 @@ struct acl_call {
     size_t *row_counts; /* For DeleteAcls: the number of rows that each filter matched. */
     struct esk_kafka_delete_acls_response_delete_acls_filter_result *filter_results;
 };
+
+/* Kafka has no resource type for subjects, so their number becomes Kafka's UNKNOWN. */
+static enum esk_acl_resource resource_of(int8_t type) {
+    return (enum esk_acl_resource)(type == ESK_RESOURCE_SUBJECT ? 0 : type);
+}
+
+/* Lists the matching ACLs except those on subjects, which are sorted last. */
+static struct esk_acl_rows list_rows(struct esk_kafka_call *call, const struct esk_acl *filter) {
+    struct esk_acl_rows rows = esk_broker_acl_list(call->broker, filter, &call->arena);
+    while (rows.count > 0 && rows.items[rows.count - 1].acl.resource == ESK_RESOURCE_SUBJECT) {
+        rows.count--;
+    }
+    return rows;
+}
 
 static void report(struct esk_kafka_call *call, struct eski_entry_result result, enum esk_err err,
                    const char *message) {
@@ -115,7 +129,7 @@ void esk_kafka_describe_acls(struct esk_kafka_call *call) {
         return;
     }
     struct esk_acl_rows *rows = call->state = esk_kafka_alloc(call, 1, sizeof *rows);
-    *rows = esk_broker_acl_list(call->broker, &filter, &call->arena);
+    *rows = list_rows(call, &filter);
     esk_kafka_charge(call, call->arena.bytes);
     esk_kafka_answer_listing(call, rows->count, list_by_resource);
 }
@@ -151,7 +165,7 @@ void esk_kafka_create_acls(struct esk_kafka_call *call) {
         const struct esk_kafka_create_acls_request_acl_creation *given =
             &request->creations.items[i];
         rows->items[i] = (struct esk_acl_row){
-            .acl = {(enum esk_acl_resource)given->resource_type,
+            .acl = {resource_of(given->resource_type),
                     (enum esk_acl_pattern)given->resource_pattern_type,
                     (enum esk_acl_operation)given->operation,
                     (enum esk_acl_permission)given->permission_type, given->resource_name,
@@ -205,7 +219,7 @@ static enum esk_err match_filter(struct esk_kafka_call *call, const struct esk_a
     err = err ? err : esk_need_check_login(call->need, call->broker, call->caller, error);
     err = err ? err : esk_acl_filter_check(filter, error);
     if (err == ESK_OK && !*is_full) {
-        const struct esk_acl_rows rows = esk_broker_acl_list(call->broker, filter, &call->arena);
+        const struct esk_acl_rows rows = list_rows(call, filter);
         *is_full = found->size / sizeof *rows.items + rows.count > (size_t)DELETED_MAX;
         esk_buffer_append(found, rows.items, *is_full ? 0 : rows.count * sizeof *rows.items);
     }

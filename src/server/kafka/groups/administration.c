@@ -209,6 +209,7 @@ void esk_kafka_list_groups(struct esk_kafka_call *call) {
 struct delete_call {
     struct esk_kafka_call *call;
     struct esk_kafka_delete_groups_response_deletable_group_result *results;
+    bool has_failure;
     int32_t next;
     struct esk_member_operation operation;
 };
@@ -232,6 +233,11 @@ static void deleted(struct esk_member_operation *operation, enum esk_err err) {
     struct delete_call *own = ESK_CONTAINER(operation, struct delete_call, operation);
     /* An invalid name is reported as GROUP_ID_NOT_FOUND. */
     err = err == ESK_ERR_INVALID ? ESK_ERR_NOT_FOUND : err;
+    /* Only the first failure is audited, so that one request cannot flood the log. */
+    if (err == ESK_OK || !own->has_failure) {
+        esk_kafka_audit(own->call, operation->group, err);
+    }
+    own->has_failure |= err != ESK_OK;
     own->results[own->next].group_id = operation->group;
     own->results[own->next++].error_code = eski_kafka_group_code(own->call, err, &operation->error);
     delete_next(own);

@@ -2,6 +2,8 @@
 /* OffsetCommit, TxnOffsetCommit (KIP-98, KIP-447) and OffsetDelete (KIP-496). The response is built
  * first, with the errors that can be determined without the coordinator. The remaining partitions
  * go to the coordinator as one batch, whose result fills in their error codes. */
+#include "base/hash.h"
+#include "base/time_units.h"
 #include "broker/groups/commit_batch.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/transactions/coordinator_call.h"
@@ -13,6 +15,8 @@
 #define STAGED_ABORTABLE_VERSION 4
 #define STAGED_IMPLICIT_ADD_VERSION 5 /* KIP-890: the client skips AddOffsetsToTxn. */
 #define STAGED_IDS_VERSION 6          /* Topic ids, GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH. */
+
+#define MOVE_AUDIT_PAUSE_S 60
 
 struct commit_call {
     struct esk_kafka_call *call;
@@ -124,6 +128,25 @@ add_commits(struct commit_call *own,
     }
 }
 
+/* Audits a commit from outside the group, which is how tools reset offsets. Consumers that assign
+ * their own partitions commit in the same way, so repeats on one connection are left out. */
+static void moved(struct esk_group_request *request, enum esk_err err) {
+    const struct commit_call *own = ESK_CONTAINER(request, struct commit_call, batch.request);
+    struct esk_kafka_session *session = own->call->session;
+    uint64_t group = esk_hash64(request->group.data, request->group.size);
+    uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(own->call->broker));
+    bool has_moved = false;
+    for (size_t i = 0; err == ESK_OK && i < own->batch.count; i++) {
+        has_moved |= own->batch.items[i].err == ESK_OK;
+    }
+    if (has_moved && (group != session->moved_group || now_ns >= session->moved_until_ns)) {
+        session->moved_group = group;
+        session->moved_until_ns = now_ns + MOVE_AUDIT_PAUSE_S * ESK_NS_PER_S;
+        esk_kafka_audit(own->call, request->group, ESK_OK);
+    }
+    committed(request, err);
+}
+
 void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     const struct esk_kafka_offset_commit_request *request = call->request;
     size_t count = 0;
@@ -132,15 +155,17 @@ void esk_kafka_offset_commit(struct esk_kafka_call *call) {
     }
     struct commit_call *own = create(call, count);
     struct esk_kafka_offset_commit_response_offset_commit_response_topic *topics;
-    set_group(own, request->group_id, committed);
+    bool is_from_outside =
+        request->generation_id_or_member_epoch < 0 && request->member_id.size == 0;
+    set_group(own, request->group_id,
+              is_from_outside && esk_broker_auth_required(call->broker) ? moved : committed);
     own->response.commit.topics.items = ESK_KAFKA_NEW(call, topics, request->topics.count);
     own->response.commit.topics.count = request->topics.count;
     for (int32_t t = 0; t < request->topics.count; t++) {
         add_commits(own, &request->topics.items[t], &topics[t]);
     }
     /* An admin who resets offsets must not take the group from the application that will use it. */
-    if (call->caller->admin && request->generation_id_or_member_epoch < 0 &&
-        request->member_id.size == 0) {
+    if (call->caller->admin && is_from_outside) {
         own->batch.request.owner = 0;
     }
     own->batch.rule = ESK_COMMIT_FENCED;

@@ -96,6 +96,7 @@ static void encode_answer(struct eski_kafka_request *request, const void *respon
 void esk_kafka_answer(struct esk_kafka_call *call, const void *response) {
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     if (response != NULL) {
+        eski_kafka_audit_answer(request, response);
         encode_answer(request, response);
     }
     end_call(request);
@@ -116,6 +117,7 @@ static void send_long_answer(struct esk_mail *mail) {
     struct eski_kafka_request *request = answer->request;
     esk_buffer_fini(&request->answer);
     request->answer = answer->bytes;
+    eski_kafka_audit_answer(request, answer->response);
     if (answer->err == ESK_OK) {
         seal_answer(request, answer->response);
     } else {
@@ -194,6 +196,7 @@ int16_t esk_kafka_fail(struct esk_kafka_call *call, enum esk_err err, const char
         };
         esk_refusal_record(&shard->refusals, &refusal, esk_loop_now_ns(shard->loop),
                            call->options->log);
+        request->first_err = err;
         request->is_failed = true;
     }
     if (err == ESK_ERR_NO_QUORUM || err == ESK_ERR_UNAVAILABLE || err == ESK_ERR_OUTCOME_UNKNOWN) {

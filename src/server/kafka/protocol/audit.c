@@ -18,8 +18,15 @@ void esk_kafka_audit(struct esk_kafka_call *call, struct esk_slice target, enum 
     struct eski_kafka_request *request = eski_kafka_request_of(call);
     const struct esk_peer peer = esk_connection_peer(call->session->connection);
     const struct esk_audit_line line = line_of(request, &peer, target, err);
-    request->has_audited_refusal |= err == ESK_ERR_FORBIDDEN;
-    esk_audit_action(&line, call->options->log);
+    struct eski_kafka_shard *shard = request->client->shard;
+    request->is_audited = true;
+    if (err == ESK_ERR_FORBIDDEN) {
+        request->has_audited_refusal = true;
+        esk_audit_refusal(&shard->refusals, &line, esk_loop_now_ns(shard->loop),
+                          call->options->log);
+    } else {
+        esk_audit_action(&line, call->options->log);
+    }
 }
 
 void eski_kafka_audit_refusal(struct eski_kafka_request *request) {

@@ -34,6 +34,9 @@ struct esk_kafka_session {
     uint64_t isolated_ns;
     /* How many FindCoordinator requests in a row have found no coordinator for a group. */
     uint32_t failed_lookups;
+    /* The hash of the group whose offsets this client last set without being a member, and the time
+     * until which repeats are left out of the audit trail. */
+    uint64_t moved_group, moved_until_ns;
     /* This broker's address for this client: its listener's advertised address, or the address that
      * the client connected to. */
     char host[ESK_KAFKA_HOST_BYTES];

@@ -23,11 +23,19 @@ enum esk_kafka_grant {
     ESK_KAFKA_ADMIN,
 };
 
+enum esk_kafka_audit {
+    /* The API is administrative. If its handler writes no audit line, the server writes one. */
+    ESK_AUDITED,
+    /* The API changes nothing, or clients call it for their ordinary work. */
+    ESK_UNAUDITED,
+};
+
 struct esk_kafka_api {
     const char *name; /* The API's name in definitions/kafka. */
     int16_t version_min;
     int16_t version_max;
     enum esk_kafka_grant grant;
+    enum esk_kafka_audit audit;
     void (*handler)(struct esk_kafka_call *call);
 };
 

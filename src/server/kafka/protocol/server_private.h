@@ -29,6 +29,8 @@ struct eski_kafka_request {
     bool is_failed;
     bool is_forbidden; /* The authorizer refused a part of the request. */
     bool has_audited_refusal;
+    bool is_audited;        /* The handler has written an audit line. */
+    enum esk_err first_err; /* The first error that esk_kafka_fail received. */
     struct esk_slice refused_name;
     bool is_ended;
     bool overlaps;
@@ -163,5 +165,7 @@ void eski_kafka_frames_drop(struct eski_kafka_client *client); /* Discards the i
 
 /* audit.c: writes the audit line for a request that was refused and has no such line yet. */
 void eski_kafka_audit_refusal(struct eski_kafka_request *request);
+/* Writes the audit line for a request of an audited API, unless its handler has written one. */
+void eski_kafka_audit_answer(struct eski_kafka_request *request, const void *response);
 
 #endif

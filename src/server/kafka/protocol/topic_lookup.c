@@ -33,29 +33,18 @@ bool esk_kafka_find_topic_uuid(const struct esk_kafka_call *call,
             esk_kafka_find_offsets_view(call, esk_slice_text(ESK_OFFSETS_VIEW_NAME), view));
 }
 
-static bool stop_at_literal_allow(void *context, const struct esk_acl *acl) {
-    bool *is_found = context;
-    *is_found = acl->permission == ESK_ACL_ALLOW && acl->pattern == ESK_PATTERN_LITERAL &&
-                esk_slice_equal(acl->name, esk_slice_text(ESK_OFFSETS_VIEW_NAME));
-    return !*is_found;
-}
-
 enum esk_err esk_kafka_check_offsets_view(const struct esk_kafka_call *call,
                                           enum esk_acl_operation operation, struct esk_slice topic,
                                           struct esk_error *error) {
     if (call->caller->admin || esk_offsets_view_groups(call->broker, topic).count == 0) {
         return ESK_OK;
     }
-    bool is_allowed = false;
-    if (esk_authorize(call->caller, operation, ESK_RESOURCE_TOPIC, topic, NULL) == ESK_RULE_ALLOW) {
-        esk_caller_each_acl(call->caller, operation, ESK_RESOURCE_TOPIC, stop_at_literal_allow,
-                            &is_allowed);
-    }
-    return is_allowed ? ESK_OK
-                      : esk_fail(error, ESK_ERR_FORBIDDEN,
-                                 "this topic needs an admin key, or an ACL with the literal name "
-                                 "%s",
-                                 ESK_OFFSETS_VIEW_NAME);
+    return esk_caller_has_literal_allow(call->caller, operation, topic)
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_FORBIDDEN,
+                          "this topic needs an admin key, or an ACL with the literal name "
+                          "%s",
+                          ESK_OFFSETS_VIEW_NAME);
 }
 
 enum esk_err esk_kafka_authorize_topic_or_view(struct esk_kafka_call *call, struct esk_slice topic,

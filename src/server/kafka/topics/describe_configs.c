@@ -183,6 +183,10 @@ void esk_kafka_list_config_resources(struct esk_kafka_call *call) {
                    topics->count + (int32_t)subscription_count + group_count + lists_broker);
     struct esk_slice *groups = esk_group_settings_names(settings);
     for (int32_t g = 0; g < group_count; g++) {
+        if (esk_caller_is_denied(call->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_GROUP, groups[g])) {
+            response.config_resources.count--;
+            continue;
+        }
         *listed++ =
             (listed_resource){.resource_name = groups[g], .resource_type = ESKI_CONFIG_OF_GROUP};
     }

@@ -2,6 +2,8 @@
 /* Calls the transaction coordinator and maps its errors to Kafka's; see coordinator_call.h. */
 #include "server/kafka/transactions/coordinator_call.h"
 
+#include "server/kafka/protocol/server.h"
+
 struct coordinator_call {
     struct esk_transaction_request request;
     struct esk_kafka_call *call;
@@ -66,8 +68,9 @@ void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
     enum esk_rule rule = command.action == ESK_TRANSACTION_CANCEL
                              ? ESK_RULE_ADMIN
                              : esk_kafka_authorize_transactional_id(call, id, &rpc->error);
-    /* Without an owner, the command does not claim the id. */
-    command.owner = rule == ESK_RULE_ALLOW ? 0 : call->caller->owner;
+    uint64_t acl_owner =
+        esk_broker_has_level(call->options->broker, ESK_LEVEL_3) ? ESK_OWNER_ACLS : 0;
+    command.owner = rule == ESK_RULE_ALLOW ? acl_owner : call->caller->owner;
     command.admin = esk_rule_permits(rule);
     coordinator_call->call = call;
     coordinator_call->done = done;

@@ -2,6 +2,9 @@
 /* The route that asks the authorizer about another user, and reports the rule that decides. */
 #include "server/http/calls/admin/acls_private.h"
 
+#include "broker/groups/views.h"
+#include "broker/offsets/offsets_view.h"
+#include "broker/registry/schemas.h"
 #include "identity/user_groups.h"
 
 struct check_call {
@@ -12,6 +15,10 @@ struct check_call {
     enum esk_acl_resource resource;
     struct esk_slice name;
     struct esk_acl_network client; /* The address is zero if the request names no host. */
+    struct esk_caller caller;      /* Stands for the user. */
+    enum esk_rule rule;
+    struct esk_buffer acl; /* The deciding ACL in its stored form, if there is one. */
+    struct esk_group_description description;
 };
 
 static const struct {
@@ -21,11 +28,17 @@ static const struct {
     [ESK_RULE_DENY] = {"deny", "An ACL denies the operation."},
     [ESK_RULE_OTHER_OWNER] = {"other_owner", "The group belongs to another key."},
     [ESK_RULE_RESERVED] = {"reserved", "An ACL gives the group to another user or host."},
+    [ESK_RULE_ACLS_ONLY] = {"acls_only",
+                            "The group has been used through an ACL, so no key can claim it."},
+    [ESK_RULE_UNCLAIMABLE] = {"unclaimable", "The group has no owner, but an ACL lets another user "
+                                             "use it, or the key may not read all of its topics."},
     [ESK_RULE_OWNERSHIP] = {"ownership", "The group has no owner, so the key can claim it."},
     [ESK_RULE_ADMIN] = {"admin", "An admin key may do everything."},
     [ESK_RULE_ALLOW] = {"allow", "An ACL allows the operation."},
     [ESK_RULE_GRANT] = {"grant", "A grant of the key permits the operation."},
     [ESK_RULE_OWNER] = {"owner", "The key owns the group."},
+    [ESK_RULE_REFERENCE] = {"reference",
+                            "A subject that the user may read references this subject."},
 };
 
 static struct esk_slice without_user_prefix(struct esk_slice user) {
@@ -91,66 +104,123 @@ enum esk_err eski_acl_check_read(struct esk_request *request, const struct esk_j
     return read_groups(request, query[GROUPS].text, &call->groups, error);
 }
 
-static enum esk_rule decide(const struct check_call *call, const struct esk_caller *user,
-                            struct esk_buffer *acl) {
-    enum esk_rule rule = esk_broker_authorize(call->request->broker, user, call->operation,
-                                              call->resource, call->name, acl);
-    /* Create on the cluster permits creating every topic that no DENY covers. */
-    if (rule == ESK_RULE_NONE && call->operation == ESK_ACL_CREATE &&
-        call->resource == ESK_RESOURCE_TOPIC &&
-        esk_authorize_cluster(user, ESK_ACL_CREATE, NULL) == ESK_OK) {
-        return esk_authorize(user, ESK_ACL_CREATE, ESK_RESOURCE_CLUSTER, call->name, acl);
+/* Returns the need of a route that accepts an operation on the cluster instead of the checked
+ * operation, or NULL. */
+static const struct esk_need *find_alternative(const struct check_call *call) {
+    for (const struct esk_named_need *row = esk_named_needs; row->name != NULL; row++) {
+        const struct esk_need *need = &row->need;
+        if (row->protocol == ESK_NEED_HTTP && need->or_cluster != ESK_ACL_NONE &&
+            ((call->resource == ESK_RESOURCE_TOPIC && need->topic == call->operation) ||
+             (call->resource == ESK_RESOURCE_SUBJECT && need->subject == call->operation))) {
+            return need;
+        }
     }
-    return rule;
+    return NULL;
 }
 
-static void write_decision(const struct check_call *call, const struct esk_caller *user,
-                           struct esk_json_writer *writer) {
-    struct esk_buffer stored = {0};
-    enum esk_rule rule = decide(call, user, &stored);
+static enum esk_rule decide(struct check_call *call) {
+    const struct esk_broker_shard *broker = call->request->broker;
+    const struct esk_caller *user = &call->caller;
+    const struct esk_need *need = find_alternative(call);
+    struct esk_topic_view topic;
+    if (need != NULL) {
+        return esk_need_decide(need, user, call->resource, call->name, &call->acl);
+    }
+    enum esk_rule rule =
+        esk_broker_authorize(broker, user, call->operation, call->resource, call->name, &call->acl);
+    if (call->resource == ESK_RESOURCE_TOPIC && esk_rule_permits(rule) && !user->admin &&
+        esk_slice_equal(call->name, esk_slice_text(ESK_OFFSETS_VIEW_NAME)) &&
+        !esk_broker_topic_find(broker, call->name, &topic) &&
+        !esk_caller_has_literal_allow(user, call->operation, call->name)) {
+        call->acl.size = 0;
+        return ESK_RULE_NONE;
+    }
+    if (call->resource == ESK_RESOURCE_SUBJECT && call->operation == ESK_ACL_READ &&
+        rule == ESK_RULE_NONE && esk_broker_schema_may_read(broker, user, call->name)) {
+        return ESK_RULE_REFERENCE;
+    }
+    /* Changing the settings of a group does not claim it. */
+    return rule == ESK_RULE_OWNERSHIP && call->operation == ESK_ACL_ALTER_CONFIGS ? ESK_RULE_NONE
+                                                                                  : rule;
+}
+
+static void write_decision(struct check_call *call, struct esk_json_writer *writer) {
+    const struct esk_caller *user = &call->caller;
+    const enum esk_rule rule = call->rule;
     const char *reason = rules[rule].reason;
     esk_json_write_key(writer, "allowed");
     if (rule == ESK_RULE_OWNERSHIP && call->resource == ESK_RESOURCE_TRANSACTIONAL_ID) {
         /* Only the transaction coordinator knows the owner. */
         esk_json_write_null(writer);
-        reason = esk_acl_table_is_reserved(user->acls, call->resource, call->name, &stored)
+        reason = esk_acl_table_is_reserved(user->acls, call->resource, call->name, &call->acl)
                      ? "An ACL gives the transactional id to another user or host, so the key can "
                        "use the id only if it owns the id already."
-                     : "The key can use the transactional id unless another key owns it.";
+                     : "The key can use the transactional id unless another key owns it, or it has "
+                       "been used through an ACL.";
     } else {
         esk_json_write_bool(writer, !esk_rule_refuses(rule));
     }
     eski_write_text(writer, "rule", rules[rule].name);
     eski_write_text(writer, "reason", reason);
-    struct esk_reader reader = esk_reader(esk_buffer_slice(&stored));
+    struct esk_reader reader = esk_reader(esk_buffer_slice(&call->acl));
     struct esk_acl acl;
     esk_json_write_key(writer, "acl");
-    if (stored.size > 0 && esk_acl_decode(&reader, &acl)) {
+    if (call->acl.size > 0 && esk_acl_decode(&reader, &acl)) {
         eski_acl_write(writer, &acl, rule == ESK_RULE_GRANT ? user->key_id : 0);
     } else {
         esk_json_write_null(writer);
     }
-    esk_buffer_fini(&stored);
+}
+
+static void respond(struct check_call *call) {
+    struct esk_request *request = call->request;
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    write_decision(call, &writer);
+    eski_acl_write_key_id(&writer, call->caller.key_id);
+    esk_json_write_key(&writer, "enforced");
+    esk_json_write_bool(&writer, esk_broker_auth_required(request->broker));
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+static void on_described(struct esk_group_request *asked, enum esk_err err) {
+    struct check_call *call = ESK_CONTAINER(asked, struct check_call, description.request);
+    esk_arena_fini(&call->description.arena);
+    if (err == ESK_ERR_FORBIDDEN) {
+        call->rule = ESK_RULE_UNCLAIMABLE;
+    } else if (err != ESK_OK && err != ESK_ERR_NOT_FOUND) {
+        esk_respond_error(call->request, err, &asked->error);
+        return;
+    }
+    respond(call);
+}
+
+static void clean(struct esk_request *request) {
+    struct check_call *call = esk_request_call(request, sizeof *call);
+    esk_caller_release(&call->caller);
+    esk_buffer_fini(&call->acl);
 }
 
 void eski_acl_check_run(struct esk_request *request) {
-    const struct check_call *call = esk_request_call(request, sizeof *call);
-    struct esk_caller user;
+    struct check_call *call = esk_request_call(request, sizeof *call);
     struct esk_error error;
-    enum esk_err err =
-        esk_broker_caller_for_check(request->broker, call->user, call->groups, &user, &error);
+    enum esk_err err = esk_broker_caller_for_check(request->broker, call->user, call->groups,
+                                                   &call->caller, &error);
     if (err) {
         esk_respond_error(request, err, &error);
         return;
     }
-    esk_caller_set_address(&user, call->client.address);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    write_decision(call, &user, &writer);
-    eski_acl_write_key_id(&writer, user.key != NULL ? user.key_id : 0);
-    esk_json_write_key(&writer, "enforced");
-    esk_json_write_bool(&writer, esk_broker_auth_required(request->broker));
-    esk_json_close_object(&writer);
-    esk_caller_release(&user);
-    esk_respond(request, 200);
+    request->clean = clean;
+    esk_caller_set_address(&call->caller, call->client.address);
+    call->rule = decide(call);
+    if (call->rule != ESK_RULE_OWNERSHIP || call->resource != ESK_RESOURCE_GROUP ||
+        call->operation == ESK_ACL_DESCRIBE_CONFIGS) {
+        respond(call);
+        return;
+    }
+    /* Whether the key can claim the group depends on state that only the coordinator has. */
+    call->description.request =
+        (struct esk_group_request){call->name, call->caller.owner, .done = on_described};
+    esk_broker_group_describe(request->broker, &call->description);
 }

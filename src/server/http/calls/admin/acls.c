@@ -228,6 +228,9 @@ static bool fill_rows(struct esk_request *request, struct esk_buffer *out) {
         esk_json_open_object(&writer);
         esk_json_write_key(&writer, "enforced");
         esk_json_write_bool(&writer, esk_broker_auth_required(request->broker));
+        if (call->change.missing.count > 0) {
+            eski_write_nodes(&writer, "missing_nodes", &call->change.missing);
+        }
         esk_json_write_key(&writer, "acls");
         esk_json_open_array(&writer);
     }
@@ -268,7 +271,7 @@ static void changed(struct esk_acl_change *change) {
         }
     }
     if (failed == NULL) {
-        esk_respond_fill(request, fill_rows);
+        esk_respond_fill_status(request, change->missing.count > 0 ? 202 : 200, fill_rows);
     } else if (done == 0) {
         esk_respond_error_text(request, failed->err, "%s", failed->message);
     } else {

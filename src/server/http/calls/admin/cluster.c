@@ -93,12 +93,17 @@ static void write_group(struct esk_json_writer *writer,
     esk_json_close_object(writer);
 }
 
-static void write_groups(struct esk_json_writer *writer, const char *name,
-                         const struct esk_raft_group_overview *groups, uint32_t count) {
+static void write_groups(const struct esk_caller *caller, struct esk_json_writer *writer,
+                         const char *name, const struct esk_raft_group_overview *groups,
+                         uint32_t count) {
     esk_json_write_key(writer, name);
     esk_json_open_array(writer);
     for (uint32_t i = 0; i < count && i < ESK_OVERVIEW_ROWS_MAX; i++) {
-        write_group(writer, &groups[i]);
+        if (groups[i].topic == NULL ||
+            !esk_caller_is_denied(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
+                                  esk_slice_text(groups[i].topic))) {
+            write_group(writer, &groups[i]);
+        }
     }
     esk_json_close_array(writer);
 }
@@ -148,8 +153,8 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     eski_write_number(&writer, "moving", overview.moving);
     eski_write_number(&writer, "to_move", esk_broker_moves_due(request->broker));
     esk_json_close_object(&writer);
-    write_groups(&writer, "unavailable", overview.outages, overview.unavailable);
-    write_groups(&writer, "moves", overview.moves, overview.moving);
+    write_groups(&request->caller, &writer, "unavailable", overview.outages, overview.unavailable);
+    write_groups(&request->caller, &writer, "moves", overview.moves, overview.moving);
     if (disks != NULL) {
         write_disks(&writer, disks);
     }
@@ -189,12 +194,9 @@ void eski_cluster_run(struct esk_request *request) {
 
 void eski_cluster_topic_run(struct esk_request *request) {
     struct esk_topic_view view;
-    if (esk_authorize(&request->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
-                      request->parameters[0], NULL) == ESK_RULE_DENY) {
-        esk_respond_error_text(request, ESK_ERR_FORBIDDEN, "an ACL denies Describe on this topic");
-        return;
-    }
-    if (!eski_topic_find_or_refuse(request, request->parameters[0], &view)) {
+    if (esk_request_refuse_if_denied(request, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
+                                     request->parameters[0]) ||
+        !eski_topic_find_or_refuse(request, request->parameters[0], &view)) {
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);
@@ -318,6 +320,10 @@ static void move_begun(struct esk_move *move, enum esk_err err) {
 void eski_move_run(struct esk_request *request) {
     struct move_call *call = esk_request_call(request, sizeof *call);
     request->target = call->move.topic;
+    if (esk_request_refuse_if_denied(request, ESK_ACL_ALTER, ESK_RESOURCE_TOPIC,
+                                     call->move.topic)) {
+        return;
+    }
     call->move.done = move_begun;
     esk_broker_move(request->broker, &call->move);
 }

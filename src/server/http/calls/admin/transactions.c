@@ -33,7 +33,7 @@ static void write_state(struct esk_json_writer *writer, const struct esk_transac
     eski_write_number(writer, "producer_id", (uint64_t)view->state.producer.id);
     eski_write_number(writer, "epoch", (uint64_t)view->state.producer.epoch);
     esk_json_write_key(writer, "key_id");
-    if (view->state.owner != 0) {
+    if (view->state.owner != 0 && view->state.owner != ESK_OWNER_ACLS) {
         esk_key_id_format(view->state.owner, key_id);
         esk_json_write_text(writer, key_id);
     } else {
@@ -210,6 +210,10 @@ static void on_aborted(struct esk_rpc *rpc, enum esk_err err) {
 void eski_transaction_abort_run(struct esk_request *request) {
     struct transactions_call *call = esk_request_call(request, sizeof *call);
     request->target = request->parameters[0];
+    if (esk_request_refuse_if_denied(request, ESK_ACL_WRITE, ESK_RESOURCE_TRANSACTIONAL_ID,
+                                     request->target)) {
+        return;
+    }
     call->abort_request = (struct esk_transaction_request){
         .rpc.done = on_aborted,
         .id = request->parameters[0],

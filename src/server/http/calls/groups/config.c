@@ -88,6 +88,9 @@ static void on_configured(struct esk_group_request *asked, enum esk_err err) {
         ESK_CONTAINER(asked, struct config_call, configuration.request)->request;
     if (err != ESK_OK) {
         esk_respond_error(request, err, &asked->error);
+    } else if (esk_caller_is_denied(&request->caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_GROUP,
+                                    asked->group)) {
+        esk_respond_empty(request);
     } else {
         eski_group_config_run(request);
     }

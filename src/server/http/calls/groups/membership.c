@@ -66,6 +66,16 @@ static void assigned(struct esk_member_operation *operation, enum esk_err err) {
         esk_respond_error(request, err, &operation->error);
         return;
     }
+    size_t kept = 0;
+    for (size_t i = 0; i < operation->partition_count; i++) {
+        const struct esk_slice topic = esk_slice_text(operation->partitions[i].topic);
+        operation->partitions[kept] = operation->partitions[i];
+        /* A join has been authorized for its topics, but a DENY may be newer than the join. */
+        kept +=
+            request->route->operation == ESK_OPERATION_GROUP_JOIN ||
+            !esk_caller_is_denied(&request->caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, topic);
+    }
+    operation->partition_count = kept;
     request->clean = clean_member;
     esk_respond_fill(request, fill_assignment);
 }

@@ -19,6 +19,7 @@ struct ack_call {
     struct esk_queue_call queue_call;
     struct named_record *records; /* Parallel to queue_call.items; NULL for the whole lease. */
     bool has_delay;
+    struct eski_lease_access access;
 };
 
 static uint64_t read_lease(struct eski_body_reader *reader) {
@@ -147,6 +148,9 @@ enum esk_err eski_ack_read(struct esk_request *request, const struct esk_json_va
 
 static void on_acknowledged(struct esk_rpc *rpc, enum esk_err err) {
     struct ack_call *call = ESK_CONTAINER(rpc, struct ack_call, queue_call.rpc);
+    if (err == ESK_OK && call->access.is_limited && call->queue_call.acknowledged == 0) {
+        err = eski_lease_refuse(&rpc->error);
+    }
     if (err == ESK_OK && call->records == NULL && call->queue_call.acknowledged == 0) {
         err = esk_fail(
             &rpc->error, ESK_ERR_NOT_HELD,
@@ -195,5 +199,9 @@ void eski_ack_run(struct esk_request *request) {
     queue_call->request = (struct esk_group_request){
         request->parameters[0], request->group_access.owner, .admin = request->group_access.admin};
     queue_call->action = call->has_delay ? ESK_QUEUE_ACK_DELAYED : ESK_QUEUE_ACK_ALL;
-    esk_broker_queue_call(request->broker, queue_call);
+    if (call->records == NULL && !request->caller.admin) {
+        eski_lease_authorize_and_call(&call->access, request, queue_call);
+    } else {
+        esk_broker_queue_call(request->broker, queue_call);
+    }
 }

@@ -82,11 +82,24 @@ static bool fill_counts(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
+/* The dead-letter topic is a setting of the group, and its error names that topic. */
+static void hide_denied(struct describe_call *call) {
+    const struct esk_caller *caller = &call->request->caller;
+    struct esk_queue_call *counted = &call->queue_call;
+    if (esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_GROUP,
+                             call->progress.group) ||
+        esk_caller_is_denied(caller, ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC,
+                             counted->dead_letter_topic)) {
+        counted->dead_letter_topic.size = counted->dead_letter_error.size = 0;
+    }
+}
+
 static void on_counted(struct esk_rpc *rpc, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(rpc, struct describe_call, queue_call.rpc)->request;
     if (err != ESK_OK) {
         esk_respond_error(request, err, &rpc->error);
     } else {
+        hide_denied(ESK_CONTAINER(rpc, struct describe_call, queue_call.rpc));
         esk_respond_fill(request, fill_counts);
     }
 }

@@ -6,10 +6,25 @@
 #define ESK_SERVER_HTTP_CALLS_GROUPS_QUEUE_PRIVATE_H
 
 #include "broker/groups/settings.h"
+#include "broker/groups/views.h"
+#include "broker/queues/call.h"
 #include "server/http/calls/records/records_private.h"
 
 #define ESKI_LEASE_MS_MIN 100
 #define ESKI_LEASE_MS_MAX 3600000
+
+struct eski_lease_access {
+    struct esk_request *request;
+    struct esk_queue_call *call;
+    struct esk_group_description description;
+    bool is_limited; /* The call omits a topic of the group that the caller may not read. */
+};
+/* Sends a call that acknowledges a whole lease, for the topics that the caller may read, or
+ * responds with an error (lease_access.c). */
+void eski_lease_authorize_and_call(struct eski_lease_access *access, struct esk_request *request,
+                                   struct esk_queue_call *call);
+/* Fills in the error for a limited call that acknowledged nothing; returns ESK_ERR_FORBIDDEN. */
+enum esk_err eski_lease_refuse(struct esk_error *error);
 
 /* Reads a JSON object field by field. `err` keeps the first error, after which reads do nothing. */
 struct eski_body_reader {

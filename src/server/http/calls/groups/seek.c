@@ -242,5 +242,6 @@ void eski_group_seek_run(struct esk_request *request) {
     seek->group = request->parameters[0];
     seek->caller = &request->caller;
     seek->done = moved;
+    request->skips_audit = seek->is_dry_run;
     esk_broker_group_seek(request->broker, seek);
 }

@@ -85,11 +85,45 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
     eski_respond_id(ESK_CONTAINER(operation, struct eski_schema_call, operation)->request);
 }
 
+/* Ends the look-up that replaces a registration. request->error says why the caller may not
+ * register. */
+static void found_or_refused(struct esk_schema_operation *operation, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(operation, struct eski_schema_call, operation)->request;
+    if (err == ESK_OK || err == ESK_ERR_FORBIDDEN) {
+        registered(operation, err);
+    } else {
+        esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
+    }
+}
+
+/* Returns true if the caller may register. Otherwise responds with an existing version or with 403,
+ * because a serializer registers its schema at every start. */
+static bool authorize_or_look_up(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    struct esk_schema_operation *operation = &call->operation;
+    if (esk_request_check_subject(request, operation->subject, &request->error) == ESK_OK) {
+        return true;
+    }
+    request->skips_audit = true;
+    if (esk_broker_schema_version_count(request->broker, operation->subject) > 0 &&
+        esk_broker_schema_may_read(request->broker, &request->caller, operation->subject)) {
+        operation->done = found_or_refused;
+        esk_broker_schema_look_up(request->broker, operation);
+    } else {
+        esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
+    }
+    return false;
+}
+
 void eski_subject_register_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     if (take_body(request) && eski_subject_take(request) &&
         eski_registry_query_take(request, &call->query)) {
         call->operation.moves_map_entries = call->query.is_normalized;
+        if (!authorize_or_look_up(request)) {
+            return;
+        }
         call->operation.any_version = true;
         call->operation.has_confluent_rules = true;
         call->operation.done = registered;

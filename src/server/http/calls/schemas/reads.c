@@ -19,14 +19,27 @@ static bool find_id(struct esk_request *request, struct eski_registry_query *que
                            call->number);
         return false;
     }
-    struct esk_schema_view at = *view;
+    eski_schema_choose_subject(request, query->subject);
+    return true;
+}
+
+void eski_schema_choose_subject(struct esk_request *request, struct esk_slice wanted) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    struct esk_schema_view at = call->view;
+    bool is_chosen = false;
     do {
-        if (query->subject.size > 0 && esk_slice_equal(at.subject, query->subject)) {
-            *view = at;
-            break;
+        if (esk_authorize_subject(&request->caller, at.subject) == ESK_RULE_DENY) {
+            continue;
+        }
+        bool is_wanted_subject = wanted.size == 0 || esk_slice_equal(at.subject, wanted);
+        if (!is_chosen || is_wanted_subject) {
+            call->view = at;
+            is_chosen = true;
+        }
+        if (is_wanted_subject) {
+            return;
         }
     } while (esk_broker_schema_next(&at));
-    return true;
 }
 
 void eski_schema_by_id_run(struct esk_request *request) {
@@ -104,6 +117,7 @@ static bool find_guid(struct esk_request *request) {
 void eski_schema_by_guid_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     if (find_guid(request)) {
+        eski_schema_choose_subject(request, esk_slice(NULL, 0));
         eski_respond_schema_as(request, &call->query);
     }
 }
@@ -252,6 +266,7 @@ static void list_referrer(void *context, const struct esk_schema_view *view) {
     while (esk_schema_link_next(&links, &link)) {
         if (link.version == listing->referred->version &&
             esk_slice_equal(link.subject, listing->referred->subject) &&
+            esk_authorize_subject(&listing->request->caller, view->subject) != ESK_RULE_DENY &&
             view->id != listing->last_id && is_wanted(&listing->query, view->is_deleted) &&
             eski_registry_query_shows(&listing->query)) {
             listing->last_id = view->id;

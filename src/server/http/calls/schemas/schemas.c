@@ -58,6 +58,10 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
 void eski_schema_create_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     request->target = call->operation.subject;
+    if (esk_request_check_subject(request, request->target, &request->error) != ESK_OK) {
+        esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
+        return;
+    }
     call->operation.caller = &request->caller;
     call->operation.done = registered;
     esk_broker_schema_register(request->broker, &call->operation);
@@ -244,6 +248,7 @@ void eski_schema_get_run(struct esk_request *request) {
      * about its subject. */
     if (esk_broker_schema_find(broker, call->number, view) &&
         esk_broker_schema_may_read_id(broker, &request->caller, view)) {
+        eski_schema_choose_subject(request, esk_slice(NULL, 0));
         eski_respond_schema_as(request, &call->query);
     } else {
         eski_registry_fail(request, 404, ESKI_REGISTRY_NO_SCHEMA, "schema %u does not exist",

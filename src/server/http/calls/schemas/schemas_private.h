@@ -105,5 +105,8 @@ bool eski_registry_query_covers(const struct eski_registry_query *query, struct 
 /* Returns whether the next list item is to be shown, given the query's `offset` (items to skip) and
  * `limit` (items to show), and counts those down. */
 bool eski_registry_query_shows(struct eski_registry_query *query);
+/* Moves the call's view, among the versions with its id, to the subject `wanted` or else to the
+ * first subject. It skips the subjects that a DENY hides. */
+void eski_schema_choose_subject(struct esk_request *request, struct esk_slice wanted);
 
 #endif

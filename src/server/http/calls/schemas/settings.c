@@ -189,6 +189,10 @@ static void set(struct esk_request *request, bool is_mode) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_LEVEL,
                            "compatibility must be NONE, BACKWARD, FORWARD or FULL, or one of the "
                            "last three with _TRANSITIVE");
+    } else if (operation->set.mode == ESK_SCHEMA_MODE_IMPORT &&
+               esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, &request->error) != ESK_OK) {
+        /* An import chooses schema ids, which all subjects share. */
+        esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
     } else if (eski_registry_query_take(request, &call->query)) {
         operation->is_forced = call->query.is_forced;
         operation->done = set_done;

@@ -16,13 +16,18 @@ static bool is_worded(const struct esk_setting *setting) {
     return setting->type == ESK_SETTING_TYPE_CHOICE || setting->type == ESK_SETTING_TYPE_SET;
 }
 
-static void write_config(struct esk_json_writer *writer, const struct esk_topic_config *config) {
+/* A DENY of DescribeConfigs hides every setting except the partitioner, which producers need. */
+static void write_config(const struct esk_request *request, struct esk_json_writer *writer,
+                         const struct esk_topic_config *config) {
+    bool is_denied = esk_caller_is_denied(&request->caller, ESK_ACL_DESCRIBE_CONFIGS,
+                                          ESK_RESOURCE_TOPIC, request->topic);
     struct esk_buffer text;
     esk_buffer_init(&text);
     esk_json_open_object(writer);
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         const struct esk_setting *setting = &esk_topic_settings[id];
-        if (!setting->is_shown && !(config->given & ESK_SETTING_BIT(id))) {
+        if ((!setting->is_shown && !(config->given & ESK_SETTING_BIT(id))) ||
+            (is_denied && id != ESK_SETTING_PARTITIONER)) {
             continue;
         }
         union esk_setting_value value = esk_topic_config_get(config, id);
@@ -160,7 +165,7 @@ static void created(struct esk_topic_operation *operation, enum esk_err err) {
     esk_json_write_key(&writer, "partitions");
     esk_json_write_uint64(&writer, operation->partition_count);
     esk_json_write_key(&writer, "config");
-    write_config(&writer, &operation->resolved);
+    write_config(request, &writer, &operation->resolved);
     esk_json_close_object(&writer);
     esk_respond(request, operation->is_pending ? 202 : 201);
 }
@@ -270,7 +275,7 @@ static bool fill_description(struct esk_request *request, struct esk_buffer *out
     }
     esk_json_close_array(&writer);
     esk_json_write_key(&writer, "config");
-    write_config(&writer, &description->config);
+    write_config(request, &writer, &description->config);
     esk_json_close_object(&writer);
     return true;
 }
@@ -297,7 +302,7 @@ void eski_topic_describe_run(struct esk_request *request) {
 
 static void respond_config(struct esk_request *request, const struct esk_topic_config *config) {
     struct esk_json_writer writer = esk_respond_begin(request);
-    write_config(&writer, config);
+    write_config(request, &writer, config);
     esk_respond(request, 200);
 }
 

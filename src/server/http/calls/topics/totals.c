@@ -40,7 +40,7 @@ static void count(struct totals_call *call, void (*done)(struct esk_topic_stats 
     }
 }
 
-static void write_totals(struct esk_json_writer *writer,
+static void write_totals(const struct esk_caller *caller, struct esk_json_writer *writer,
                          const struct esk_topic_stats_entry *topic) {
     esk_json_open_object(writer);
     eski_write_text(writer, "name", topic->name);
@@ -48,8 +48,11 @@ static void write_totals(struct esk_json_writer *writer,
     struct esk_buffer policy = {0};
     esk_setting_format(ESK_SETTING_CLEANUP_POLICY,
                        esk_topic_config_get(&topic->config, ESK_SETTING_CLEANUP_POLICY), &policy);
-    esk_json_write_key(writer, "cleanup_policy");
-    esk_json_write_string(writer, esk_buffer_slice(&policy));
+    if (!esk_caller_is_denied(caller, ESK_ACL_DESCRIBE_CONFIGS, ESK_RESOURCE_TOPIC,
+                              esk_slice_text(topic->name))) {
+        esk_json_write_key(writer, "cleanup_policy");
+        esk_json_write_string(writer, esk_buffer_slice(&policy));
+    }
     esk_buffer_fini(&policy);
     eski_write_number(writer, "size_bytes", topic->totals.size_bytes);
     eski_write_number(writer, "records_max", topic->totals.offsets);
@@ -83,7 +86,7 @@ static bool fill_topics(struct esk_request *request, struct esk_buffer *out) {
         if (out->size >= ESK_FILL_BYTES) {
             return false;
         }
-        write_totals(&writer, &call->topic_stats.topics[request->position++]);
+        write_totals(&request->caller, &writer, &call->topic_stats.topics[request->position++]);
     }
     esk_buffer_append_text(out, "]}");
     return true;
@@ -205,7 +208,7 @@ static void write_slice(struct esk_mail *mail) {
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "topic");
-    write_totals(&writer, topic);
+    write_totals(&request->caller, &writer, topic);
     write_blocked(&writer, topic);
     esk_json_write_key(&writer, "partitions");
     esk_json_open_array(&writer);

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Authorizes an acknowledgement of a whole lease. Such a request names no topic, so the coordinator
+ * is first asked for the group's topics. If the caller may not read some of them, the
+ * acknowledgement is limited to the partitions of the others. */
+#include "server/http/calls/groups/queue_private.h"
+
+static bool may_read(const struct eski_lease_access *access, const char *topic) {
+    return esk_caller_may(&access->request->caller, ESK_ACTION_READ, esk_slice_text(topic));
+}
+
+static enum esk_err limit_to_readable(struct eski_lease_access *access, struct esk_error *error) {
+    const struct esk_group_view *view = &access->description.view;
+    struct esk_queue_call *call = access->call;
+    struct esk_buffer items = {0};
+    for (uint32_t t = 0; t < view->topic_count; t++) {
+        struct esk_topic_view topic;
+        if (!may_read(access, view->topics[t]) ||
+            !esk_broker_topic_find(access->request->broker, esk_slice_text(view->topics[t]),
+                                   &topic)) {
+            continue;
+        }
+        for (uint32_t p = 0; p < topic.partition_count; p++) {
+            const struct esk_queue_item item = {.topic = esk_partition_group(&topic.groups, 0),
+                                                .partition = p};
+            esk_buffer_append(&items, &item, sizeof item);
+        }
+    }
+    if (items.size == 0) {
+        return eski_lease_refuse(error);
+    }
+    call->item_count = items.size / sizeof *call->items;
+    call->items =
+        esk_arena_alloc_array(&access->request->arena, call->item_count, sizeof *call->items);
+    if (call->items != NULL) {
+        memcpy(call->items, items.data, items.size);
+    }
+    esk_buffer_fini(&items);
+    return call->items != NULL ? ESK_OK : esk_request_out_of_memory(error);
+}
+
+static void on_described(struct esk_group_request *asked, enum esk_err err) {
+    struct eski_lease_access *access =
+        ESK_CONTAINER(asked, struct eski_lease_access, description.request);
+    const struct esk_group_view *view = &access->description.view;
+    for (uint32_t t = 0; err == ESK_OK && t < view->topic_count; t++) {
+        access->is_limited |= !may_read(access, view->topics[t]);
+    }
+    if (access->is_limited) {
+        err = limit_to_readable(access, &asked->error);
+    }
+    esk_arena_fini(&access->description.arena);
+    if (err != ESK_OK) {
+        esk_respond_error(access->request, err, &asked->error);
+    } else {
+        esk_broker_queue_call(access->request->broker, access->call);
+    }
+}
+
+enum esk_err eski_lease_refuse(struct esk_error *error) {
+    return esk_fail(error, ESK_ERR_FORBIDDEN,
+                    "the lease holds no records of a topic that the user may read");
+}
+
+void eski_lease_authorize_and_call(struct eski_lease_access *access, struct esk_request *request,
+                                   struct esk_queue_call *call) {
+    *access = (struct eski_lease_access){
+        request, call, .description = {.request = call->request, .scope.topics = true}};
+    access->description.request.done = on_described;
+    esk_broker_group_describe(request->broker, &access->description);
+}
