@@ -7,7 +7,7 @@
 #include "broker/access/acls.h"
 #include "broker/access/client_quotas.h"
 #include "broker/access/needs.h"
-#include "server/login/login.h"
+#include "server/login/session.h"
 #include "support/http/fake_broker.h"
 
 bool esk_broker_auth_required(const struct esk_broker_shard *shard) {
@@ -22,6 +22,12 @@ bool esk_logins_is_token(const struct esk_logins *logins, struct esk_slice secre
     (void)logins;
     (void)secret;
     return false;
+}
+struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
+                                                 const struct esk_key *key) {
+    (void)logins;
+    (void)key;
+    return (struct esk_session_token){0};
 }
 bool esk_login_has_certificate(const struct esk_connection *connection) {
     (void)connection;
@@ -105,9 +111,10 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
     answer_later(shard, change, ESK_OK, acls_changed);
 }
 enum esk_err esk_broker_caller_for_check(const struct esk_broker_shard *shard,
-                                         struct esk_slice user, struct esk_caller *caller,
-                                         struct esk_error *error) {
+                                         struct esk_slice user, struct esk_slice groups,
+                                         struct esk_caller *caller, struct esk_error *error) {
     (void)shard;
+    (void)groups;
     *caller = (struct esk_caller){.admin = true};
     return esk_principal_name_check(user, error);
 }
