@@ -115,6 +115,19 @@ def check_retries(client):
     assert end(append(client, 1, "b", "no", sequence=6)) == 3
     assert end(append(client, 2, "no", sequence=7)) == 3
     assert offsets(append(client, 3, "d", sequence=7)) == [3]
+    # Used sequence numbers do not make another append a retry, wholly or in part.
+    for values in ["debit", "credit"], ["d", "credit"], ["d"]:
+        response = append(client, 4, *values, sequence=7)
+        assert response.status == 400, response
+        assert "already used" in response.error
+    assert append(client, 4, producer_id="writer",
+                  records=[{"value": value, "sequence": 8} for value in "xy"]).status == 400
+    assert end(append(client, 99, "d", sequence=7)) == 4
+    assert end(append(client, 3, "d", "more", sequence=7)) == 4
+    assert end(append(client, 0, "a", "other", sequence=5)) == 4
+    for change in {"key": "k"}, {"headers": {"h": "1"}}:
+        record = {"value": "d", "sequence": 7} | change
+        assert end(append(client, 3, producer_id="writer", records=[record])) == 4
     assert client.values("log") == ["a", "b", "c", "d"]
 
 
@@ -122,6 +135,9 @@ def test_a_retry_with_a_producer_id_gets_its_original_result(broker, client):
     check_retries(client)
     broker.kill9()
     assert offsets(append(broker.start().client(), 0, "a", "b", sequence=5)) == [0, 1]
+    assert end(append(broker.client(), 0, "other", "b", sequence=5)) == 4
+    assert broker.client().post("/topics/log/trim", {"offset": 3, "partition": 0}).status == 200
+    assert offsets(append(broker.client(), 0, "a", "b", sequence=5)) == [0, 1]
 
 
 def test_one_of_several_concurrent_writers_wins_each_offset(broker):

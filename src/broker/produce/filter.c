@@ -75,6 +75,10 @@ static void filter_on_helper(struct esk_mail *mail) {
 void eski_sequenced_write_start(struct eski_sequenced_write *write) {
     struct esk_sequences *sequences = write->sequences;
     struct esk_submit *submit = write->submit;
+    if (submit->is_conditional && sequences->new_count < sequences->count) {
+        eski_conditional_retry_start(write);
+        return;
+    }
     if (sequences->new_count == 0) {
         esk_block_release(submit->block);
         submit->block = NULL;

@@ -114,7 +114,7 @@ static void on_lock_acquired(struct esk_sequences *sequences, enum esk_err err) 
         esk_sequences_unlock(sequences);
         return;
     }
-    if (sequences->new_count > 0) {
+    if (sequences->new_count > 0 || batch->submit.is_conditional) {
         batch->submit.block = block_to_submit(batch);
     }
     batch->write = (struct eski_sequenced_write){.owner = batch->rpc.server,

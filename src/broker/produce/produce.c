@@ -118,13 +118,20 @@ static void restart_results(struct eski_produce_job *job) {
     }
 }
 
-static void explain_mismatch(struct eski_produce_job *job) {
+static enum esk_err explain_mismatch(struct eski_produce_job *job) {
     struct esk_produce_condition *condition = &job->produce->condition;
     condition->end_offset = job->parts[0].submit.base_offset;
-    (void)esk_fail(&job->produce->error, ESK_ERR_OFFSET_MISMATCH,
-                   "partition %" PRIu32 " ends at offset %" PRIu64 ", not at %" PRIu64
-                   ": nothing was written",
-                   condition->partition, condition->end_offset, condition->expected_offset);
+    if (condition->end_offset == condition->expected_offset) {
+        return esk_fail(&job->produce->error, ESK_ERR_INVALID,
+                        "a sequence number of this append was already used in partition %" PRIu32
+                        ": nothing was written; continue with the producer's next sequence "
+                        "number, or use a new producer_id",
+                        condition->partition);
+    }
+    return esk_fail(&job->produce->error, ESK_ERR_OFFSET_MISMATCH,
+                    "partition %" PRIu32 " ends at offset %" PRIu64 ", not at %" PRIu64
+                    ": nothing was written",
+                    condition->partition, condition->end_offset, condition->expected_offset);
 }
 
 static void answer(struct eski_produce_job *job) {
@@ -142,7 +149,7 @@ static void answer(struct eski_produce_job *job) {
     if (err != ESK_OK && job->sequenced != NULL && job->sequenced->err == err) {
         record_part(in_part, "some not", &produce->error);
     } else if (err == ESK_ERR_OFFSET_MISMATCH) {
-        explain_mismatch(job);
+        err = explain_mismatch(job);
     } else if (err != ESK_OK) {
         err = esk_produce_explain(err, in_part, &produce->error);
     } else if (job->is_array) {

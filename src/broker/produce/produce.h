@@ -146,8 +146,9 @@ enum esk_err esk_produce_explain(enum esk_err err, bool in_part, struct esk_erro
  * 10,000 ids. In a cluster, each partition checks its sequences independently, so some partitions
  * may be written although others fail.
  *
- * Sequences are checked before the condition, so a request whose records are all duplicates
- * succeeds wherever the partition ends. */
+ * A conditional append with a duplicate writes nothing. If it repeats an earlier append, it
+ * succeeds wherever the partition ends. Otherwise it fails with ESK_ERR_OFFSET_MISMATCH or, if its
+ * condition holds, with ESK_ERR_INVALID. */
 void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *produce);
 
 /* Returns whether a later produce could still overtake this one. Call this directly after

@@ -86,7 +86,8 @@ static inline uint32_t eski_produce_part_index(const struct eski_produce_job *jo
 struct eski_sequenced_write {
     struct esk_broker_shard *owner;
     struct esk_sequences *sequences;
-    struct esk_submit *submit; /* The caller sets `done`, and `block` if a record is new. */
+    /* The caller sets `done`, and `block` if a record is new or the submit is conditional. */
+    struct esk_submit *submit;
     /* Runs instead of submit->done if the partition's sequence lock became void before the batch
      * was submitted. The lock has been released, and submit->block still belongs to the caller. */
     void (*abandoned)(struct eski_sequenced_write *write);
@@ -155,6 +156,8 @@ enum esk_err eski_sequences_validate(struct esk_sequences *sequences, uint32_t p
 /* Submits the new records or, if all records are duplicates, waits for their originals. Runs in the
  * owner's loop with the sequence lock held, and releases the lock. */
 void eski_sequenced_write_start(struct eski_sequenced_write *write);
+/* Takes over a conditional append that has duplicates (conditional_retry.c). */
+void eski_conditional_retry_start(struct eski_sequenced_write *write);
 
 /* --- Forwarding batches to their leaders in a cluster (forward.c) --- */
 

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides about a conditional append that has sequence numbers which were used before. Such an
+ * append never writes anything. It is a retry if its sequences were written at the expected offset
+ * and the log has the same records there. Records that retention or compaction has removed since
+ * cannot be compared, and count as the same. Any other append fails with ESK_ERR_OFFSET_MISMATCH.
+ *
+ * Everything runs in the loop of the partition's leader. */
+#include "broker/produce/produce_private.h"
+
+#include <stdlib.h>
+
+struct retry {
+    struct eski_sequenced_write *write;
+    uint64_t group_id;
+    struct esk_submit originals; /* Waits until the original records are applied. */
+    struct esk_read read;
+    struct esk_mail mail;
+    enum esk_err err;
+};
+
+/* Submits a condition that no log meets, so the refusal reports the log's end like any other. */
+static void refuse(struct esk_partition *partition, struct esk_submit *submit) {
+    submit->expected_offset = UINT64_MAX;
+    esk_partition_submit(partition, submit);
+}
+
+static struct esk_slice headers_of(const struct esk_record *record) {
+    return esk_slice(record->headers.at, esk_reader_left(&record->headers));
+}
+
+static struct esk_record_iterator records_of(const uint8_t *batch, uint32_t size) {
+    return esk_record_iterator(
+        esk_slice(batch + ESK_BATCH_HEADER_BYTES, size - ESK_BATCH_HEADER_BYTES),
+        (int32_t)esk_load_u32(batch + ESK_BATCH_AT_RECORD_COUNT));
+}
+
+/* Compares a stored batch with the records of the request that have the same offsets. Timestamps
+ * are ignored, because the broker gives each attempt its own. */
+static bool matches_batch(struct esk_record_iterator *sent, uint64_t first_offset,
+                          const uint8_t *batch, const struct esk_batch_header *header) {
+    struct esk_record_iterator stored = records_of(batch, header->size_bytes);
+    struct esk_record original, record;
+    while (esk_record_next(&stored, &original)) {
+        int64_t delta = header->base_offset + original.offset_delta - (int64_t)first_offset;
+        bool is_found = false;
+        while (delta >= 0 && !is_found && esk_record_next(sent, &record)) {
+            is_found = record.offset_delta == delta;
+        }
+        if (is_found && !(esk_slice_equal(record.key, original.key) &&
+                          esk_slice_equal(record.value, original.value) &&
+                          esk_slice_equal(headers_of(&record), headers_of(&original)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool matches_log(const struct esk_submit *submit, const struct esk_read *read) {
+    struct esk_record_iterator sent = records_of(submit->block->data, submit->block->size);
+    struct esk_batch_header header;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        const struct esk_read_part *part = &read->parts[i];
+        for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
+            const uint8_t *batch = part->block->data + part->position + at;
+            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == NULL);
+            /* A compressed batch is another writer's, and lies after the originals. */
+            if (esk_batch_codec(&header) == ESK_CODEC_NONE &&
+                !matches_batch(&sent, submit->expected_offset, batch, &header)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void decide(struct esk_mail *mail) {
+    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
+    struct eski_sequenced_write *write = retry->write;
+    struct esk_submit *submit = write->submit;
+    struct esk_partition *partition = esk_shard_find(write->owner->log, retry->group_id);
+    enum esk_err err = retry->err;
+    bool differs = err == ESK_OK && !matches_log(submit, &retry->read);
+    esk_read_release(&retry->read);
+    free(retry);
+    if (partition == NULL) {
+        write->abandoned(write);
+    } else if (differs) {
+        refuse(partition, submit);
+    } else {
+        esk_block_release(submit->block);
+        submit->block = NULL;
+        submit->done(submit, err);
+    }
+}
+
+static void on_read(struct esk_read *read, enum esk_err err) {
+    struct retry *retry = ESK_CONTAINER(read, struct retry, read);
+    retry->err = err == ESK_OK ? ESK_OK : ESK_ERR_OUTCOME_UNKNOWN;
+    eski_post(retry->write->owner, &retry->mail, decide);
+}
+
+static void read_originals(struct esk_mail *mail) {
+    struct retry *retry = ESK_CONTAINER(mail, struct retry, mail);
+    const struct eski_sequenced_write *write = retry->write;
+    struct esk_partition *partition = esk_shard_find(write->owner->log, retry->group_id);
+    if (partition == NULL || retry->err != ESK_OK) {
+        decide(mail);
+        return;
+    }
+    retry->read = (struct esk_read){.offset = write->submit->expected_offset,
+                                    .bytes_max = write->submit->block->size,
+                                    .records_max = write->sequences->count,
+                                    .done = on_read};
+    esk_partition_read(partition, &retry->read);
+}
+
+static void on_applied(struct esk_submit *originals, enum esk_err err) {
+    struct retry *retry = ESK_CONTAINER(originals, struct retry, originals);
+    retry->err = err;
+    eski_post(retry->write->owner, &retry->mail, read_originals);
+}
+
+void eski_conditional_retry_start(struct eski_sequenced_write *write) {
+    struct esk_sequences *sequences = write->sequences;
+    bool is_at_offset = sequences->new_count == 0;
+    for (uint32_t i = 0; i < sequences->count; i++) {
+        is_at_offset &= sequences->items[i].offset == write->submit->expected_offset + i;
+    }
+    if (esk_sequences_are_void(sequences)) {
+        esk_sequences_unlock(sequences);
+        write->abandoned(write);
+    } else if (!is_at_offset) {
+        refuse(sequences->partition, write->submit);
+        esk_sequences_unlock(sequences);
+    } else {
+        struct retry *retry = esk_alloc_zeroed(1, sizeof *retry);
+        retry->write = write;
+        retry->group_id = esk_partition_group_id(sequences->partition);
+        retry->originals.done = on_applied;
+        esk_sequences_await(sequences, &retry->originals);
+    }
+}
