@@ -15,6 +15,8 @@ const TARGETS = [['start', 'the start'], ['end', 'the end'], ['time', 'a time'],
 function effectOf({ from, to }) {
   if (from === null) return 'first commit';
   const step = BigInt(to) - BigInt(from);
+  // A step of this size includes the gap of a recovery, so it is no number of records.
+  if (step >= 2 ** 32 || step <= -(2 ** 32)) return step > 0 ? 'skips ahead' : 'goes back';
   return step > 0 ? `skips ${count(step)}` : step < 0 ? `${count(-step)} back` : soft('stays');
 }
 

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "consensus/consensus.h"
 #include "model/aborted.h"
+#include "model/offset_gaps.h"
 #include "model/topic_config.h"
 #include "model/transaction.h"
 #include "partition/read.h"
@@ -150,6 +151,7 @@ struct esk_partition_stats {
     uint64_t records_in, bytes_in, records_out, bytes_out;
     enum esk_role role;
     uint64_t term, last_index, commit_index, applied_index;
+    struct esk_offset_gaps gaps;
 };
 void esk_partition_stats(const struct esk_partition *partition, struct esk_partition_stats *stats);
 /* Returns the partition's Raft state for inspection, borrowed for this loop iteration. */

@@ -6,6 +6,7 @@
 #include "queues/window.h"
 
 #include "base/assert.h"
+#include "model/offset_gaps.h"
 #include "queues/index.h"
 
 #include <stdlib.h>
@@ -341,7 +342,7 @@ void esk_queue_window_drop_removed(struct esk_queue_window *window, uint64_t hol
     uint64_t count = esk_queue_window_acknowledge(
         window, &(struct esk_queue_acquisition){.holder = holder},
         (struct esk_queue_range){first, end, .outcome = ESK_ACK_TYPE_GAP});
-    window->removed += count + (window->next_offset - next_offset);
+    window->removed += count + esk_offset_distance_estimate(next_offset, window->next_offset);
 }
 
 /* Returns how many records that were never delivered may be acquired. */

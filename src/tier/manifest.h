@@ -10,14 +10,12 @@
 #ifndef ESK_TIER_MANIFEST_H
 #define ESK_TIER_MANIFEST_H
 
+#include "model/offset_gaps.h"
 #include "tier/manifest_items.h"
 
 #define ESK_MANIFEST_BEGUN_MAX 4 /* The most concurrent uploads per partition. */
 #define ESK_MANIFEST_MARKS_MAX 32
 #define ESK_MANIFEST_OFFSET_MAX (UINT64_C(1) << 62)
-/* The offsets skipped between a restored log's end and its new records, because the lost cluster
- * may have assigned them. */
-#define ESK_RESTORE_GAP (UINT64_C(1) << 32)
 
 /* Records that since time_ms, the copy of the manifest in the object store has had its log start at
  * `offset`, and so has needed no object below it. */

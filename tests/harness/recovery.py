@@ -6,6 +6,7 @@ import shutil
 from harness.kafka_errors import Errors
 
 GAP = 2**32
+MARKER = 0x30  # The attributes of a transaction marker's batch.
 OFFSET_PARTITIONS = 16
 
 
@@ -14,6 +15,18 @@ def recover(make_broker, *options):
     task = make_broker(start=False).start(*map(str, options), ready=False)
     assert task.wait_exit() == 0, task.log_text()
     return task.data_dir
+
+
+def restored(make_broker, broker, *options):
+    """Stops the broker, and returns a new one that runs on a backup of it."""
+    backup = f"{broker.data_dir}.backup"
+    broker.esk("backup", backup)
+    broker.stop()
+    return make_broker(*options, data_dir=recover(make_broker, "--restore", backup))
+
+
+def record_count(client, topic):
+    return client.get(f"/topics/{topic}/partitions").json["partitions"][0]["records_max"]
 
 
 def replace_shard(folder, source, shard):

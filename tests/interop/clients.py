@@ -73,6 +73,7 @@ FURTHER = {
     "kafkajs": lambda: node("with_kafkajs.js"),
     "platformatic": lambda: node("with_platformatic.js"),
 }
+CONSUMERS = {"kafka-go": lambda: go("kafka-go")}  # These drivers only consume.
 SERVED = ["confluent-kafka", "java", "franz-go", "platformatic"]
 # Mechanisms that a client has only with a plug-in.
 LACKS = {"kcat": {"OAUTHBEARER"}, "java": {"OAUTHBEARER"},
@@ -82,4 +83,4 @@ LACKS = {"kcat": {"OAUTHBEARER"}, "java": {"OAUTHBEARER"},
 @functools.cache
 def driver(name):
     """Its command; skips the test if the client is not to be had."""
-    return (QUICK | FURTHER)[name]()
+    return (QUICK | FURTHER | CONSUMERS)[name]()

@@ -10,9 +10,11 @@ from harness.kafka_errors import Errors
 from harness.queues import ack, take
 from harness.recovery import (
     GAP,
+    MARKER,
     commit_of,
     name_in_offset_partition,
     offset_partition,
+    record_count,
     recover,
     replace_shard,
 )
@@ -64,8 +66,8 @@ def test_no_reader_skips_new_records_after_a_restore(broker, make_broker, data_r
     client, kafka = copy.restart().client(), copy.kafka()
     resume = 3 if options else 10 + GAP
     if not options:  # a Kafka consumer can reach the log's end before there are new records
-        (empty,) = fetch(kafka, "jobs", 7)
-        assert (empty["base_offset"], empty["count"]) == (resume - 1, 0)
+        (marker,) = fetch(kafka, "jobs", 7)
+        assert (marker["base_offset"], marker["attributes"]) == (resume - 1, MARKER)
     assert client.produce("jobs", *NEW)[0]["offset"] == resume
     assert commit_of(kafka, "behind", "jobs") == (2, 1)
     assert commit_of(kafka, "ahead", "jobs") == (resume, -1)
@@ -108,6 +110,12 @@ def test_a_gap_is_compacted_uploaded_and_replicated(make_broker, make_cluster, d
     cluster.settle()
     assert second.client().values("t") == [value(n) for n in range(16)]
     assert second.client().values("table") == table
+    for node in first, second:
+        assert record_count(node.client(), "t") == 16
+        assert node.client().get("/groups/ahead").json["lag"] == 8 + 6
+        node.esk("group", "commit", "behind", "t", "0", "3")
+        assert node.client().get("/groups/behind").json["lag"] == 13
+        assert record_count(node.client(), "table") == 8
     assert "sound" in second.esk("tier", "verify").stdout
     second.esk("admin", "scrub")
 

@@ -192,7 +192,8 @@ static void merge(struct job *job) {
  * read and, without a filter, no more than the partition's share of records_max. */
 static uint64_t first_span(const struct job *job, const struct esk_partition_stats *stats) {
     const struct esk_browse *browse = job->browse;
-    uint64_t offsets = stats->high_watermark - stats->start_offset;
+    uint64_t offsets =
+        esk_offset_distance(&stats->gaps, stats->start_offset, stats->high_watermark);
     uint64_t fitting = ESK_BROWSE_PART_BYTES / 2 / (stats->size_bytes / (offsets + 1) + 1);
     uint64_t share = browse->records_max / job->cursor_count;
     bool is_search = browse->key.data != NULL || browse->contains.size > 0 || browse->is_selective;

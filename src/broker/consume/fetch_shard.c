@@ -2,7 +2,11 @@
 /* Runs a shard fetch in the shard that owns its partitions, examining the items in `due` one at a
  * time. An item that has reached the end of its log watches the partition, and is examined again
  * when the partition changes. An item that fails or has more records than fit ends the wait,
- * because the client can act on it now. */
+ * because the client can act on it now.
+ *
+ * Batches without records are left out, because KafkaJS stalls on them, and kafka-go rereads the
+ * partition or crashes. Clients advance only by batches, however, and Kafka Streams waits until it
+ * has reached the end offset. A client that has only a gap left to read gets a marker. */
 #include "broker/consume/fetch_private.h"
 
 #include "broker/offsets/offsets_view.h"
@@ -13,6 +17,8 @@
 #include "partition/transactions.h"
 #include "storage/segment/loan.h"
 
+/* No producer has this id, so a marker with it ends no transaction. */
+#define GAP_PRODUCER_ID INT64_MAX
 #define ITEMS_PER_ITERATION 512
 /* A shard fetch stops reading once it has discarded this many bytes because they exceeded the
  * fetch's byte limits. */
@@ -56,7 +62,8 @@ static uint64_t end_of(const struct esk_fetch_item *item) {
  * item->offset). `is_first` means that the item had no batches before. */
 static void record_aborted(struct esk_fetch_item *item, const struct esk_aborted *aborted,
                            uint64_t from, bool is_first) {
-    if (item->shard_fetch->fetch->ends_at_stable && item->err == ESK_OK && item->offset > from) {
+    if (item->shard_fetch->fetch->ends_at_stable && item->err == ESK_OK && item->bytes > 0 &&
+        item->offset > from) {
         esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
     }
 }
@@ -116,16 +123,48 @@ static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *part
                                   esk_partition_watch(partition, &item->watch);
 }
 
-/* Adds an empty batch at the last offset of a gap. A log compacted by an older release may end in a
- * gap, and Kafka clients advance their position only by batches. */
-static void bridge_gap(struct esk_fetch_item *item, uint64_t end_offset) {
-    struct esk_batch_builder builder;
-    esk_batch_builder_begin(&builder, -1, 0);
-    const struct esk_read_part part = {esk_batch_builder_finish(&builder), 0,
-                                       ESK_BATCH_HEADER_BYTES};
-    esk_batch_patch(part.block->data, (int64_t)end_offset - 1, -1);
-    (void)take_batches(item, &part);
-    esk_block_release(part.block);
+/* Returns whether a batch without records is sent nevertheless. Compaction keeps the log's last
+ * batch, and all clients accept it directly after a batch with records. */
+static bool ends_records(const struct esk_fetch_item *item, const struct esk_batch_header *header) {
+    return item->bytes > 0 && (uint64_t)header->base_offset == item->offset &&
+           item->offset + (uint64_t)header->last_offset_delta + 1 == end_of(item);
+}
+
+/* Works like take_batches for the batches below the item's end, but leaves out empty ones. */
+static bool take_records(struct esk_fetch_item *item, const struct esk_read_part *part) {
+    struct esk_read_part run = {part->block, part->position, 0};
+    struct esk_batch_header header;
+    for (uint32_t at = part->position, end = at + part->size;
+         at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == NULL &&
+         (uint64_t)header.base_offset < end_of(item);
+         at += header.size_bytes) {
+        if (header.record_count > 0) {
+            run.size += header.size_bytes;
+        } else if (!take_batches(item, &run)) {
+            return false;
+        } else if (ends_records(item, &header)) {
+            run = (struct esk_read_part){part->block, at, header.size_bytes};
+            item->shard_fetch->may_wait = false;
+        } else {
+            run = (struct esk_read_part){part->block, at + header.size_bytes, 0};
+        }
+    }
+    return take_batches(item, &run);
+}
+
+/* Moves an item without batches past a gap that extends at least to `offset`. Returns true if the
+ * item must be read again from there. */
+static bool cross_gap(struct esk_fetch_item *item, uint64_t offset) {
+    if (offset < end_of(item)) {
+        item->offset = offset;
+        return true;
+    }
+    struct esk_block *marker =
+        esk_marker_batch(&(struct esk_marker){.producer_id = GAP_PRODUCER_ID}, -1);
+    esk_batch_patch(marker->data, (int64_t)end_of(item) - 1, -1);
+    (void)take_batches(item, &(struct esk_read_part){marker, 0, marker->size});
+    esk_block_release(marker);
+    return false;
 }
 
 static void on_read(struct esk_read *read, enum esk_err err) {
@@ -149,12 +188,12 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     uint32_t bytes_before = shard_fetch->bytes;
     uint32_t taken = 0;
     bool is_first = item->bytes == 0;
-    while (taken < read->part_count && take_batches(item, &read->parts[taken])) {
+    while (taken < read->part_count && take_records(item, &read->parts[taken])) {
         taken++;
     }
-    if (read->part_count == 0 && item->err == ESK_OK && read->next_offset > item->offset) {
-        bridge_gap(item, read->next_offset);
-    }
+    bool is_in_gap = item->err == ESK_OK && item->bytes == 0 && taken == read->part_count &&
+                     read->next_offset > item->offset;
+    bool reads_again = is_in_gap && cross_gap(item, read->next_offset);
     record_aborted(item, &shard_fetch->aborted, read->offset, is_first);
     esk_aborted_fini(&shard_fetch->aborted);
     item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
@@ -163,7 +202,12 @@ static void on_read(struct esk_read *read, enum esk_err err) {
         shard_fetch->bytes_max = shard_fetch->bytes;
     }
     esk_read_release(read);
-    watch_or_end(item, partition);
+    if (reads_again) {
+        /* The item keeps its turn, because only the fetch's first batch may be oversized. */
+        esk_list_prepend(&shard_fetch->due, &item->watch.link);
+    } else {
+        watch_or_end(item, partition);
+    }
     shard_fetch->is_reading = false;
     if (!shard_fetch->is_read_early) {
         eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);

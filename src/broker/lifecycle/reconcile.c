@@ -162,6 +162,11 @@ static void fit_group(void *context, const struct esk_consumer_group_state *grou
                                                       .partition = commit.partition,
                                                       .leader_epoch = -1,
                                                       .offset = ESK_NO_COMMIT};
+        } else if (group->is_queue && commit.offset == row->log.end_offset &&
+                   row->log.resume_offset - commit.offset > ESK_RESTORE_GAP) {
+            /* Retention would otherwise report the offsets of lost records as unfinished jobs. */
+            commit.offset = row->log.resume_offset;
+            changes[count++] = commit;
         } else if (esk_recovered_log_fit_commit(&row->log, &commit) ||
                    window_covers_new_records(group, &commit, &row->log)) {
             changes[count++] = commit;
@@ -195,7 +200,7 @@ enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *e
             broker->options.log, ESK_LOG_WARN, "reconciled",
             fitting.work->has_gap
                 ? "after the recovery, each partition continues 2^32 above its highest known "
-                  "offset; lag includes this gap until a group has read past it"
+                  "offset"
                 : "after the recovery, each partition continues at its end; the offsets of lost "
                   "records are used again",
             esk_field_u64("partitions", fitting.work->log_count),

@@ -126,6 +126,7 @@ static void record_bounds(struct esk_offset_query *query, const struct esk_parti
     query->start_offset = stats.start_offset;
     query->high_watermark = stats.high_watermark;
     query->stable_offset = stats.stable_offset;
+    query->gaps = stats.gaps;
     query->is_found = true;
     query->offset = query->kind == ESK_OFFSET_START ? stats.start_offset : stats.high_watermark;
     query->leader_epoch = esk_partition_leader_epoch(partition);
@@ -211,6 +212,14 @@ static void serde_query(struct esk_serde *serde, struct esk_rpc *rpc) {
     esk_serde_require(serde, query_of(rpc)->kind <= ESK_OFFSET_TRIM);
 }
 
+void esk_rpc_serde_gaps(struct esk_serde *serde, const struct esk_rpc *rpc,
+                        struct esk_offset_gaps *gaps) {
+    if (esk_serde_is_decoding(serde) ||
+        (gaps->count > 0 && esk_broker_has_level(rpc->server->broker, ESK_LEVEL_3))) {
+        esk_offset_gaps_serde(serde, gaps);
+    }
+}
+
 static void serde_result(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct esk_offset_query *query = query_of(rpc);
     ESK_SERDE(serde, query->is_found);
@@ -220,6 +229,7 @@ static void serde_result(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, query->start_offset);
     ESK_SERDE(serde, query->high_watermark);
     ESK_SERDE(serde, query->stable_offset);
+    esk_rpc_serde_gaps(serde, rpc, &query->gaps);
 }
 
 static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
@@ -295,6 +305,7 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
         struct esk_offset_query *query = &queries->items[i];
         query->group_id = NO_GROUP;
         query->is_found = false;
+        query->gaps.count = 0;
         query->timestamp_ms = -1;
         esk_buffer_init(&query->producers);
         query->err = query->err == ESK_OK ? find_group(shard, queries->finds_offsets_view, query)

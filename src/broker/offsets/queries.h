@@ -7,8 +7,10 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "model/offset_gaps.h"
 
 struct esk_broker_shard;
+struct esk_rpc;
 
 enum esk_offset_kind {
     ESK_OFFSET_START,
@@ -44,6 +46,7 @@ struct esk_offset_query {
     /* The epoch of a search's result, or the current epoch for other queries. */
     int32_t leader_epoch;
     uint64_t start_offset, stable_offset, high_watermark;
+    struct esk_offset_gaps gaps;
     /* An array of struct esk_producer_state_view, which the caller frees. */
     struct esk_buffer producers;
     const struct esk_error *cause; /* Internal: the details of ESK_ERR_COLD_STORAGE. */
@@ -68,6 +71,11 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
 enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                                       const struct esk_offset_query *query,
                                       struct esk_error *error);
+
+/* Encodes or decodes a partition's gaps as the last field of a response. They are sent only from
+ * ESK_LEVEL_3 on. */
+void esk_rpc_serde_gaps(struct esk_serde *serde, const struct esk_rpc *rpc,
+                        struct esk_offset_gaps *gaps);
 
 extern const struct esk_rpc_kind esk_offsets_rpc;
 

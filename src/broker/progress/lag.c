@@ -36,8 +36,10 @@ static void query_topics(struct eski_log_bounds *bounds, const struct esk_group_
 
 /* Returns a partition's lag. Records that were deleted before the group read them do not count. */
 static int64_t partition_lag(const struct esk_offset_query *ends, uint64_t committed) {
-    return (int64_t)(ends->high_watermark -
-                     (committed > ends->start_offset ? committed : ends->start_offset));
+    uint64_t next = committed > ends->start_offset ? committed : ends->start_offset;
+    return (int64_t)(next > ends->high_watermark
+                         ? ends->high_watermark - next
+                         : esk_offset_distance(&ends->gaps, next, ends->high_watermark));
 }
 
 /* Returns an array that the caller frees. Element i is the combined lag, assuming no commits, of
@@ -126,6 +128,7 @@ static void make_rows(struct esk_offset_queries *queries) {
                 .commit = commit,
                 .start_offset = ends->start_offset,
                 .high_watermark = ends->high_watermark,
+                .gaps = ends->gaps,
                 .lag = partition_lag(ends, commit == NULL ? 0 : commit->offset),
             };
         }

@@ -28,6 +28,7 @@ struct esk_progress_row {
     const struct esk_offset_view *commit; /* NULL if there is no commit. */
     uint64_t start_offset;
     uint64_t high_watermark;
+    struct esk_offset_gaps gaps;
     /* The number of offsets left to consume, which is the whole log if there is no commit. Negative
      * if the committed offset is beyond the log end. */
     int64_t lag;

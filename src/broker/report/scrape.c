@@ -285,7 +285,7 @@ static void write_commit(struct job *job, enum esk_metric metric) {
     }
     if (metric == ESK_METRIC_GROUP_LAG_RECORDS) {
         value = value > row->stats->start_offset ? value : row->stats->start_offset;
-        value = value < end ? end - value : 0;
+        value = esk_offset_distance(&row->stats->gaps, value, end);
     }
     esk_metrics_sample(&job->scrape->text, metric, commit_labels(job, commit, row), value);
 }

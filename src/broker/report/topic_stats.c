@@ -49,7 +49,8 @@ static enum eski_visited count_some(struct eski_visits *visits, struct esk_broke
 
 static void add(struct esk_stats_totals *totals, const struct esk_partition_stats *stats) {
     totals->size_bytes += stats->size_bytes;
-    totals->offsets += stats->high_watermark - stats->start_offset;
+    totals->offsets +=
+        esk_offset_distance(&stats->gaps, stats->start_offset, stats->high_watermark);
     totals->records_in += stats->records_in;
     totals->bytes_in += stats->bytes_in;
     totals->records_out += stats->records_out;

@@ -80,6 +80,7 @@ static void end_description(struct esk_stats_query *query) {
             .unstable_count = stats->high_watermark - stats->stable_offset,
             .size_bytes = stats->size_bytes,
             .segments = stats->segments,
+            .gaps = stats->gaps,
         };
     }
     free(description);

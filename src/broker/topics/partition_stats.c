@@ -4,6 +4,7 @@
 #include "broker/topics/partition_stats.h"
 
 #include "broker/core/visits_private.h"
+#include "broker/offsets/queries.h"
 #include "broker/rpc/rpc.h"
 
 #include <stdlib.h>
@@ -87,6 +88,7 @@ static void serde_stats(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, stats->last_index);
     ESK_SERDE(serde, stats->commit_index);
     ESK_SERDE(serde, stats->applied_index);
+    esk_rpc_serde_gaps(serde, rpc, &stats->gaps);
 }
 
 static void serve_stats(struct esk_rpc *rpc, struct esk_partition *partition) {

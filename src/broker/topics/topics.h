@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "model/offset_gaps.h"
 #include "model/topic_config.h"
 #include "model/topic_groups.h"
 #include "model/uuid.h"
@@ -81,6 +82,7 @@ struct esk_partition_view {
     uint64_t unstable_count; /* The number of offsets from the oldest open transaction on. */
     uint64_t size_bytes;     /* The logical size of the log. */
     uint32_t segments;
+    struct esk_offset_gaps gaps;
 };
 struct esk_topic_description {
     struct esk_slice name;

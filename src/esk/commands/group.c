@@ -2,6 +2,7 @@
 /* Implements `esk group offsets` and `esk group commit`. */
 #include "esk/cli/session.h"
 #include "esk/commands/commands.h"
+#include "esk/commands/gaps.h"
 #include "esk/output/table.h"
 
 #include <inttypes.h>
@@ -13,6 +14,7 @@ struct commit {
     uint32_t partition;
     uint64_t offset;
     uint64_t end; /* the partition's high watermark */
+    int64_t lag;  /* Negative if the commit is beyond the high watermark. */
     bool is_end_known;
 };
 
@@ -48,6 +50,14 @@ static void collect(struct commits *commits, const struct esk_json_value *root) 
     }
 }
 
+static int64_t lag_of(const struct commit *commit, const struct esk_json_value *partition) {
+    const struct esk_offset_gaps gaps = esk_gaps_read(partition);
+    uint64_t start = esk_json_field_number(partition, "start_offset");
+    uint64_t next = commit->offset > start ? commit->offset : start;
+    return (int64_t)(next > commit->end ? commit->end - next
+                                        : esk_offset_distance(&gaps, next, commit->end));
+}
+
 /* Fetches the high watermarks for all commits that have the same topic as commits->items[first]. */
 static int find_ends(struct esk_session *session, struct commits *commits, size_t first) {
     const char *topic = commits->items[first].topic;
@@ -67,6 +77,7 @@ static int find_ends(struct esk_session *session, struct commits *commits, size_
             struct commit *commit = &commits->items[i];
             if (commit->partition == number && strcmp(commit->topic, topic) == 0) {
                 commit->end = esk_json_field_number(&partition, "high_watermark");
+                commit->lag = lag_of(commit, &partition);
                 commit->is_end_known = true;
             }
         }
@@ -85,8 +96,8 @@ static void print_commits(struct esk_session *session, const struct commits *com
         esk_table_number(&table, commit->offset);
         if (commit->is_end_known) {
             esk_table_number(&table, commit->end);
-            char lag[24]; /* Negative if the commit is beyond the high watermark. */
-            snprintf(lag, sizeof(lag), "%" PRId64, (int64_t)(commit->end - commit->offset));
+            char lag[24];
+            snprintf(lag, sizeof(lag), "%" PRId64, commit->lag);
             esk_table_text(&table, esk_slice_text(lag));
         } else {
             esk_table_text(&table, esk_slice_text("-"));

@@ -27,8 +27,7 @@ static void print_uncommitted(struct esk_buffer *out, const struct esk_json_valu
     uint64_t count = 0;
     while (esk_json_next_element(&each, &partition)) {
         if (field(&partition, "committed").type == ESK_JSON_NULL) {
-            count += esk_json_field_number(&partition, "high_watermark") -
-                     esk_json_field_number(&partition, "start_offset");
+            count += esk_json_field_number(&partition, "lag");
         }
     }
     if (count > 0) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "groups/offsets/recovered_logs.h"
 
-#include "tier/manifest.h"
+#include "model/offset_gaps.h"
 
 /* Clients may commit any number. A commit above this bound cannot be the offset of a record, and
  * must not use up the partition's offsets. */

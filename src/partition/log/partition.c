@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates and frees partitions, maintains their segment lists, and reports their statistics. */
+#include "partition/log/gaps.h"
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
@@ -357,6 +358,7 @@ void esk_partition_stats(const struct esk_partition *partition, struct esk_parti
     for (size_t i = 0; i < partition->segment_count; i++) {
         stats->size_bytes += partition->segments[i]->bytes;
     }
+    eski_gaps_find(partition, &stats->gaps);
 }
 
 /* --- Querying the shard and finding its partitions --- */

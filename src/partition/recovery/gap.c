@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Skips a range of offsets, or of leader epochs, in a recovered partition. An offset gap is stored
  * like a segment from which compaction has removed all records, so reads, replication, retention
- * and tiered storage need no special code for it. The gap ends with an empty batch, because Kafka's
- * consumers advance only by batches, and some (such as Kafka Streams when it restores a store) wait
- * until they have reached the log's end.
+ * and tiered storage need no special code for it. The gap ends with an empty batch, which has the
+ * new leader epoch. A fetch never sends that batch (broker/consume/fetch_shard.c).
  *
  * The new files lie above the stored checkpoint. If the start fails before the journal is opened,
  * the next start removes them. */
 #include "partition/gap.h"
 
 #include "base/hash.h"
+#include "partition/log/gaps.h"
 #include "partition/recovery/recovery.h"
 
-#define EPOCH_GAP 1000 /* More elections than the lost replicas are likely to have held. */
 #define GAP_REVISION 1 /* Only a rewritten segment may have offset gaps. */
 
 void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epoch) {
@@ -21,7 +20,7 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
     if (seen_epoch > 0 && (uint64_t)seen_epoch > state->term) {
         state->term = (uint64_t)seen_epoch;
     }
-    state->term += EPOCH_GAP;
+    state->term += ESKI_EPOCH_GAP;
 }
 
 static void write_empty_batch(uint8_t batch[ESK_BATCH_HEADER_BYTES], uint64_t offset,

@@ -133,6 +133,10 @@ static uint64_t plan_object(struct eski_archiver *archiver, const struct esk_par
     while (upload->source_count < SOURCES_MAX &&
            (segment = ready_segment(partition, item->end_offset)) != NULL &&
            (bytes == 0 || bytes + segment->bytes <= archiver->tier->options.object_bytes)) {
+        /* A gap gets an object of its own, so that the manifest shows its position. */
+        if (upload->source_count > 0 && segment->end_offset - from >= ESK_RESTORE_GAP) {
+            break;
+        }
         upload->sources =
             esk_realloc(upload->sources, ++upload->source_count * sizeof(*upload->sources));
         upload->sources[upload->source_count - 1] =

@@ -5,6 +5,7 @@
 #define ESK_ESK_COMMANDS_CONSUME_CONSUME_PRIVATE_H
 
 #include "esk/commands/consume/member_private.h"
+#include "esk/commands/gaps.h"
 #include "esk/output/record_print.h"
 
 #include <esker/client.h>
@@ -17,6 +18,7 @@ struct eski_cursor {
     uint64_t offset; /* The next offset to read. */
     uint64_t end;    /* The high watermark in the last response. */
     uint64_t committed;
+    struct esk_offset_gaps gaps;
     bool is_stopped; /* The next record cannot be printed, so reading has stopped. */
 };
 

@@ -87,6 +87,7 @@ static int find_partitions(struct eski_consume_state *consumer,
         consumer->cursors[consumer->cursor_count++] = (struct eski_cursor){
             .partition = (uint32_t)esk_json_field_number(&partition, "partition"),
             .end = esk_json_field_number(&partition, "high_watermark"),
+            .gaps = esk_gaps_read(&partition),
         };
     }
     return ESK_EXIT_DONE;
@@ -226,7 +227,7 @@ static int find_starts(struct eski_consume_state *consumer) {
         } else if (start.kind == AT_OFFSET) {
             cursor->offset = start.number;
         } else if (start.number < cursor->end) {
-            cursor->offset = cursor->end - start.number;
+            cursor->offset = esk_offset_before(&cursor->gaps, cursor->end, start.number);
         }
     }
     return code;

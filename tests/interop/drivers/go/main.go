@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The drivers for franz-go and sarama: the client's name, then the command line of ../../clients.py.
+// The drivers for Go's clients: the client's name, then the command line of ../../clients.py.
 package main
 
 import (
@@ -48,5 +48,5 @@ func main() {
 		j.tls.RootCAs.AppendCertsFromPEM(must(os.ReadFile(words[4])))
 		j.mechanism, j.user, j.secret = words[5], words[6], words[7]
 	}
-	map[string]func(job){"franz-go": runFranz, "sarama": runSarama}[os.Args[1]](j)
+	map[string]func(job){"franz-go": runFranz, "sarama": runSarama, "kafka-go": runKafkaGo}[os.Args[1]](j)
 }

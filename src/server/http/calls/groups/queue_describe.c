@@ -21,14 +21,15 @@ static void count_row(const struct describe_call *call, size_t index, uint64_t *
     const struct esk_queue_item *item = &call->queue_call.items[index];
     uint64_t next = item->next_offset > row->start_offset ? item->next_offset : row->start_offset;
     counts[WAITING] +=
-        item->counts.available + (row->high_watermark > next ? row->high_watermark - next : 0);
+        item->counts.available + esk_offset_distance(&row->gaps, next, row->high_watermark);
     counts[IN_FLIGHT] += item->counts.held;
     counts[DELAYED] += item->counts.delayed;
     counts[ARCHIVING] += item->counts.archiving;
     counts[DEAD] += item->dead;
     /* The coordinator counts the offsets below the log start only at the next take. */
-    counts[REMOVED] +=
-        item->removed + (item->start_offset != ESK_QUEUE_NO_OFFSET ? next - item->next_offset : 0);
+    counts[REMOVED] += item->removed + (item->start_offset != ESK_QUEUE_NO_OFFSET
+                                            ? esk_offset_distance_estimate(item->next_offset, next)
+                                            : 0);
 }
 
 static void write_counts(struct esk_json_writer *writer, const uint64_t *counts) {

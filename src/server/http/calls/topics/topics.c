@@ -235,6 +235,19 @@ static void free_description(struct esk_request *request) {
     free(call->description.partitions);
 }
 
+static void write_gaps(struct esk_json_writer *writer, const struct esk_offset_gaps *gaps) {
+    esk_json_write_key(writer, "gaps");
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; i < gaps->count; i++) {
+        esk_json_open_object(writer);
+        eski_write_number(writer, "start_offset", gaps->at[i].first);
+        eski_write_number(writer, "end_offset", gaps->at[i].end);
+        eski_write_number(writer, "skipped", gaps->at[i].skipped);
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
 static void write_partition(struct esk_json_writer *writer, const struct esk_partition_view *view) {
     esk_json_open_object(writer);
     esk_json_write_key(writer, "partition");
@@ -250,6 +263,9 @@ static void write_partition(struct esk_json_writer *writer, const struct esk_par
     esk_json_write_uint64(writer, view->size_bytes);
     esk_json_write_key(writer, "segments");
     esk_json_write_uint64(writer, view->segments);
+    if (view->gaps.count > 0) {
+        write_gaps(writer, &view->gaps);
+    }
     esk_json_close_object(writer);
 }
 

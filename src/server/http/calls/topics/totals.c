@@ -148,7 +148,7 @@ static uint64_t cell(const struct esk_topic_stats_partition *row, enum column co
         [LEADER] = row->leader,
         [START] = stats->start_offset,
         [END] = stats->high_watermark,
-        [RECORDS] = stats->high_watermark - stats->start_offset,
+        [RECORDS] = esk_offset_distance(&stats->gaps, stats->start_offset, stats->high_watermark),
         [SIZE] = stats->size_bytes,
         [SEGMENTS] = stats->segments,
         [RECORDS_IN] = stats->records_in,
