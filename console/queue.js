@@ -4,8 +4,9 @@ import { path } from './api.js';
 import { h, update } from './dom.js';
 import { count } from './format.js';
 import { panel } from './panel.js';
+import { redriveDialog } from './redrive.js';
 import { Table } from './table.js';
-import { facts, link, soft } from './widgets.js';
+import { facts, link, soft, writeButton } from './widgets.js';
 
 const STATES = { waiting: 'Waiting', in_flight: 'In flight', delayed: 'Delayed', dead: 'Dead' };
 
@@ -19,11 +20,14 @@ const COLUMNS = [
 export function jobsPanel(page) {
   const summary = h('div.card');
   const notices = h('div');
+  const redrive = writeButton('Send dead jobs back', () => redriveDialog(page.name, node.refresh));
+  redrive.hidden = true;
   const table = new Table(page, { label: 'Jobs', columns: COLUMNS,
     keyOf: row => `${row.topic}/${row.partition}` });
 
   function show(queue) {
     const topic = queue.dead_letter_topic;
+    redrive.hidden = !topic;
     update(summary, facts({
       ...Object.fromEntries(Object.entries(STATES).map(([state, title]) =>
         [title, count(queue[state])])),
@@ -36,6 +40,8 @@ export function jobsPanel(page) {
     table.show(queue.partitions, { empty: 'The group has not read a topic that you may read.' });
   }
 
-  return panel(page, { request: { path: path`/groups/${page.name}/queue` }, show, polls: true },
-    h('h2', 'Jobs'), notices, summary, table.node);
+  const node = panel(page,
+    { request: { path: path`/groups/${page.name}/queue` }, show, polls: true },
+    h('div.heading', h('h2', 'Jobs'), redrive), notices, summary, table.node);
+  return node;
 }

@@ -138,6 +138,16 @@ def test_a_share_group_shows_its_jobs_by_state(broker, client, visit):
     assert tab.rows("Jobs", 1) == [["jobs / 0", "4", "3", "2", "1"]]
     dead_letters.allow_letters(client, False)
     tab.see("Dead letters cannot be written")
+    (letter,) = dead_letters.letters(client)
+    gone = {"value": None, "headers": letter["headers"] | {"__dlq.errors.topic.id": "old"}}
+    client.produce("dlq.jobs", *[gone] * 1300, "x")  # more than one response names
+    tab.click("Send dead jobs back")
+    tab.click("Preview")
+    tab.see("offset 1301: 1 letter ignored")
+    assert len(client.values("jobs")) == 10
+    tab.click("Send 1 job")
+    tab.see("Sent 1 job back from dlq.jobs.")
+    assert client.values("jobs")[10:] == ["a"]
 
 
 def test_no_group_gets_a_name_that_browsers_take_out_of_a_path(client):

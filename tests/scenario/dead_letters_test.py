@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Dead letters, delays and the counts of share groups. Clusters and repeated kills are in
 tests/further/dead_letter_faults_test.py."""
+import base64
 import os
 import re
 import shutil
@@ -58,9 +59,10 @@ def test_rejected_and_exhausted_records_get_kafka_s_letters(broker, jobs):
     wait_for_dead(jobs, 2)
     first, second = letters(jobs)
     assert (first["key"], first["value"], second["value"]) == ("k", "a", "d")
+    topic_id = base64.urlsafe_b64encode(member.uuid).decode().rstrip("=")
     assert first["headers"] == {"__dlq.errors." + name: value for name, value in {
-        "topic": "jobs", "partition": "0", "offset": "0", "group": "workers",
-        "delivery.count": "1", "message": REJECTED}.items()}
+        "topic": "jobs", "partition": "0", "offset": "0", "group": "workers", "topic.id": topic_id,
+        "header.trace": "7", "delivery.count": "1", "message": REJECTED}.items()}
     # The last lease expires when no worker calls any more.
     jobs.put(CONFIG, {COPY: False})
     ack(jobs, take(jobs, 1), "release")

@@ -158,6 +158,7 @@ def test_a_lost_partition_gets_its_cold_records_back(make_broker, make_cluster, 
     survivor = make_broker(*tier, data_dir=folder)
     client = survivor.client()
     assert client.produce("t", *NEW)[0]["offset"] == (8 if options else 11 + GAP)
+    assert record_count(client, "t") == 8 + len(NEW)
     assert client.values("t") == [value(n) for n in range(8)] + NEW
     assert read_as(client, "g", "t") == NEW
     assert 7 in [segment["end_offset"] for segment in objects(client)]

@@ -110,6 +110,7 @@ struct eski_group_coordinator {
     uint64_t directory_ms;
     /* The dead-letter writers of share groups, by group name. broker/queues frees the map. */
     struct esk_map dead_letter_writers;
+    struct esk_map redrive_locks; /* By group name; see broker/queues/redrive_lock.c. */
 };
 
 /* Call init before the loops run, start in the loop once the shard serves, stop in the loop

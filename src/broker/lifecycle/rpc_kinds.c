@@ -13,6 +13,7 @@
 #include "broker/produce/produce.h"
 #include "broker/produce/producers.h"
 #include "broker/queues/call.h"
+#include "broker/queues/redrive.h"
 #include "broker/report/connections.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
@@ -49,6 +50,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_TRANSACTION_MARKER] = &eski_transaction_marker_rpc,
     [ESK_RPC_TRANSACTION_LISTING] = &eski_transaction_listing_rpc,
     [ESK_RPC_SHARES] = &esk_queue_rpc,
+    [ESK_RPC_REDRIVE_LOCK] = &esk_redrive_lock_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
     [ESK_RPC_TIER] = &esk_tier_rpc,
     [ESK_RPC_REVISION] = &esk_empty_rpc,

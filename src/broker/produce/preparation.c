@@ -288,8 +288,9 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     job->record_count++;
     job->bytes += bytes;
     part->bytes += bytes;
-    if (record->value.size == 0 && job->is_compacted && record->value.data != NULL &&
-        record->key.data != NULL) {
+    if (record->value.size == 0 && record->value.data != NULL &&
+        (record->empty_value == ESK_EMPTY_BY_POLICY ? job->is_compacted && record->key.data != NULL
+                                                    : record->empty_value == ESK_EMPTY_AS_NULL)) {
         err = add_empty_as_null(&part->builder, record);
     } else {
         err = record->header_count == 0

@@ -34,6 +34,12 @@ struct esk_produce_header {
     struct esk_slice name;
     struct esk_slice value; /* NULL data means a null value. */
 };
+/* How an empty value is stored. */
+enum esk_empty_value {
+    ESK_EMPTY_BY_POLICY, /* As null if the record has a key and the topic is compacted. */
+    ESK_EMPTY_AS_EMPTY,
+    ESK_EMPTY_AS_NULL, /* With ESK_RECORD_CAME_EMPTY. */
+};
 struct esk_produce_record {
     struct esk_slice key;   /* NULL data means no key. */
     struct esk_slice value; /* NULL data means Kafka's null value. */
@@ -43,6 +49,7 @@ struct esk_produce_record {
     int64_t sequence;     /* At least 0 with a producer_id; otherwise ESK_SEQUENCE_NONE. */
     int64_t timestamp_ms; /* 0 to ESK_PRODUCE_TIMESTAMP_MS_MAX */
     bool has_timestamp;   /* If false, the record gets the time at which the broker received it. */
+    uint8_t empty_value;  /* An enum esk_empty_value. */
     /* Outputs: */
     uint32_t written_partition;
     uint64_t written_offset; /* For a duplicate, the offset of the original record. */

@@ -4,6 +4,7 @@
  * batch. */
 #include "broker/queues/dead_letters_private.h"
 #include "broker/queues/queue_private.h"
+#include "broker/queues/redrive_private.h"
 
 #include "broker/core/coordinator_term.h"
 #include "model/limits.h"
@@ -236,6 +237,7 @@ static bool end_term(struct esk_broker_shard *shard, uint32_t partition) {
 void esk_queues_stop(struct esk_broker_shard *shard) {
     ESK_ASSERT(shard->stopping);
     (void)end_term(shard, 0);
+    eski_redrive_locks_stop(shard);
 }
 
 void esk_queues_register(struct esk_broker *broker) {

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds one batch of dead letters. The headers, their texts and the choice of the partition are
- * those of Kafka 4.4. As in Kafka, a copy has the record's key and value but not its headers, and a
- * record that is no longer in the log gets a letter without a copy. */
+/* Builds one batch of dead letters. The choice of the partition is that of Kafka 4.4. As in
+ * Kafka, a record that is no longer in the log gets a letter without a copy. */
 #include "broker/queues/dead_letters_private.h"
 
 #include "broker/access/stored_caller.h"
 #include "broker/core/broker_private.h"
 #include "broker/groups/settings.h"
+#include "broker/queues/letter_private.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define HEADER_COUNT 6
 #define NUMBER_BYTES 24
-/* An upper bound on the lengths and deltas that a batch stores with each letter. */
-#define FRAMING_BYTES 64
+/* An upper bound on the lengths and deltas that a batch stores with a letter, and with each
+ * of its headers. */
+#define FRAMING_BYTES 32
+#define HEADER_FRAMING_BYTES 8
+#define BATCH_BYTES_MAX (2u << 20) /* Only a single letter may be larger. */
+#define COPIED_HEADERS_MAX 1000
 
 struct letters {
     struct esk_broker_shard *shard;
@@ -27,6 +30,8 @@ struct letters {
     bool has_record;      /* The walk is at a record. */
     uint64_t batch_bytes; /* An upper bound on the size of the batch so far. */
     uint32_t count;
+    struct esk_arena *arena;
+    struct esk_buffer headers; /* The struct esk_produce_header of the current letter. */
 };
 
 static enum esk_err check_caller(const struct esk_broker_shard *shard, struct esk_slice group,
@@ -62,51 +67,104 @@ static void log_not_copied(const struct letters *letters, uint64_t offset) {
     snprintf(group, sizeof group, "%.*s", (int)letters->group.size,
              (const char *)letters->group.data);
     ESK_LOG(letters->shard->broker->options.log, ESK_LOG_WARN, "dead-letter-not-copied",
-            "the record is too large for the dead-letter topic, so its letter has only headers",
+            "the record is too large for the dead-letter topic, so its letter has no full copy",
             esk_field_text("group", group), esk_field_text("topic", letters->source->name),
             esk_field_u64("partition", letters->item->partition), esk_field_u64("offset", offset));
+}
+
+static void add_header(struct letters *letters, const char *name, struct esk_slice value) {
+    const struct esk_produce_header header = {esk_slice_text(name), value};
+    esk_buffer_append(&letters->headers, &header, sizeof header);
+}
+
+/* Gives the letter the current headers. Returns whether it fits into the topic, and sets *bytes to
+ * an upper bound on its size in a batch. */
+static bool close_letter(const struct letters *letters, struct esk_produce_record *letter,
+                         uint64_t *bytes) {
+    uint64_t content = letter->key.size + letter->value.size;
+    letter->headers = (const void *)letters->headers.data;
+    letter->header_count = (uint32_t)(letters->headers.size / sizeof *letter->headers);
+    for (uint32_t i = 0; i < letter->header_count; i++) {
+        content += letter->headers[i].name.size + letter->headers[i].value.size;
+    }
+    *bytes = FRAMING_BYTES + (uint64_t)letter->header_count * HEADER_FRAMING_BYTES + content;
+    return content <= letters->shard->broker->options.record_bytes_max &&
+           ESK_BATCH_HEADER_BYTES + *bytes <= (uint64_t)letters->target->config.max_message_bytes;
+}
+
+static void copy_headers(struct letters *letters, struct esk_record record) {
+    const struct esk_slice prefix = esk_slice_text(ESKI_LETTER_HEADER_PREFIX);
+    for (struct esk_record_header header; esk_record_header_next(&record, &header);) {
+        uint8_t *name = esk_arena_alloc(letters->arena, prefix.size + header.name.size);
+        memcpy(name, prefix.data, prefix.size);
+        memcpy(name + prefix.size, header.name.data, header.name.size);
+        const struct esk_produce_header copy = {{name, prefix.size + header.name.size},
+                                                header.value};
+        esk_buffer_append(&letters->headers, &copy, sizeof copy);
+    }
+}
+
+/* Copies as much of the record into the letter as fits: all of it, its key and value, or nothing.
+ * Returns whether all of it did. */
+static bool copy_record(struct letters *letters, const struct esk_record *record,
+                        struct esk_produce_record *letter) {
+    struct esk_produce_record copy = eski_record_again(record);
+    size_t size_without_copy = letters->headers.size;
+    uint64_t bytes;
+    if (copy.key.data != NULL && (letters->target->config.cleanup_policy & ESK_CLEANUP_COMPACT)) {
+        /* Compaction keeps only the last letter of a key, but keeps all letters without one. */
+        add_header(letters, ESKI_LETTER_KEY, copy.key);
+        copy.key = esk_slice(NULL, 0);
+    }
+    size_t size_with_key = letters->headers.size;
+    if (record->header_count <= COPIED_HEADERS_MAX) {
+        copy_headers(letters, *record);
+        if (close_letter(letters, &copy, &bytes)) {
+            *letter = copy;
+            return true;
+        }
+    }
+    letters->headers.size = size_with_key;
+    add_header(letters, ESKI_LETTER_HEADERS_OMITTED, esk_slice_text("true"));
+    if (close_letter(letters, &copy, &bytes)) {
+        *letter = copy;
+    } else {
+        letters->headers.size = size_without_copy;
+    }
+    return false;
 }
 
 /* Adds the letter for one record. Returns ESK_ERR_AGAIN if it must wait for the next batch. */
 static enum esk_err add_letter(struct letters *letters, const struct esk_queue_range *range,
                                uint64_t offset, const struct esk_record *copy) {
-    char numbers[3][NUMBER_BYTES];
-    const struct esk_produce_header headers[HEADER_COUNT] = {
-        {esk_slice_text("__dlq.errors.topic"), esk_slice_text(letters->source->name)},
-        {esk_slice_text("__dlq.errors.partition"),
-         number_text(numbers[0], letters->item->partition)},
-        {esk_slice_text("__dlq.errors.offset"), number_text(numbers[1], offset)},
-        {esk_slice_text("__dlq.errors.group"), letters->group},
-        {esk_slice_text("__dlq.errors.delivery.count"), number_text(numbers[2], range->deliveries)},
-        {esk_slice_text("__dlq.errors.message"),
-         esk_slice_text(range->outcome == ESK_ACK_TYPE_REJECT
-                            ? "Offset rejected by client."
-                            : "Offset delivery count exceeded the threshold.")},
-    };
-    struct esk_produce_record letter = {
-        .headers = headers,
-        .header_count = HEADER_COUNT,
-        .partition = (int32_t)(letters->item->partition % letters->target->partition_count),
-        .sequence = ESK_SEQUENCE_NONE,
-    };
-    uint64_t batch_bytes_max = (uint64_t)letters->target->config.max_message_bytes;
-    uint64_t header_bytes = 0, bytes = copy != NULL ? copy->key.size + copy->value.size : 0;
-    for (size_t i = 0; i < HEADER_COUNT; i++) {
-        header_bytes += headers[i].name.size + headers[i].value.size;
-    }
-    bool fits = header_bytes + bytes <= letters->shard->broker->options.record_bytes_max &&
-                ESK_BATCH_HEADER_BYTES + FRAMING_BYTES + header_bytes + bytes <= batch_bytes_max;
-    letters->batch_bytes += FRAMING_BYTES + header_bytes + (fits ? bytes : 0);
-    if (letters->count > 0 && letters->batch_bytes > batch_bytes_max) {
+    char numbers[3][NUMBER_BYTES], topic_id[ESK_UUID_TEXT_BYTES];
+    esk_uuid_text(letters->source->uuid.bytes, topic_id);
+    letters->headers.size = 0;
+    add_header(letters, ESKI_LETTER_TOPIC, esk_slice_text(letters->source->name));
+    add_header(letters, ESKI_LETTER_PARTITION, number_text(numbers[0], letters->item->partition));
+    add_header(letters, ESKI_LETTER_OFFSET, number_text(numbers[1], offset));
+    add_header(letters, ESKI_LETTER_GROUP, letters->group);
+    add_header(letters, ESKI_LETTER_DELIVERIES, number_text(numbers[2], range->deliveries));
+    add_header(letters, ESKI_LETTER_MESSAGE,
+               esk_slice_text(range->outcome == ESK_ACK_TYPE_REJECT
+                                  ? "Offset rejected by client."
+                                  : "Offset delivery count exceeded the threshold."));
+    add_header(letters, ESKI_LETTER_TOPIC_ID, esk_slice_text(topic_id));
+    struct esk_produce_record letter = {.sequence = ESK_SEQUENCE_NONE};
+    bool is_complete = copy == NULL || copy_record(letters, copy, &letter);
+    uint64_t bytes;
+    (void)close_letter(letters, &letter, &bytes);
+    letters->batch_bytes += bytes;
+    if (letters->count > 0 &&
+        (letters->batch_bytes > BATCH_BYTES_MAX ||
+         letters->batch_bytes > (uint64_t)letters->target->config.max_message_bytes)) {
         return ESK_ERR_AGAIN;
     }
-    if (copy != NULL && fits) {
-        letter.key = copy->key;
-        letter.value = copy->value;
-    } else if (copy != NULL) {
+    if (!is_complete) {
         log_not_copied(letters, offset);
     }
     letters->count++;
+    letter.partition = (int32_t)(letters->item->partition % letters->target->partition_count);
     return esk_produce_put(letters->produce, &letter);
 }
 
@@ -157,6 +215,7 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
                               .source = esk_catalogue_topic(&shard->catalogue, item->topic),
                               .produce = produce,
                               .read = source,
+                              .arena = arena,
                               .batch_bytes = ESK_BATCH_HEADER_BYTES};
     if (letters.source == NULL || letters.source->deleted) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "the topic of the failed records was deleted");
@@ -178,6 +237,7 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
         err = err ? err : esk_consume_walk_next(&letters.walk, &letters.has_record, error);
     }
     err = err ? err : add_letters(&letters, item);
+    esk_buffer_fini(&letters.headers);
     if (source != NULL) {
         esk_consume_walk_end(&letters.walk);
     }

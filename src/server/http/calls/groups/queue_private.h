@@ -39,6 +39,8 @@ struct eski_body_reader {
 void eski_body_reader_check(struct eski_body_reader *reader, const char *const *known);
 int64_t eski_body_reader_number(struct eski_body_reader *reader, const char *name, int64_t low,
                                 int64_t high, int64_t absent);
+/* Returns a boolean field, which is false if it is absent. */
+bool eski_body_reader_flag(struct eski_body_reader *reader, const char *name);
 /* Returns a required string field, which stays valid as long as the request. */
 struct esk_slice eski_body_reader_text(struct eski_body_reader *reader, const char *name);
 /* Returns the 1-based position of the field's value in `choices` (such as "one, two, three"), or 0

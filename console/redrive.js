@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sending a share group's dead jobs back: choose, preview, confirm, and read the report.
+import { call, path } from './api.js';
+import { fill, h } from './dom.js';
+import { counted } from './format.js';
+import { actionForm, dialog } from './forms.js';
+import { field, problem, select } from './widgets.js';
+
+/** Repeats the request until the last letter or an error, and adds up the responses. */
+async function completed(request, answer, isWanted) {
+  const total = { ...answer };
+  try {
+    while (answer.cursor && isWanted()) {
+      await new Promise(resolve => setTimeout(resolve, answer.retry_after_s * 1000));
+      answer = await call({ ...request, body: { ...request.body, cursor: answer.cursor } });
+      total.sent += answer.sent;
+      total.other_groups += answer.other_groups;
+      total.topics = [...new Set([...total.topics, ...answer.topics])];
+      total.unsent.push(...answer.unsent);
+      total.error = answer.error;
+    }
+  } catch (error) {
+    total.error = error.message;
+  }
+  return total;
+}
+
+const lineOf = row => `Partition ${row.partition}, offset ${row.offset}: ` +
+  `${counted(row.count, 'letter')} ${row.outcome}; ${row.message}.`;
+
+const reportOf = total => [
+  h('p', { role: 'status' }, `${total.dry_run ? 'This would send' : 'Sent'} ` +
+    `${counted(total.sent, 'job')} back from ${total.from}.`,
+  total.other_groups > 0 && ` Other groups have ${counted(total.other_groups, 'letter')} there.`),
+  total.error && problem(new Error(`The redrive stopped before the last letter: ${total.error}.`)),
+  total.unsent.length > 0 &&
+    h('div.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Unsent letters' },
+      total.unsent.map(row => h('p', lineOf(row)))),
+];
+
+export function redriveDialog(group, sent) {
+  const requestOf = body => ({ method: 'POST', path: path`/groups/${group}/redrive`, body });
+  let options;
+
+  function finish(body, answer) {
+    fill(step, h('p.aside', 'Working… Closing this dialog stops the redrive.'));
+    return completed(requestOf(body), answer, () => node.open);
+  }
+
+  async function report(answer) {
+    fill(step, reportOf(await finish(options, answer)));
+    node.querySelector('button').focus();
+    sent();
+  }
+
+  async function preview(answer) {
+    const total = await finish({ ...options, dry_run: true }, answer);
+    fill(step, actionForm({
+      fields: [...reportOf(total), total.sent > 0 && h('p.notice.warn',
+        `Every group that reads ${total.topics.join(', ')} will see the jobs again.`)],
+      label: `Send ${counted(total.sent, 'job')}`,
+      request: () => requestOf(options),
+      done: report,
+    }));
+    node.querySelector('button').focus();
+  }
+
+  const optionsOf = values =>
+    ({ include_doubtful: values.doubtful === 'send', discard: values.unsent === 'discard' });
+  const step = h('div.stack', actionForm({
+    fields: h('div.fields',
+      field('Doubtful jobs', select('doubtful', [['hold', 'do not send'], 'send']),
+        'Their letters do not identify them with certainty.'),
+      field('Letters that are not sent', select('unsent', ['keep', 'discard']),
+        'The next redrive tries kept letters again.')),
+    label: 'Preview',
+    check: values => { options = optionsOf(values); },
+    request: values => requestOf({ ...optionsOf(values), dry_run: true }),
+    done: preview,
+  }));
+  const node = dialog(`Send the dead jobs of ${group} back`, step);
+}

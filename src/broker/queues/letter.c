@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the headers of a dead letter. dead_letter_batch.c writes them. */
+#include "broker/queues/letter_private.h"
+
+#include "model/names.h"
+#include "queues/redrive_progress.h"
+
+static bool read_number(struct esk_slice text, uint64_t *number) {
+    return esk_redrive_take_number(&text, ' ', number) && text.size == 0;
+}
+
+bool eski_letter_parse(const struct esk_record *record, struct eski_letter *letter) {
+    struct esk_slice partition = {0}, offset = {0}, omitted = {0};
+    const struct {
+        const char *name;
+        struct esk_slice *value;
+    } fields[] = {
+        {ESKI_LETTER_GROUP, &letter->group},
+        {ESKI_LETTER_TOPIC, &letter->topic},
+        {ESKI_LETTER_TOPIC_ID, &letter->topic_id},
+        {ESKI_LETTER_PARTITION, &partition},
+        {ESKI_LETTER_OFFSET, &offset},
+        {ESKI_LETTER_KEY, &letter->copy.key},
+        {ESKI_LETTER_HEADERS_OMITTED, &omitted},
+    };
+    const size_t prefix_size = strlen(ESKI_LETTER_HEADER_PREFIX);
+    struct esk_record rest = *record;
+    *letter = (struct eski_letter){.copy = *record};
+    for (struct esk_record_header header; esk_record_header_next(&rest, &header);) {
+        letter->has_copy |= header.name.size >= prefix_size &&
+                            memcmp(header.name.data, ESKI_LETTER_HEADER_PREFIX, prefix_size) == 0;
+        for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+            if (esk_slice_equal(header.name, esk_slice_text(fields[i].name))) {
+                *fields[i].value = header.value;
+            }
+        }
+    }
+    /* An HTTP client that copies a letter may turn its null value into an empty value. */
+    letter->has_copy |= letter->copy.key.data != NULL || record->value.size > 0 ||
+                        (record->value.data != NULL && letter->topic_id.size > 0);
+    letter->lacks_headers = omitted.data != NULL;
+    return letter->group.size > 0 && esk_topic_name_check(letter->topic, NULL) == ESK_OK &&
+           read_number(partition, &letter->partition) && read_number(offset, &letter->offset);
+}
