@@ -21,7 +21,7 @@ static void add_file(struct esk_journal_check *check, const struct esk_journal *
                      const struct eski_file *file) {
     struct checked_file checked = {.number = file->number, .end = file->position};
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        const struct eski_write_slot *slot = &journal->slots[i];
+        const struct eski_write_slot *slot = &journal->commit.slots[i];
         if ((slot->busy || slot->stalled) && !slot->syncing && slot->files[0] == file &&
             slot->position < checked.end) {
             checked.end = slot->position;
@@ -34,14 +34,14 @@ void esk_journal_check_init(struct esk_journal_check *check, const struct esk_jo
     *check = (struct esk_journal_check){.platform = journal->options.platform,
                                         .folder = journal->folder};
     /* Recovery reads every numbered file, even one that no group needs. */
-    const struct esk_link *const lists[] = {&journal->retiring, &journal->files};
+    const struct esk_link *const lists[] = {&journal->rotation.retiring, &journal->rotation.files};
     for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++) {
         for (struct esk_link *link = lists[i]->next; link != lists[i]; link = link->next) {
             add_file(check, journal, ESK_CONTAINER(link, struct eski_file, link));
         }
     }
-    if (journal->next != NULL) {
-        add_file(check, journal, journal->next);
+    if (journal->rotation.next != NULL) {
+        add_file(check, journal, journal->rotation.next);
     }
 }
 
@@ -101,8 +101,8 @@ static bool is_listed(const struct esk_link *files, uint64_t number) {
 }
 
 static bool is_in_use(const struct esk_journal *journal, uint64_t number) {
-    return is_listed(&journal->files, number) ||
-           (journal->next != NULL && journal->next->number == number);
+    return is_listed(&journal->rotation.files, number) ||
+           (journal->rotation.next != NULL && journal->rotation.next->number == number);
 }
 
 void esk_journal_check_repair(const struct esk_journal_check *check, struct esk_journal *journal) {
@@ -116,7 +116,7 @@ void esk_journal_check_repair(const struct esk_journal_check *check, struct esk_
             is_damaged = true;
         }
     }
-    if (is_damaged && !journal->failed) {
+    if (is_damaged && !eski_journal_has_failed(journal)) {
         eski_files_replace(journal);
         eski_journal_advance(journal);
     }
@@ -128,8 +128,8 @@ enum esk_err esk_journal_check_result(const struct esk_journal_check *check,
     for (size_t i = 0; i < check->files.size / sizeof(*files); i++) {
         uint64_t number = files[i].number;
         if (files[i].err != ESK_OK &&
-            (is_in_use(journal, number) || is_listed(&journal->retiring, number) ||
-             is_listed(&journal->releasing, number))) {
+            (is_in_use(journal, number) || is_listed(&journal->rotation.retiring, number) ||
+             is_listed(&journal->rotation.releasing, number))) {
             return esk_fail(error, files[i].err, "%s", files[i].error.text);
         }
     }

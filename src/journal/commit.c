@@ -107,7 +107,7 @@ static bool begin_write(struct eski_write_slot *slot) {
 void eski_slot_post(struct eski_write_slot *slot) {
     struct esk_journal *journal = slot->journal;
     slot->busy = true;
-    if (journal->slots_busy++ == 0) {
+    if (journal->commit.slots_busy++ == 0) {
         atomic_store_explicit(&journal->unfinished_since_ns, esk_loop_now_ns(journal->options.loop),
                               memory_order_relaxed);
     }
@@ -118,8 +118,8 @@ void eski_slot_post(struct eski_write_slot *slot) {
 
 struct eski_write_slot *eski_slot_free(struct esk_journal *journal) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        if (!journal->slots[i].busy && !journal->slots[i].stalled) {
-            return &journal->slots[i];
+        if (!journal->commit.slots[i].busy && !journal->commit.slots[i].stalled) {
+            return &journal->commit.slots[i];
         }
     }
     return NULL;
@@ -141,7 +141,7 @@ size_t eski_append_size(const struct esk_journal_append *append) {
 static size_t collect_appends(const struct esk_journal *journal, size_t *count) {
     size_t bytes = 0;
     *count = 0;
-    for (const struct esk_link *link = journal->queue.next; link != &journal->queue;
+    for (const struct esk_link *link = journal->commit.queue.next; link != &journal->commit.queue;
          link = link->next) {
         size_t size = eski_append_size(ESK_CONTAINER(link, struct esk_journal_append, link));
         if (*count > 0 && bytes + size > journal->options.frame_bytes_max) {
@@ -176,7 +176,8 @@ static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *s
     }
     struct eski_journal_group *group =
         eski_journal_group_obtain(&journal->groups, append->group_id);
-    (void)eski_journal_group_enter(&journal->groups, group, append->entry.index, journal->current);
+    (void)eski_journal_group_enter(&journal->groups, group, append->entry.index,
+                                   journal->rotation.current);
     uint64_t before = append->entry.index - 1;
     eski_journal_group_commit(group, append->commit_index < before ? append->commit_index : before);
     return at + payload->size;
@@ -203,7 +204,8 @@ static uint8_t *put_append(struct esk_journal *journal, struct eski_write_slot *
     }
     if (append->state) {
         ESK_ASSERT(append->state->group_id == append->group_id);
-        eski_journal_group_store(&journal->groups, append->state, append->part, journal->current);
+        eski_journal_group_store(&journal->groups, append->state, append->part,
+                                 journal->rotation.current);
         return eski_state_encode(at, append->state, append->part);
     }
     return put_entry(journal, slot, at, append);
@@ -220,7 +222,8 @@ static uint8_t *put_relocated(struct esk_journal *journal, uint8_t *at, size_t b
             ESK_CONTAINER(file->states.next, struct eski_journal_group, link);
         struct esk_raft_group_state state = group->state;
         at = eski_state_encode(at, &state, ESK_STATE_WHOLE);
-        eski_journal_group_store(&journal->groups, &state, ESK_STATE_WHOLE, journal->current);
+        eski_journal_group_store(&journal->groups, &state, ESK_STATE_WHOLE,
+                                 journal->rotation.current);
         (*records)++;
         ESK_REACHED(JOURNAL_CARRY);
     }
@@ -230,7 +233,7 @@ static uint8_t *put_relocated(struct esk_journal *journal, uint8_t *at, size_t b
 /* Returns how many bytes of states to relocate in a frame that already has `bytes`. The states must
  * not extend past the file's prepared end, unless the frame would otherwise be empty. */
 static size_t relocation_bytes(const struct esk_journal *journal, size_t bytes, size_t appends) {
-    const struct eski_file *current = journal->current;
+    const struct eski_file *current = journal->rotation.current;
     uint64_t used = current->position + bytes;
     uint64_t left = current->prepared_bytes > used ? current->prepared_bytes - used : 0;
     if (!eski_relocation_file(journal)) {
@@ -242,12 +245,12 @@ static size_t relocation_bytes(const struct esk_journal *journal, size_t bytes, 
 }
 
 static struct eski_frame *frame_push(struct esk_journal *journal) {
-    size_t at = (journal->frame_first + journal->frame_count) % ESKI_FRAMES_MAX;
-    ESK_ASSERT(journal->frame_count < ESKI_FRAMES_MAX);
-    if (journal->frame_count++ > 0) {
+    size_t at = (journal->commit.frame_first + journal->commit.frame_count) % ESKI_FRAMES_MAX;
+    ESK_ASSERT(journal->commit.frame_count < ESKI_FRAMES_MAX);
+    if (journal->commit.frame_count++ > 0) {
         ESK_REACHED(TWO_WRITES_OUT);
     }
-    return &journal->frames[at];
+    return &journal->commit.frames[at];
 }
 
 /* Moves `count` appends from the queue into the frame. */
@@ -255,16 +258,16 @@ static uint8_t *put_queue(struct esk_journal *journal, struct eski_write_slot *s
                           size_t count, uint32_t *records) {
     struct eski_frame *frame = slot->frame;
     for (size_t i = 0; i < count; i++) {
-        struct esk_link *link = esk_list_first(&journal->queue);
+        struct esk_link *link = esk_list_first(&journal->commit.queue);
         struct esk_journal_append *append = ESK_CONTAINER(link, struct esk_journal_append, link);
         at = put_append(journal, slot, at, append, records);
         frame->records += append->records;
         frame->strict = frame->strict || append->strict;
-        journal->built_position = append->position;
+        journal->commit.built_position = append->position;
         esk_list_remove(link);
-        esk_list_append(&journal->pending, link);
-        if (!journal->unpersisted) {
-            journal->unpersisted = link;
+        esk_list_append(&journal->commit.pending, link);
+        if (!journal->commit.unpersisted) {
+            journal->commit.unpersisted = link;
         }
     }
     return at;
@@ -273,7 +276,7 @@ static uint8_t *put_queue(struct esk_journal *journal, struct eski_write_slot *s
 static void frame_finish(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *end,
                          uint32_t records) {
     struct eski_frame *frame = slot->frame;
-    struct eski_file *file = journal->current;
+    struct eski_file *file = journal->rotation.current;
     size_t used = (size_t)(end - slot->buffer);
     size_t size = ESK_ALIGN_UP(used, (size_t)ESKI_BLOCK_BYTES);
     memset(end, 0, size - used);
@@ -289,18 +292,18 @@ static void frame_finish(struct esk_journal *journal, struct eski_write_slot *sl
         .file = file->number,
         .position = file->position,
         .generation = file->generation,
-        .sequence = journal->sequence_next++,
-        .durable_upto = journal->durable_sequence,
+        .sequence = journal->commit.sequence_next++,
+        .durable_upto = journal->commit.durable_sequence,
         .oldest_file = eski_oldest_file(journal),
     };
     eski_frame_header_encode(&header, slot->buffer);
     file->position += size;
     file->last_sequence = header.sequence;
     frame->sequence = header.sequence;
-    frame->end_position = journal->built_position;
-    journal->vouched_sequence = header.durable_upto;
+    frame->end_position = journal->commit.built_position;
+    journal->commit.recorded_durable_sequence = header.durable_upto;
     if (records > 0) {
-        journal->content_sequence = header.sequence;
+        journal->commit.content_sequence = header.sequence;
     } else {
         ESK_REACHED(JOURNAL_EMPTY_FRAME);
     }
@@ -314,9 +317,9 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
     size_t relocated = relocation_bytes(journal, bytes, count);
     reserve(slot, ESK_ALIGN_UP(bytes + relocated, (size_t)ESKI_BLOCK_BYTES));
     slot->frame = frame_push(journal);
-    *slot->frame = (struct eski_frame){.strict = journal->want_empty};
+    *slot->frame = (struct eski_frame){.strict = journal->commit.want_empty};
     slot->copy_count = 0;
-    journal->want_empty = false;
+    journal->commit.want_empty = false;
     uint32_t records = 0;
     uint8_t *at = put_queue(journal, slot, slot->buffer + ESKI_FRAME_HEADER_BYTES, count, &records);
     at = put_relocated(journal, at, relocated, &records);
@@ -331,23 +334,23 @@ static void build_frame(struct esk_journal *journal, struct eski_write_slot *slo
  * only when as much data is queued as is in flight, or SECOND_WRITE_BYTES. Smaller frames would
  * double the CPU spent on writes and still could not be acknowledged before the first write. */
 static bool is_due(const struct esk_journal *journal) {
-    if (journal->frame_count == 0) {
-        return !esk_list_empty(&journal->queue) || journal->want_empty ||
+    if (journal->commit.frame_count == 0) {
+        return !esk_list_empty(&journal->commit.queue) || journal->commit.want_empty ||
                eski_relocation_file(journal);
     }
-    uint64_t waiting = journal->position - journal->built_position;
-    uint64_t out = journal->built_position - journal->written_position;
+    uint64_t waiting = journal->commit.position - journal->commit.built_position;
+    uint64_t out = journal->commit.built_position - journal->commit.written_position;
     return waiting > 0 && (waiting >= out || waiting >= SECOND_WRITE_BYTES);
 }
 
 static void build_run(struct esk_mail *mail) {
-    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, build_mail);
-    journal->build_posted = false;
+    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, commit.build_mail);
+    journal->commit.build_posted = false;
     struct eski_write_slot *slot;
     bool built = false;
-    while (!journal->failed && journal->stalled == 0 && !journal->cutting &&
-           journal->frame_count < ESKI_FRAMES_MAX - 1 && is_due(journal) &&
-           (slot = eski_slot_free(journal)) != NULL) {
+    while (!eski_journal_has_failed(journal) && journal->commit.stalled == 0 &&
+           !journal->cut.is_running && journal->commit.frame_count < ESKI_FRAMES_MAX - 1 &&
+           is_due(journal) && (slot = eski_slot_free(journal)) != NULL) {
         build_frame(journal, slot);
         built = true;
     }
@@ -356,17 +359,18 @@ static void build_run(struct esk_mail *mail) {
         eski_files_prepare(journal);
         eski_deliver(journal); /* Delivers nothing new, except under a test mutation. */
         eski_room_update(journal);
-    } else if (journal->closing) {
+    } else if (eski_journal_is_closing(journal)) {
         eski_journal_advance(journal); /* The shutdown was waiting for this mail. */
     }
 }
 
 void eski_build_schedule(struct esk_journal *journal) {
-    if (journal->build_posted || journal->failed || journal->stalled > 0 || journal->cutting ||
-        !is_due(journal) || !eski_slot_free(journal)) {
+    if (journal->commit.build_posted || eski_journal_has_failed(journal) ||
+        journal->commit.stalled > 0 || journal->cut.is_running || !is_due(journal) ||
+        !eski_slot_free(journal)) {
         return;
     }
-    journal->build_posted = true;
-    journal->build_mail.run = build_run;
-    esk_post(&journal->options.loop->executor, &journal->build_mail);
+    journal->commit.build_posted = true;
+    journal->commit.build_mail.run = build_run;
+    esk_post(&journal->options.loop->executor, &journal->commit.build_mail);
 }

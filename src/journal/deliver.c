@@ -13,21 +13,22 @@
 #define CALLBACKS_MAX 256
 
 static void frames_advance(struct esk_journal *journal) {
-    while (journal->frame_count > 0 && journal->frames[journal->frame_first].written) {
-        struct eski_frame *frame = &journal->frames[journal->frame_first];
-        journal->frame_first = (journal->frame_first + 1) % ESKI_FRAMES_MAX;
-        journal->frame_count--;
-        if (journal->written_sequence == journal->durable_sequence) {
-            journal->unsynced_since_ns = esk_loop_now_ns(journal->options.loop);
+    while (journal->commit.frame_count > 0 &&
+           journal->commit.frames[journal->commit.frame_first].written) {
+        struct eski_frame *frame = &journal->commit.frames[journal->commit.frame_first];
+        journal->commit.frame_first = (journal->commit.frame_first + 1) % ESKI_FRAMES_MAX;
+        journal->commit.frame_count--;
+        if (journal->commit.written_sequence == journal->commit.durable_sequence) {
+            journal->sync.unsynced_since_ns = esk_loop_now_ns(journal->options.loop);
         }
-        ESK_ASSERT(frame->end_position >= journal->written_position);
-        journal->written_sequence = frame->sequence;
-        journal->written_position = frame->end_position;
-        journal->records_written += frame->records;
-        journal->strict_written = journal->strict_written || frame->strict;
+        ESK_ASSERT(frame->end_position >= journal->commit.written_position);
+        journal->commit.written_sequence = frame->sequence;
+        journal->commit.written_position = frame->end_position;
+        journal->sync.records_written += frame->records;
+        journal->sync.strict_written = journal->sync.strict_written || frame->strict;
         if (journal->mode != ESKI_MODE_RELAXED) {
-            journal->durable_sequence = journal->written_sequence;
-            journal->durable_position = journal->written_position;
+            journal->commit.durable_sequence = journal->commit.written_sequence;
+            journal->commit.durable_position = journal->commit.written_position;
         }
     }
 }
@@ -35,14 +36,15 @@ static void frames_advance(struct esk_journal *journal) {
 static void write_done(struct esk_journal *journal, struct eski_write_slot *slot) {
     if (slot->stalled) {
         slot->stalled = false;
-        journal->stalled--;
+        journal->commit.stalled--;
     }
     slot->frame->written = true;
     esk_counter_add(&journal->options.metrics->written_bytes, slot->size);
-    if (slot->frame != &journal->frames[journal->frame_first]) {
+    if (slot->frame != &journal->commit.frames[journal->commit.frame_first]) {
         ESK_REACHED(LATER_WRITE_FIRST);
         if (ESK_MUTATED(LATER_BEFORE_EARLIER)) {
-            journal->written_position = journal->durable_position = slot->frame->end_position;
+            journal->commit.written_position = journal->commit.durable_position =
+                slot->frame->end_position;
         }
     }
     slot->frame = NULL;
@@ -53,10 +55,10 @@ static void write_done(struct esk_journal *journal, struct eski_write_slot *slot
  * the same position, which is safe because neither it nor any later frame was acknowledged. */
 static void write_stalled(struct esk_journal *journal, struct eski_write_slot *slot) {
     ESK_REACHED(JOURNAL_NO_SPACE);
-    if (journal->closing) {
+    if (eski_journal_is_closing(journal)) {
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_no_space",
                 "no room for the last writes of a stop", esk_field_text("error", slot->error.text));
-        journal->failed = true;
+        eski_journal_set_state(journal, ESKI_JOURNAL_CLOSING_FAILED);
         return;
     }
     journal->no_room_count++;
@@ -64,7 +66,7 @@ static void write_stalled(struct esk_journal *journal, struct eski_write_slot *s
     if (slot->stalled) {
         return;
     }
-    if (journal->stalled++ == 0) {
+    if (journal->commit.stalled++ == 0) {
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_no_space", slot->error.text,
                 esk_field_u64("shard", journal->options.shard));
     }
@@ -80,12 +82,13 @@ void eski_flushed(struct eski_write_slot *slot) {
         esk_histogram_record(&journal->options.metrics->flush_duration_ns, slot->duration_ns);
     }
     if (slot->syncing) {
-        journal->syncing = false;
+        journal->sync.is_running = false;
     }
     journal->active_ns = esk_loop_now_ns(journal->options.loop);
     atomic_store_explicit(&journal->unfinished_since_ns,
-                          --journal->slots_busy > 0 ? journal->active_ns : 0, memory_order_relaxed);
-    if (journal->failed) {
+                          --journal->commit.slots_busy > 0 ? journal->active_ns : 0,
+                          memory_order_relaxed);
+    if (eski_journal_has_failed(journal)) {
         eski_journal_advance(journal);
         return;
     }
@@ -94,8 +97,8 @@ void eski_flushed(struct eski_write_slot *slot) {
     } else if (slot->result != ESK_OK) {
         eski_journal_fail(journal, &slot->error);
     } else if (slot->syncing) {
-        journal->durable_sequence = journal->sync_sequence;
-        journal->durable_position = journal->sync_position;
+        journal->commit.durable_sequence = journal->sync.sequence;
+        journal->commit.durable_position = journal->sync.position;
     } else {
         write_done(journal, slot);
     }
@@ -106,27 +109,28 @@ void eski_flushed(struct eski_write_slot *slot) {
 /* --- Calling the `persisted` and `durable` callbacks of appends --- */
 
 static void deliver_in_loop(struct esk_mail *mail) {
-    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, deliver_mail);
-    journal->deliver_posted = false;
+    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, commit.deliver_mail);
+    journal->commit.deliver_posted = false;
     eski_deliver(journal);
     eski_journal_advance(journal);
 }
 
 void eski_deliver(struct esk_journal *journal) {
-    uint64_t written = journal->written_position;
-    uint64_t durable = journal->durable_position;
+    uint64_t written = journal->commit.written_position;
+    uint64_t durable = journal->commit.durable_position;
     ESK_ASSERT(durable <= written);
-    ESK_ASSERT(written <= journal->built_position);
-    ESK_ASSERT(journal->built_position <= journal->position);
+    ESK_ASSERT(written <= journal->commit.built_position);
+    ESK_ASSERT(journal->commit.built_position <= journal->commit.position);
     if (ESK_MUTATED(ANSWER_BEFORE_DURABLE)) {
-        written = durable = journal->built_position;
+        written = durable = journal->commit.built_position;
     }
-    for (int i = 0; !journal->failed && !esk_list_empty(&journal->pending); i++) {
+    for (int i = 0; !eski_journal_has_failed(journal) && !esk_list_empty(&journal->commit.pending);
+         i++) {
         struct esk_journal_append *first =
-            ESK_CONTAINER(journal->pending.next, struct esk_journal_append, link);
+            ESK_CONTAINER(journal->commit.pending.next, struct esk_journal_append, link);
         struct esk_journal_append *next =
-            journal->unpersisted
-                ? ESK_CONTAINER(journal->unpersisted, struct esk_journal_append, link)
+            journal->commit.unpersisted
+                ? ESK_CONTAINER(journal->commit.unpersisted, struct esk_journal_append, link)
                 : NULL;
         bool notify_durable = first != next && first->position <= durable;
         bool tell_persisted = next && next->position <= (next->strict ? durable : written);
@@ -134,10 +138,10 @@ void eski_deliver(struct esk_journal *journal) {
             return;
         }
         if (i == CALLBACKS_MAX) {
-            if (!journal->deliver_posted) {
-                journal->deliver_posted = true;
-                journal->deliver_mail.run = deliver_in_loop;
-                esk_post(&journal->options.loop->executor, &journal->deliver_mail);
+            if (!journal->commit.deliver_posted) {
+                journal->commit.deliver_posted = true;
+                journal->commit.deliver_mail.run = deliver_in_loop;
+                esk_post(&journal->options.loop->executor, &journal->commit.deliver_mail);
             }
             return;
         }
@@ -146,7 +150,7 @@ void eski_deliver(struct esk_journal *journal) {
             first->durable(first);
         } else {
             struct esk_link *behind = next->link.next;
-            journal->unpersisted = behind == &journal->pending ? NULL : behind;
+            journal->commit.unpersisted = behind == &journal->commit.pending ? NULL : behind;
             if (next->position > durable) {
                 ESK_REACHED(RELAXED_FLUSH);
             }
@@ -158,47 +162,47 @@ void eski_deliver(struct esk_journal *journal) {
 /* --- Scheduling syncs in relaxed mode --- */
 
 static struct eski_file *older_file(const struct esk_journal *journal) {
-    struct esk_link *link = journal->current->link.previous;
-    return link == &journal->files ? NULL : ESK_CONTAINER(link, struct eski_file, link);
+    struct esk_link *link = journal->rotation.current->link.previous;
+    return link == &journal->rotation.files ? NULL : ESK_CONTAINER(link, struct eski_file, link);
 }
 
 uint64_t eski_sync_due_ns(const struct esk_journal *journal) {
-    if (journal->mode != ESKI_MODE_RELAXED || journal->syncing ||
-        journal->written_sequence == journal->durable_sequence) {
+    if (journal->mode != ESKI_MODE_RELAXED || journal->sync.is_running ||
+        journal->commit.written_sequence == journal->commit.durable_sequence) {
         return UINT64_MAX;
     }
     uint32_t every = journal->options.flush_every_records;
     const struct eski_file *older = older_file(journal);
-    if (journal->strict_written || journal->closing ||
-        (every > 0 && journal->records_written >= every) ||
-        (older && older->last_sequence > journal->durable_sequence)) {
+    if (journal->sync.strict_written || eski_journal_is_closing(journal) ||
+        (every > 0 && journal->sync.records_written >= every) ||
+        (older && older->last_sequence > journal->commit.durable_sequence)) {
         return 0;
     }
-    return journal->unsynced_since_ns + journal->options.flush_interval_ms * ESK_NS_PER_MS;
+    return journal->sync.unsynced_since_ns + journal->options.flush_interval_ms * ESK_NS_PER_MS;
 }
 
 void eski_sync_start(struct esk_journal *journal) {
     struct eski_write_slot *slot = eski_slot_free(journal);
-    if (!slot || journal->failed ||
+    if (!slot || eski_journal_has_failed(journal) ||
         eski_sync_due_ns(journal) > esk_loop_now_ns(journal->options.loop)) {
         return;
     }
     struct eski_file *older = older_file(journal);
     size_t count = 0;
     slot->files[1] = NULL;
-    if (older && older->last_sequence > journal->durable_sequence) {
+    if (older && older->last_sequence > journal->commit.durable_sequence) {
         slot->files[count++] = older;
     }
-    if (journal->current->last_sequence > journal->durable_sequence) {
-        slot->files[count++] = journal->current;
+    if (journal->rotation.current->last_sequence > journal->commit.durable_sequence) {
+        slot->files[count++] = journal->rotation.current;
     }
     ESK_ASSERT(count > 0);
     slot->syncing = true;
-    journal->syncing = true;
-    journal->sync_sequence = journal->written_sequence;
-    journal->sync_position = journal->written_position;
-    journal->strict_written = false;
-    journal->records_written = 0;
-    journal->unsynced_since_ns = esk_loop_now_ns(journal->options.loop);
+    journal->sync.is_running = true;
+    journal->sync.sequence = journal->commit.written_sequence;
+    journal->sync.position = journal->commit.written_position;
+    journal->sync.strict_written = false;
+    journal->sync.records_written = 0;
+    journal->sync.unsynced_since_ns = esk_loop_now_ns(journal->options.loop);
     eski_slot_post(slot);
 }

@@ -45,18 +45,18 @@ static void assert_range(uint64_t first, uint64_t last) {
 static void the_first_file_is_prepared_after_the_first_response(void **unused) {
     (void)unused;
     start();
-    assert_null(f.journal->next);
-    assert_int_equal(f.journal->current->prepared_bytes, 0);
+    assert_null(f.journal->rotation.next);
+    assert_int_equal(f.journal->rotation.current->prepared_bytes, 0);
     append_many(1, 1);
-    assert_non_null(f.journal->next);
-    assert_int_equal(f.journal->next->prepared_bytes, FILE_BYTES);
+    assert_non_null(f.journal->rotation.next);
+    assert_int_equal(f.journal->rotation.next->prepared_bytes, FILE_BYTES);
     append_many(2, 2);
-    assert_int_equal(f.journal->current->prepared_bytes, FILE_BYTES);
+    assert_int_equal(f.journal->rotation.current->prepared_bytes, FILE_BYTES);
 }
 
 /* Appends one entry every `ns` nanoseconds until `bytes` of the current file are used. */
 static void fill(uint64_t *index, uint64_t bytes, uint64_t ns) {
-    while (f.journal->current->position < bytes) {
+    while (f.journal->rotation.current->position < bytes) {
         fake_advance(&f.fake, ns);
         append_many(*index, *index);
         (*index)++;
@@ -72,12 +72,12 @@ static void the_next_file_is_made_in_time_for_the_pace(void **unused) {
     start();
     append_many(1, 1);
     fill(&index, bytes / 4, 100000000);
-    assert_int_equal(f.journal->current->prepared_bytes, bytes);
+    assert_int_equal(f.journal->rotation.current->prepared_bytes, bytes);
     /* At a slow pace, preparation waits until the file is half full. */
-    assert_null(f.journal->next);
+    assert_null(f.journal->rotation.next);
     fill(&index, bytes / 8 * 3, 1000000);
-    assert_non_null(f.journal->next); /* At this pace, preparation starts early. */
-    assert_true(f.journal->is_urgent);
+    assert_non_null(f.journal->rotation.next); /* At this pace, preparation starts early. */
+    assert_true(f.journal->rotation.is_urgent);
 }
 
 static void files_are_recycled_once_checkpoints_pass(void **unused) {
@@ -91,7 +91,7 @@ static void files_are_recycled_once_checkpoints_pass(void **unused) {
         fake_run_all(&f.fake);
         fake_advance(&f.fake, 20000000);
     }
-    assert_true(f.journal->current->number > 15);
+    assert_true(f.journal->rotation.current->number > 15);
     assert_true(count_files(&f, ".journal") <= 4);
     assert_true(count_files(&f, ".spare") <= ESKI_SPARES_MAX);
     fixture_crash(&f);
@@ -111,7 +111,7 @@ static void without_room_for_a_spares_name_the_file_goes(void **unused) {
         fake_run_all(&f.fake);
         fake_advance(&f.fake, 20000000);
     }
-    assert_true(f.journal->current->number > 15);
+    assert_true(f.journal->rotation.current->number > 15);
     assert_true(count_files(&f, ".journal") <= 4);
     assert_int_equal(count_files(&f, ".spare"), 0);
     fixture_crash(&f);
@@ -174,7 +174,7 @@ static void a_full_disk_stalls_appends_until_there_is_room(void **unused) {
     assert_false(esk_journal_has_room(f.journal, &err));
     assert_int_equal(err, ESK_ERR_NO_SPACE);
     fake_advance(&f.fake, 1000000000);
-    assert_int_equal(entry->told, 0);
+    assert_int_equal(entry->callbacks, 0);
     assert_int_equal(f.failed, ESK_OK);
     f.fake.disk.refuses_growth = false;
     fake_advance(&f.fake, 1000000000);
@@ -191,14 +191,14 @@ static void truncation_frees_space_on_a_copy_on_write_disk(void **unused) {
     enum esk_err err;
     start();
     append_many(1, 2); /* These go to a file that was prepared at full size. */
-    uint64_t prepared = f.journal->current->prepared_bytes;
+    uint64_t prepared = f.journal->rotation.current->prepared_bytes;
     assert_int_equal(prepared, FILE_BYTES);
     f.fake.disk.copies_on_write = true;
     f.fake.disk.room = 0;
     append_many(3, 3);
     /* The retry is immediate, before other writers take the freed space. */
     assert_int_equal(f.told_durable, 3);
-    assert_true(f.journal->current->prepared_bytes < prepared);
+    assert_true(f.journal->rotation.current->prepared_bytes < prepared);
     assert_true(esk_journal_has_room(f.journal, &err));
     append_many(4, 5);
     assert_int_equal(f.told_durable, 5);
@@ -256,7 +256,7 @@ static void no_file_is_prepared_after_a_failed_release(void **unused) {
     uint64_t last = 0;
     start();
     append_state(&f, 7, 1, 0);
-    while (f.journal->next == NULL || !f.journal->next->reused) {
+    while (f.journal->rotation.next == NULL || !f.journal->rotation.next->reused) {
         last++;
         append_many(last, last);
         append_state(&f, 7, 1, last - 1);
@@ -364,10 +364,10 @@ static void a_file_is_not_begun_without_room_to_finish_it(void **unused) {
     uint64_t writes = f.fake.disk.writes;
     fake_advance(&f.fake, 1000000000);
     assert_true(f.fake.disk.writes <= writes + 1); /* Allows for the empty frame. */
-    assert_null(f.journal->next);
+    assert_null(f.journal->rotation.next);
     f.fake.disk.no_free_bytes = false;
     fake_advance(&f.fake, 1000000000);
-    assert_non_null(f.journal->next);
+    assert_non_null(f.journal->rotation.next);
 }
 
 static void a_failed_write_ends_the_journal(void **unused) {
@@ -381,7 +381,7 @@ static void a_failed_write_ends_the_journal(void **unused) {
     append(&f, 7, 2, "too late");
     fake_run_all(&f.fake);
     fake_advance(&f.fake, 1000000000);
-    assert_int_equal(entry->told, 0);
+    assert_int_equal(entry->callbacks, 0);
     assert_int_equal(f.told_durable, 0);
     fixture_close(&f);
     assert_int_equal(f.told_durable, 0);
@@ -416,7 +416,7 @@ static void relaxed_entries_are_persisted_when_written_and_durable_when_synced(v
     start();
     struct entry *first = append(&f, 7, 1, "a");
     fake_run_all(&f.fake);
-    assert_int_equal(first->told, PERSISTED);
+    assert_int_equal(first->callbacks, PERSISTED);
     append(&f, 7, 2, "b");
     fake_run_all(&f.fake);
     assert_int_equal(f.told_durable, 0);
@@ -437,7 +437,7 @@ static void a_killed_process_loses_no_relaxed_entry_that_was_written(void **unus
     start();
     struct entry *entry = append(&f, 7, 1, "written");
     fake_run_all(&f.fake);
-    assert_int_equal(entry->told, PERSISTED);
+    assert_int_equal(entry->callbacks, PERSISTED);
     fixture_kill(&f);
     fixture_recover(&f);
     assert_entries(&f, "7/1:written ");
@@ -453,9 +453,9 @@ static void relaxed_entries_are_durable_after_the_interval(void **unused) {
     start();
     struct entry *entry = append(&f, 7, 1, "a");
     fake_advance(&f.fake, 900000000);
-    assert_int_equal(entry->told, PERSISTED);
+    assert_int_equal(entry->callbacks, PERSISTED);
     fake_advance(&f.fake, 200000000);
-    assert_int_equal(entry->told, PERSISTED | DURABLE);
+    assert_int_equal(entry->callbacks, PERSISTED | DURABLE);
 }
 
 static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **unused) {
@@ -466,11 +466,11 @@ static void a_strict_entry_is_synced_at_once_in_relaxed_mode(void **unused) {
     fake_run_all(&f.fake);
     struct entry *strict = append_state(&f, 7, 1, 0);
     while (run_one(&f.fake.loop) || run_one(&f.fake.workers[0])) {
-        assert_true(strict->told == 0 || strict->told == (PERSISTED | DURABLE));
+        assert_true(strict->callbacks == 0 || strict->callbacks == (PERSISTED | DURABLE));
     }
     fake_run_all(&f.fake);
-    assert_int_equal(strict->told, PERSISTED | DURABLE);
-    assert_int_equal(relaxed->told, PERSISTED | DURABLE);
+    assert_int_equal(strict->callbacks, PERSISTED | DURABLE);
+    assert_int_equal(relaxed->callbacks, PERSISTED | DURABLE);
 }
 
 static void relaxed_mode_rolls_only_with_one_file_unsynced(void **unused) {

@@ -196,7 +196,7 @@ static void write_ended(struct esk_mail *mail) {
     journal->evidence.writes_out--;
     if (write->result != ESK_OK && !eski_is_resource_shortage(write->result)) {
         eski_journal_fail(journal, &write->error);
-    } else if (write->result != ESK_OK && !journal->closing) {
+    } else if (write->result != ESK_OK && !eski_journal_is_closing(journal)) {
         journal->evidence.requested.sequence = 0; /* Forces another write. */
     }
     free(write);
@@ -219,17 +219,17 @@ static void write_in_worker(struct esk_mail *mail) {
 /* Returns the evidence to record now. At shutdown the durable frame sequence number is exact, so no
  * journal files are recorded. */
 static struct eski_evidence current_evidence(const struct esk_journal *journal) {
-    const struct eski_file *current = journal->current;
-    struct eski_evidence evidence = {.sequence = journal->durable_sequence};
+    const struct eski_file *current = journal->rotation.current;
+    struct eski_evidence evidence = {.sequence = journal->commit.durable_sequence};
     if (ESK_MUTATED(EVIDENCE_AHEAD)) {
-        evidence.sequence = journal->sequence_next - 1;
+        evidence.sequence = journal->commit.sequence_next - 1;
     }
-    if (!journal->closing) {
+    if (!eski_journal_is_closing(journal)) {
         bool is_shortened = journal->evidence.withdrawn_file == current->number;
-        evidence.generation = journal->header.generation;
+        evidence.generation = journal->rotation.header.generation;
         evidence.current_file = current->number;
         evidence.prepared_bytes = is_shortened ? 0 : current->prepared_bytes;
-        evidence.next_file = journal->next != NULL ? journal->next->number : 0;
+        evidence.next_file = journal->rotation.next != NULL ? journal->rotation.next->number : 0;
     }
     return evidence;
 }
@@ -260,11 +260,11 @@ uint64_t eski_evidence_due_ns(const struct esk_journal *journal) {
     if (memcmp(&now, &writer->requested, sizeof(now)) == 0) {
         return UINT64_MAX;
     }
-    return journal->closing ? 0 : writer->next_write_ns;
+    return eski_journal_is_closing(journal) ? 0 : writer->next_write_ns;
 }
 
 void eski_evidence_write_if_due(struct esk_journal *journal) {
-    if ((journal->closing ||
+    if ((eski_journal_is_closing(journal) ||
          esk_loop_now_ns(journal->options.loop) >= journal->evidence.next_write_ns) &&
         eski_evidence_due_ns(journal) != UINT64_MAX) {
         begin_write(journal, false);
@@ -272,8 +272,8 @@ void eski_evidence_write_if_due(struct esk_journal *journal) {
 }
 
 void eski_evidence_withdraw(struct esk_journal *journal) {
-    if (journal->cutting) {
-        journal->evidence.withdrawn_file = journal->current->number;
+    if (journal->cut.is_running) {
+        journal->evidence.withdrawn_file = journal->rotation.current->number;
     }
     if (is_allowed(journal)) {
         begin_write(journal, true);

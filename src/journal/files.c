@@ -49,16 +49,16 @@ void eski_files_destroy(struct esk_link *files) {
 }
 
 uint64_t eski_oldest_file(const struct esk_journal *journal) {
-    return ESK_CONTAINER(journal->files.next, struct eski_file, link)->number;
+    return ESK_CONTAINER(journal->rotation.files.next, struct eski_file, link)->number;
 }
 
 /* Group states are relocated from old files in passes. A roll to a new file during a pass does not
  * restart the pass, so the pass ends even if all states together are larger than a file. */
 struct eski_file *eski_relocation_file(const struct esk_journal *journal) {
-    for (struct esk_link *link = journal->files.next; link != &journal->current->link;
-         link = link->next) {
+    for (struct esk_link *link = journal->rotation.files.next;
+         link != &journal->rotation.current->link; link = link->next) {
         struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
-        if (file->number >= journal->relocate_below) {
+        if (file->number >= journal->rotation.relocate_below) {
             return NULL;
         }
         if (!esk_list_empty(&file->states)) {
@@ -71,7 +71,8 @@ struct eski_file *eski_relocation_file(const struct esk_journal *journal) {
 void eski_files_account(struct esk_journal *journal) {
     uint64_t bytes = 0;
     bool held = false;
-    for (struct esk_link *link = journal->files.next; link != &journal->files; link = link->next) {
+    for (struct esk_link *link = journal->rotation.files.next; link != &journal->rotation.files;
+         link = link->next) {
         const struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         held = held || file->held > 0;
         bytes += held ? file->position : 0;
@@ -84,23 +85,24 @@ void eski_files_account(struct esk_journal *journal) {
 /* Measures the fill rate: records the elapsed time whenever another 1/PACE_STEPS of the current
  * file has been written. */
 static void record_pace(struct esk_journal *journal, uint64_t now) {
-    uint64_t position = journal->current->position;
-    if (position >= journal->pace_position + journal->options.file_bytes / PACE_STEPS) {
-        journal->pace_ns = now - journal->pace_since_ns;
-        journal->pace_position = position;
-        journal->pace_since_ns = now;
+    uint64_t position = journal->rotation.current->position;
+    if (position >= journal->rotation.pace_position + journal->options.file_bytes / PACE_STEPS) {
+        journal->rotation.pace_ns = now - journal->rotation.pace_since_ns;
+        journal->rotation.pace_position = position;
+        journal->rotation.pace_since_ns = now;
     }
 }
 
 /* Returns true if the current file will be full before the next file can be prepared at the normal,
  * throttled rate. */
 static bool is_rushed(const struct esk_journal *journal) {
-    const struct eski_file *current = journal->current;
+    const struct eski_file *current = journal->rotation.current;
     uint64_t now = esk_loop_now_ns(journal->options.loop);
     uint64_t end = current->prepared_bytes ? current->prepared_bytes : journal->options.file_bytes;
     uint64_t left = current->position < end ? end - current->position : 0;
-    uint64_t since = now - journal->pace_since_ns;
-    double pace_ns = (double)(journal->pace_ns > since ? journal->pace_ns : since);
+    uint64_t since = now - journal->rotation.pace_since_ns;
+    double pace_ns =
+        (double)(journal->rotation.pace_ns > since ? journal->rotation.pace_ns : since);
     double steps = (double)left * PACE_STEPS / (double)journal->options.file_bytes;
     return steps * pace_ns < LEISURE_NS;
 }
@@ -111,25 +113,25 @@ static void prepared(struct esk_mail *mail) {
     struct eski_prepare *prepare = ESK_CONTAINER(mail, struct eski_prepare, mail);
     struct esk_journal *journal = prepare->journal;
     journal->helper_jobs--;
-    journal->preparing = false;
+    journal->rotation.preparing = false;
     if (prepare->result != ESK_OK) {
         eski_file_destroy(prepare->file);
     }
     if (prepare->result == ESK_OK && prepare->file->stale && prepare->file->reused) {
-        journal->number_next++;
+        journal->rotation.number_next++;
         drop_next(prepare->file);
     } else if (prepare->result == ESK_OK) {
         prepare->file->stale = false;
-        journal->next = prepare->file;
-        journal->prepare_no_space = false;
-        journal->number_next++;
+        journal->rotation.next = prepare->file;
+        journal->rotation.prepare_no_space = false;
+        journal->rotation.number_next++;
     } else if (eski_is_resource_shortage(prepare->result)) {
         ESK_REACHED(JOURNAL_NO_SPACE);
-        if (!journal->prepare_no_space) {
+        if (!journal->rotation.prepare_no_space) {
             ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_no_space", prepare->error.text,
                     esk_field_u64("shard", journal->options.shard));
         }
-        journal->prepare_no_space = true;
+        journal->rotation.prepare_no_space = true;
         journal->no_room_count++;
     } else if (prepare->result != ESK_ERR_AGAIN) {
         eski_journal_fail(journal, &prepare->error);
@@ -142,43 +144,45 @@ static void prepare_in_helper(struct esk_mail *mail) {
     struct esk_journal *journal = prepare->journal;
     /* After a failed release, a leftover unused file could lie between the new file and its
      * previous_file. */
-    prepare->result = journal->release_failed ? esk_fail(&prepare->error, ESK_ERR_IO,
-                                                         "an earlier file was not released")
-                                              : eski_prepare_run(journal, prepare, &prepare->error);
+    prepare->result =
+        journal->rotation.release_failed
+            ? esk_fail(&prepare->error, ESK_ERR_IO, "an earlier file was not released")
+            : eski_prepare_run(journal, prepare, &prepare->error);
     mail->run = prepared;
     esk_post(&journal->options.loop->executor, mail);
 }
 
 void eski_files_prepare(struct esk_journal *journal) {
-    struct eski_file *current = journal->current;
+    struct eski_file *current = journal->rotation.current;
     record_pace(journal, esk_loop_now_ns(journal->options.loop));
     bool rushed = is_rushed(journal);
     bool wanted =
         current->stale ||
-        (current->prepared_bytes == 0 ? journal->durable_position > 0
+        (current->prepared_bytes == 0 ? journal->commit.durable_position > 0
                                       : rushed || current->position > current->prepared_bytes / 2);
-    atomic_store_explicit(&journal->is_urgent, rushed, memory_order_relaxed);
-    if (!wanted || journal->next || journal->preparing || journal->closing || journal->failed ||
-        (journal->prepare_no_space && journal->retry_at_ns != 0)) {
+    atomic_store_explicit(&journal->rotation.is_urgent, rushed, memory_order_relaxed);
+    if (!wanted || journal->rotation.next || journal->rotation.preparing ||
+        journal->state != ESKI_JOURNAL_RUNNING ||
+        (journal->rotation.prepare_no_space && journal->retry_at_ns != 0)) {
         return;
     }
-    struct eski_prepare *prepare = &journal->prepare;
+    struct eski_prepare *prepare = &journal->rotation.prepare;
     memset(prepare, 0, sizeof(*prepare));
     prepare->journal = journal;
-    prepare->header = journal->header;
-    prepare->header.file = journal->number_next;
+    prepare->header = journal->rotation.header;
+    prepare->header.file = journal->rotation.number_next;
     prepare->header.previous_file = current->number;
-    prepare->file = eski_file_create(journal, journal->number_next);
-    prepare->file->generation = journal->header.generation;
+    prepare->file = eski_file_create(journal, journal->rotation.number_next);
+    prepare->file->generation = journal->rotation.header.generation;
     prepare->fill = true;
-    if (journal->spare_count > 0) {
-        prepare->spare = journal->spares[0];
-        journal->spare_count--;
-        memmove(journal->spares, journal->spares + 1,
-                journal->spare_count * sizeof(journal->spares[0]));
+    if (journal->rotation.spare_count > 0) {
+        prepare->spare = journal->rotation.spares[0];
+        journal->rotation.spare_count--;
+        memmove(journal->rotation.spares, journal->rotation.spares + 1,
+                journal->rotation.spare_count * sizeof(journal->rotation.spares[0]));
     }
     prepare->mail.run = prepare_in_helper;
-    journal->preparing = true;
+    journal->rotation.preparing = true;
     journal->helper_jobs++;
     esk_post(journal->helper, &prepare->mail);
 }
@@ -186,31 +190,32 @@ void eski_files_prepare(struct esk_journal *journal) {
 /* Returns true if the previous file still has unsynced frames. The journal must not roll then,
  * because a sync covers at most two files. */
 static bool older_undurable(const struct esk_journal *journal) {
-    const struct esk_link *link = journal->current->link.previous;
-    return link != &journal->files &&
-           ESK_CONTAINER(link, struct eski_file, link)->last_sequence > journal->durable_sequence;
+    const struct esk_link *link = journal->rotation.current->link.previous;
+    return link != &journal->rotation.files &&
+           ESK_CONTAINER(link, struct eski_file, link)->last_sequence >
+               journal->commit.durable_sequence;
 }
 
 bool eski_files_roll(struct esk_journal *journal, size_t frame_bytes) {
-    struct eski_file *current = journal->current;
+    struct eski_file *current = journal->rotation.current;
     bool full =
         current->prepared_bytes == 0 || current->position + frame_bytes > current->prepared_bytes;
     if (!full && !eski_files_should_leave(journal)) {
         return false;
     }
-    if (!journal->next || older_undurable(journal)) {
+    if (!journal->rotation.next || older_undurable(journal)) {
         ESK_REACHED(JOURNAL_UNPREPARED);
         return false;
     }
     ESK_REACHED(JOURNAL_ROLL);
     if (!eski_relocation_file(journal)) {
-        journal->relocate_below = journal->next->number;
+        journal->rotation.relocate_below = journal->rotation.next->number;
     }
-    journal->current = journal->next;
-    journal->next = NULL;
-    journal->pace_position = journal->current->position;
-    journal->pace_since_ns = esk_loop_now_ns(journal->options.loop);
-    esk_list_append(&journal->files, &journal->current->link);
+    journal->rotation.current = journal->rotation.next;
+    journal->rotation.next = NULL;
+    journal->rotation.pace_position = journal->rotation.current->position;
+    journal->rotation.pace_since_ns = esk_loop_now_ns(journal->options.loop);
+    esk_list_append(&journal->rotation.files, &journal->rotation.current->link);
     return true;
 }
 
@@ -235,7 +240,7 @@ static void discard_in_helper(struct esk_mail *mail) {
 static void post_helper(struct eski_file *file, void (*run)(struct esk_mail *mail)) {
     struct esk_journal *journal = file->journal;
     esk_list_remove(&file->link);
-    esk_list_append(&journal->releasing, &file->link);
+    esk_list_append(&journal->rotation.releasing, &file->link);
     file->mail.run = run;
     journal->helper_jobs++;
     esk_post(journal->helper, &file->mail);
@@ -243,18 +248,18 @@ static void post_helper(struct eski_file *file, void (*run)(struct esk_mail *mai
 
 void eski_files_spare(struct eski_file *file) {
     struct esk_journal *journal = file->journal;
-    if (journal->spare_count == ESKI_SPARES_MAX || file->stale) {
+    if (journal->rotation.spare_count == ESKI_SPARES_MAX || file->stale) {
         post_helper(file, discard_in_helper);
         return;
     }
-    journal->spares[journal->spare_count++] = file->number;
+    journal->rotation.spares[journal->rotation.spare_count++] = file->number;
     esk_list_remove(&file->link);
     eski_file_destroy(file);
 }
 
 static void give_spare(struct esk_journal *journal) {
-    if (journal->spare_count > 0) {
-        uint64_t number = journal->spares[--journal->spare_count];
+    if (journal->rotation.spare_count > 0) {
+        uint64_t number = journal->rotation.spares[--journal->rotation.spare_count];
         post_helper(eski_file_create(journal, number), discard_in_helper);
     }
 }
@@ -266,7 +271,7 @@ static void released(struct esk_mail *mail) {
     if (file->result != ESK_OK) {
         eski_journal_fail(journal, &file->error);
     }
-    if (journal->failed || journal->closing || file->gone) {
+    if (journal->state != ESKI_JOURNAL_RUNNING || file->gone) {
         /* Disk space may be free again, so any stalled write is retried at once. */
         journal->retry_at_ns = journal->retry_at_ns ? 1 : 0;
         esk_list_remove(&file->link);
@@ -284,39 +289,44 @@ static void release_in_helper(struct esk_mail *mail) {
     struct eski_file *file = ESK_CONTAINER(mail, struct eski_file, mail);
     struct esk_journal *journal = file->journal;
     eski_file_close(file);
-    journal->release_failed |= !eski_evidence_await(journal);
+    journal->rotation.release_failed |= !eski_evidence_await(journal);
     /* Files are released in order and never after a failure, so live files have no gap. */
-    file->result = journal->release_failed
+    file->result = journal->rotation.release_failed
                        ? esk_fail(&file->error, ESK_ERR_IO, "an earlier file was not released")
                        : eski_release_run(journal, file->number, &file->gone, &file->error);
-    journal->release_failed = file->result != ESK_OK;
+    journal->rotation.release_failed = file->result != ESK_OK;
     mail->run = released;
     esk_post(&journal->options.loop->executor, mail);
 }
 
 void eski_files_release(struct esk_journal *journal) {
     for (;;) {
-        struct eski_file *file = ESK_CONTAINER(journal->files.next, struct eski_file, link);
-        if (file == journal->current || file->last_sequence > journal->durable_sequence ||
+        struct eski_file *file =
+            ESK_CONTAINER(journal->rotation.files.next, struct eski_file, link);
+        if (file == journal->rotation.current ||
+            file->last_sequence > journal->commit.durable_sequence ||
             !esk_list_empty(&file->states) || file->held > 0) {
             break;
         }
         esk_list_remove(&file->link);
-        esk_list_append(&journal->retiring, &file->link);
-        file->release_sequence = journal->sequence_next; /* The next frame records the release. */
+        esk_list_append(&journal->rotation.retiring, &file->link);
+        file->release_sequence =
+            journal->commit.sequence_next; /* The next frame records the release. */
     }
     struct esk_link *next;
-    for (struct esk_link *link = journal->retiring.next; link != &journal->retiring; link = next) {
+    for (struct esk_link *link = journal->rotation.retiring.next;
+         link != &journal->rotation.retiring; link = next) {
         struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         next = link->next;
-        if (file->release_sequence > journal->durable_sequence || journal->failed) {
+        if (file->release_sequence > journal->commit.durable_sequence ||
+            eski_journal_has_failed(journal)) {
             continue;
         }
         /* Wait for one more frame, which records that the releasing frame is durable. If recovery
          * cut the releasing frame off as torn, the file would be needed again. */
         if (!file->is_release_durable) {
             file->is_release_durable = true;
-            file->release_sequence = journal->sequence_next;
+            file->release_sequence = journal->commit.sequence_next;
             continue;
         }
         /* The file will be overwritten, so no group may need an entry or a state in it. */
@@ -330,12 +340,12 @@ void eski_files_release(struct esk_journal *journal) {
 /* --- Freeing the journal's unused disk space when the disk is full --- */
 
 static void cut_done(struct esk_mail *mail) {
-    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, cut_mail);
+    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, cut.mail);
     journal->helper_jobs--;
-    journal->cutting = false;
-    if (journal->cut_result == ESK_OK) {
+    journal->cut.is_running = false;
+    if (journal->cut.result == ESK_OK) {
         ESK_REACHED(JOURNAL_END_GIVEN);
-        journal->current->prepared_bytes = journal->cut_bytes;
+        journal->rotation.current->prepared_bytes = journal->cut.bytes;
         /* Retry any stalled write at once, before other writers take the freed space. */
         journal->retry_at_ns = journal->retry_at_ns ? 1 : 0;
     }
@@ -343,18 +353,18 @@ static void cut_done(struct esk_mail *mail) {
 }
 
 static void cut_in_helper(struct esk_mail *mail) {
-    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, cut_mail);
-    journal->cut_result =
+    struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, cut.mail);
+    journal->cut.result =
         eski_evidence_await(journal)
-            ? eski_cut_run(journal, journal->current->number, journal->cut_bytes, NULL)
+            ? eski_cut_run(journal, journal->rotation.current->number, journal->cut.bytes, NULL)
             : ESK_ERR_IO;
     mail->run = cut_done;
     esk_post(&journal->options.loop->executor, mail);
 }
 
 void eski_files_make_room(struct esk_journal *journal) {
-    const struct eski_file *current = journal->current;
-    if (journal->cutting) {
+    const struct eski_file *current = journal->rotation.current;
+    if (journal->cut.is_running) {
         return;
     }
     if (current->position >= current->prepared_bytes) {
@@ -363,12 +373,12 @@ void eski_files_make_room(struct esk_journal *journal) {
     }
     uint64_t left = current->prepared_bytes - current->position;
     uint64_t step = journal->options.file_bytes / CUT_STEPS;
-    journal->cut_bytes = current->prepared_bytes - (left < step ? left : step);
-    journal->cutting = true;
+    journal->cut.bytes = current->prepared_bytes - (left < step ? left : step);
+    journal->cut.is_running = true;
     eski_evidence_withdraw(journal);
     journal->helper_jobs++;
-    journal->cut_mail.run = cut_in_helper;
-    esk_post(journal->helper, &journal->cut_mail);
+    journal->cut.mail.run = cut_in_helper;
+    esk_post(journal->helper, &journal->cut.mail);
 }
 
 /* --- Erasing the data of deleted Raft groups from the journal's files --- */
@@ -386,37 +396,37 @@ static void mark_stale(struct esk_link *files) {
 }
 
 static void withdraw_next(struct esk_journal *journal) {
-    struct eski_file *next = journal->next;
-    journal->next = NULL;
+    struct eski_file *next = journal->rotation.next;
+    journal->rotation.next = NULL;
     eski_evidence_withdraw(journal);
     drop_next(next);
 }
 
 void eski_files_erase(struct esk_journal *journal) {
     ESK_REACHED(JOURNAL_ERASE);
-    mark_stale(&journal->files);
-    mark_stale(&journal->retiring);
-    mark_stale(&journal->releasing);
-    while (journal->spare_count > 0) {
+    mark_stale(&journal->rotation.files);
+    mark_stale(&journal->rotation.retiring);
+    mark_stale(&journal->rotation.releasing);
+    while (journal->rotation.spare_count > 0) {
         give_spare(journal);
     }
-    if (journal->preparing) {
+    if (journal->rotation.preparing) {
         /* The file in preparation holds old data only if it is made from a spare; otherwise this
          * flag has no effect. */
-        journal->prepare.file->stale = true;
+        journal->rotation.prepare.file->stale = true;
     }
-    if (journal->next && journal->next->reused) {
+    if (journal->rotation.next && journal->rotation.next->reused) {
         withdraw_next(journal);
     }
 }
 
 void eski_files_replace(struct esk_journal *journal) {
-    if (journal->next) {
+    if (journal->rotation.next) {
         withdraw_next(journal);
     }
     eski_files_erase(journal);
 }
 
 bool eski_files_should_leave(const struct esk_journal *journal) {
-    return journal->current->stale && journal->next && !older_undurable(journal);
+    return journal->rotation.current->stale && journal->rotation.next && !older_undurable(journal);
 }

@@ -242,7 +242,7 @@ enum esk_err eski_scan_frames(struct eski_journal_scan *scan, struct esk_error *
         }
     }
     for (size_t i = place.index + 1; i < scan->count; i++) {
-        eski_numbers_add(&recovery->discarded_files, &recovery->void_count,
+        eski_numbers_add(&recovery->discarded_files, &recovery->discarded_count,
                          scan->files[i].header.file);
     }
     return ESK_OK;

@@ -13,7 +13,7 @@
 /* After this much idle time, the journal writes an empty frame whose header records that the last
  * frame with records is durable. Recovery can then distinguish damage to that frame from a torn
  * write. */
-#define VOUCH_AFTER_NS 10000000u
+#define EMPTY_FRAME_AFTER_NS 10000000u
 #define BUFFERS_AFTER_NS ESK_NS_PER_S /* Idle time before the write buffers are freed. */
 /* The delay before a write or file preparation that found the disk full is retried. */
 #define RETRY_AFTER_NS 20000000u
@@ -34,12 +34,12 @@ static void assert_in_loop(const struct esk_journal *journal) {
 
 void esk_journal_append(struct esk_journal *journal, struct esk_journal_append *append) {
     assert_in_loop(journal);
-    ESK_ASSERT(!journal->closing || eski_is_own(append));
+    ESK_ASSERT(!eski_journal_is_closing(journal) || eski_is_own(append));
     ESK_ASSERT(append->state || append->entry.payload.size <= ESK_ENTRY_BYTES_MAX ||
                eski_is_own(append));
-    journal->position += eski_append_size(append);
-    append->position = journal->position;
-    esk_list_append(&journal->queue, &append->link);
+    journal->commit.position += eski_append_size(append);
+    append->position = journal->commit.position;
+    esk_list_append(&journal->commit.queue, &append->link);
     eski_build_schedule(journal);
 }
 
@@ -68,10 +68,10 @@ void esk_journal_forget(struct esk_journal *journal, uint64_t group_id) {
     append->group_id = group_id;
     eski_append_own(journal, append);
     uint64_t interval_ns = journal->options.erase_interval_ms * ESK_NS_PER_MS;
-    if (interval_ns > 0 && journal->erase_at_ns == 0) {
+    if (interval_ns > 0 && journal->erasure.due_ns == 0) {
         uint64_t soon = esk_loop_now_ns(journal->options.loop) + interval_ns / ERASE_SOON;
-        uint64_t next = journal->erased_at_ns + interval_ns;
-        journal->erase_at_ns = journal->erased_at_ns > 0 && next > soon ? next : soon;
+        uint64_t next = journal->erasure.begun_ns + interval_ns;
+        journal->erasure.due_ns = journal->erasure.begun_ns > 0 && next > soon ? next : soon;
     }
 }
 
@@ -79,9 +79,9 @@ void esk_journal_forget(struct esk_journal *journal, uint64_t group_id) {
  * be prepared, the last quarter of the current file is reserved for appends already admitted and
  * for checkpoints, which free older files. */
 static bool out_of_space(const struct esk_journal *journal) {
-    const struct eski_file *current = journal->current;
-    return journal->stalled > 0 ||
-           (journal->prepare_no_space && current->position > current->prepared_bytes / 4 * 3);
+    const struct eski_file *current = journal->rotation.current;
+    return journal->commit.stalled > 0 || (journal->rotation.prepare_no_space &&
+                                           current->position > current->prepared_bytes / 4 * 3);
 }
 
 bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err) {
@@ -89,7 +89,7 @@ bool esk_journal_has_room(const struct esk_journal *journal, enum esk_err *err) 
         *err = ESK_ERR_NO_SPACE;
         return false;
     }
-    if (journal->failed || journal->held_bytes > journal->options.held_bytes_max) {
+    if (eski_journal_has_failed(journal) || journal->held_bytes > journal->options.held_bytes_max) {
         *err = ESK_ERR_AGAIN;
         return false;
     }
@@ -106,8 +106,9 @@ uint64_t esk_journal_unfinished_since_ns(const struct esk_journal *journal) {
 }
 
 bool esk_journal_is_erasing(const struct esk_journal *journal) {
-    const struct eski_file *oldest = ESK_CONTAINER(journal->files.next, struct eski_file, link);
-    return oldest->stale && oldest != journal->current && !journal->renewed;
+    const struct eski_file *oldest =
+        ESK_CONTAINER(journal->rotation.files.next, struct eski_file, link);
+    return oldest->stale && oldest != journal->rotation.current && !journal->erasure.renewed;
 }
 
 double esk_journal_fullness(const struct esk_journal *journal) {
@@ -137,13 +138,26 @@ void eski_room_update(struct esk_journal *journal) {
     }
 }
 
+void eski_journal_set_state(struct esk_journal *journal, enum eski_journal_state state) {
+    static const bool may_follow[ESKI_JOURNAL_CLOSING_FAILED + 1][ESKI_JOURNAL_CLOSING_FAILED + 1] =
+        {
+            [ESKI_JOURNAL_RUNNING][ESKI_JOURNAL_CLOSING] = true,
+            [ESKI_JOURNAL_RUNNING][ESKI_JOURNAL_FAILED] = true,
+            [ESKI_JOURNAL_CLOSING][ESKI_JOURNAL_CLOSING_FAILED] = true,
+            [ESKI_JOURNAL_FAILED][ESKI_JOURNAL_CLOSING_FAILED] = true,
+        };
+    ESK_ASSERT(may_follow[journal->state][state]);
+    journal->state = state;
+    atomic_store_explicit(&journal->abandon, true, memory_order_relaxed);
+}
+
 void eski_journal_fail(struct esk_journal *journal, const struct esk_error *error) {
-    if (journal->failed) {
+    if (eski_journal_has_failed(journal)) {
         return;
     }
     ESK_REACHED(JOURNAL_FAILED);
-    journal->failed = true;
-    atomic_store_explicit(&journal->abandon, true, memory_order_relaxed);
+    eski_journal_set_state(journal, eski_journal_is_closing(journal) ? ESKI_JOURNAL_CLOSING_FAILED
+                                                                     : ESKI_JOURNAL_FAILED);
     ESK_LOG(journal->options.log, ESK_LOG_ERROR, "journal_failed", error->text,
             esk_field_u64("shard", journal->options.shard));
     if (journal->options.failed) {
@@ -154,24 +168,26 @@ void eski_journal_fail(struct esk_journal *journal, const struct esk_error *erro
 /* --- Follow-up work after completions, and the timer --- */
 
 static bool is_idle(const struct esk_journal *journal) {
-    return esk_list_empty(&journal->queue) && journal->frame_count == 0 && !journal->syncing;
+    return esk_list_empty(&journal->commit.queue) && journal->commit.frame_count == 0 &&
+           !journal->sync.is_running;
 }
 
 /* Returns true if an empty frame is needed to record that the last frame with records is durable,
  * or to advance a file's release. */
 static bool needs_empty(const struct esk_journal *journal) {
-    if (journal->content_sequence > journal->vouched_sequence &&
-        journal->content_sequence <= journal->durable_sequence) {
+    if (journal->commit.content_sequence > journal->commit.recorded_durable_sequence &&
+        journal->commit.content_sequence <= journal->commit.durable_sequence) {
         return true;
     }
-    const struct esk_link *last = journal->retiring.previous;
-    return last != &journal->retiring &&
-           ESK_CONTAINER(last, struct eski_file, link)->release_sequence == journal->sequence_next;
+    const struct esk_link *last = journal->rotation.retiring.previous;
+    return last != &journal->rotation.retiring &&
+           ESK_CONTAINER(last, struct eski_file, link)->release_sequence ==
+               journal->commit.sequence_next;
 }
 
 static bool has_buffers(const struct esk_journal *journal) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        if (journal->slots[i].buffer) {
+        if (journal->commit.slots[i].buffer) {
             return true;
         }
     }
@@ -180,7 +196,7 @@ static bool has_buffers(const struct esk_journal *journal) {
 
 static void buffers_free(struct esk_journal *journal, size_t above) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        struct eski_write_slot *slot = &journal->slots[i];
+        struct eski_write_slot *slot = &journal->commit.slots[i];
         if (!slot->busy && !slot->stalled && slot->capacity > above) {
             free(slot->buffer);
             slot->buffer = NULL;
@@ -194,7 +210,7 @@ static void buffers_free(struct esk_journal *journal, size_t above) {
 static void retry(struct esk_journal *journal) {
     journal->retry_at_ns = 0;
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        struct eski_write_slot *slot = &journal->slots[i];
+        struct eski_write_slot *slot = &journal->commit.slots[i];
         if (slot->stalled && !slot->busy) {
             eski_slot_post(slot);
         }
@@ -217,11 +233,11 @@ static void timer_arm(struct esk_journal *journal) {
     }
     uint64_t evidence = eski_evidence_due_ns(journal);
     due = evidence != 0 && evidence < due ? evidence : due;
-    if (journal->erase_at_ns != 0 && journal->erase_at_ns < due) {
-        due = journal->erase_at_ns;
+    if (journal->erasure.due_ns != 0 && journal->erasure.due_ns < due) {
+        due = journal->erasure.due_ns;
     }
     if (is_idle(journal)) {
-        uint64_t idle = needs_empty(journal)   ? journal->active_ns + VOUCH_AFTER_NS
+        uint64_t idle = needs_empty(journal)   ? journal->active_ns + EMPTY_FRAME_AFTER_NS
                         : has_buffers(journal) ? journal->active_ns + BUFFERS_AFTER_NS
                                                : UINT64_MAX;
         due = idle < due ? idle : due;
@@ -239,23 +255,26 @@ static void handle_time(struct esk_journal *journal) {
     if (journal->retry_at_ns != 0 && now >= journal->retry_at_ns) {
         retry(journal);
     }
-    if ((journal->stalled > 0 || journal->prepare_no_space) && journal->retry_at_ns == 0) {
+    if ((journal->commit.stalled > 0 || journal->rotation.prepare_no_space) &&
+        journal->retry_at_ns == 0) {
         journal->retry_at_ns = now + RETRY_AFTER_NS;
     }
-    if (journal->erase_at_ns != 0 && now >= journal->erase_at_ns && !journal->closing) {
-        journal->erase_at_ns = 0;
-        journal->erased_at_ns = now;
-        journal->renewed = false;
+    if (journal->erasure.due_ns != 0 && now >= journal->erasure.due_ns &&
+        !eski_journal_is_closing(journal)) {
+        journal->erasure.due_ns = 0;
+        journal->erasure.begun_ns = now;
+        journal->erasure.renewed = false;
         eski_files_erase(journal);
     }
     if (!is_idle(journal)) {
         return;
     }
-    if (eski_files_should_leave(journal) && !journal->closing) {
-        journal->want_empty = true; /* Writing a frame makes the journal roll to the next file. */
+    if (eski_files_should_leave(journal) && !eski_journal_is_closing(journal)) {
+        journal->commit.want_empty =
+            true; /* Writing a frame makes the journal roll to the next file. */
     } else if (needs_empty(journal)) {
-        if (now >= journal->active_ns + VOUCH_AFTER_NS || journal->closing) {
-            journal->want_empty = true;
+        if (now >= journal->active_ns + EMPTY_FRAME_AFTER_NS || eski_journal_is_closing(journal)) {
+            journal->commit.want_empty = true;
         }
     } else if (now >= journal->active_ns + BUFFERS_AFTER_NS) {
         buffers_free(journal, 0);
@@ -265,19 +284,19 @@ static void handle_time(struct esk_journal *journal) {
 /* --- Closing the journal --- */
 
 static bool is_finished(const struct esk_journal *journal) {
-    if (!journal->closing || journal->helper_jobs > 0 || journal->build_posted ||
-        journal->deliver_posted || journal->close_posted || journal->start_posted ||
-        journal->evidence.writes_out > 0) {
+    if (!eski_journal_is_closing(journal) || journal->helper_jobs > 0 ||
+        journal->commit.build_posted || journal->commit.deliver_posted || journal->close_posted ||
+        journal->recovery != NULL || journal->evidence.writes_out > 0) {
         return false;
     }
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        if (journal->slots[i].busy) {
+        if (journal->commit.slots[i].busy) {
             return false;
         }
     }
-    return journal->failed ||
-           (is_idle(journal) && esk_list_empty(&journal->pending) && !needs_empty(journal) &&
-            journal->durable_sequence + 1 == journal->sequence_next);
+    return eski_journal_has_failed(journal) ||
+           (is_idle(journal) && esk_list_empty(&journal->commit.pending) && !needs_empty(journal) &&
+            journal->commit.durable_sequence + 1 == journal->commit.sequence_next);
 }
 
 /* Frees the appends in the list that the journal allocated itself and that never became durable. */
@@ -299,18 +318,18 @@ static void finish(struct esk_journal *journal) {
         esk_timer_stop(journal->options.loop, &journal->timer);
     }
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        esk_worker_destroy(journal->options.platform, journal->slots[i].worker);
-        free(journal->slots[i].buffer);
+        esk_worker_destroy(journal->options.platform, journal->commit.slots[i].worker);
+        free(journal->commit.slots[i].buffer);
     }
     esk_worker_destroy(journal->options.platform, journal->helper);
     eski_evidence_fini(journal);
-    own_appends_free(&journal->queue);
-    own_appends_free(&journal->pending);
+    own_appends_free(&journal->commit.queue);
+    own_appends_free(&journal->commit.pending);
     eski_journal_groups_fini(&journal->groups);
-    eski_files_destroy(&journal->files);
-    eski_files_destroy(&journal->retiring);
-    if (journal->next) {
-        eski_file_destroy(journal->next);
+    eski_files_destroy(&journal->rotation.files);
+    eski_files_destroy(&journal->rotation.retiring);
+    if (journal->rotation.next) {
+        eski_file_destroy(journal->rotation.next);
     }
     free(journal->folder);
     free(journal);
@@ -318,7 +337,7 @@ static void finish(struct esk_journal *journal) {
 }
 
 void eski_journal_advance(struct esk_journal *journal) {
-    if (!journal->failed) {
+    if (!eski_journal_has_failed(journal)) {
         handle_time(journal);
         eski_sync_start(journal);
         eski_files_release(journal);
@@ -328,7 +347,7 @@ void eski_journal_advance(struct esk_journal *journal) {
         buffers_free(journal, 2 * (size_t)journal->options.frame_bytes_max + ESKI_RELOCATE_BYTES);
     }
     eski_room_update(journal);
-    if (!journal->failed) {
+    if (!eski_journal_has_failed(journal)) {
         timer_arm(journal);
     }
     if (is_finished(journal)) {
@@ -339,11 +358,10 @@ void eski_journal_advance(struct esk_journal *journal) {
 void eski_start_in_loop(struct esk_mail *mail) {
     struct esk_journal *journal = ESK_CONTAINER(mail, struct esk_journal, start_mail);
     struct esk_journal_recovery *recovery = journal->recovery;
-    journal->start_posted = false;
     journal->recovery = NULL;
     for (size_t i = 0; i < recovery->spare_count; i++) {
         struct eski_file *spare = eski_file_create(journal, recovery->spares[i]);
-        spare->stale = journal->renewed;
+        spare->stale = journal->erasure.renewed;
         eski_files_spare(spare);
     }
     esk_journal_recovery_destroy(recovery);
@@ -358,12 +376,11 @@ static void close_in_loop(struct esk_mail *mail) {
 
 void esk_journal_close(struct esk_journal *journal, void (*done)(void *context), void *context) {
     assert_in_loop(journal);
-    ESK_ASSERT(!journal->closing);
-    journal->closing = true;
+    eski_journal_set_state(journal, eski_journal_has_failed(journal) ? ESKI_JOURNAL_CLOSING_FAILED
+                                                                     : ESKI_JOURNAL_CLOSING);
     journal->done = done;
     journal->done_context = context;
     journal->close_posted = true;
     journal->close_mail.run = close_in_loop;
-    atomic_store_explicit(&journal->abandon, true, memory_order_relaxed);
     esk_post(&journal->options.loop->executor, &journal->close_mail);
 }

@@ -61,13 +61,22 @@ struct eski_write_slot {
     struct esk_error error;
 };
 
-struct esk_journal {
-    struct esk_journal_options options;
-    char *folder;
-    enum eski_write_mode mode;
-    struct eski_journal_groups groups;
-    struct eski_evidence_writer evidence;
+/* The states of a journal. eski_journal_set_state asserts that a change is one of these:
+ *
+ *     RUNNING --> CLOSING ---------+--> freed
+ *        v           v             |
+ *     FAILED ---> CLOSING_FAILED --+
+ *
+ * A closing journal finishes its appends. A failed journal writes and acknowledges nothing more. */
+enum eski_journal_state {
+    ESKI_JOURNAL_RUNNING,
+    ESKI_JOURNAL_CLOSING,
+    ESKI_JOURNAL_FAILED,
+    ESKI_JOURNAL_CLOSING_FAILED,
+};
 
+/* File rotation: the files from their preparation to their release (files.c). */
+struct eski_journal_rotation {
     struct esk_link files; /* The live files, oldest first; the last is `current`. */
     struct eski_file *current;
     struct eski_file *next; /* The prepared next file, or NULL. */
@@ -76,12 +85,9 @@ struct esk_journal {
     struct esk_link retiring;  /* Files that wait for their release_sequence to be durable. */
     struct esk_link releasing; /* Files that the helper thread is releasing. */
     bool release_failed;       /* Used only by the helper thread. */
-    struct esk_executor *helper;
     struct eski_prepare prepare;
     bool preparing;
     bool prepare_no_space;
-    uint64_t no_room_count; /* File preparations and writes that found the disk full. */
-    unsigned helper_jobs;
     uint64_t spares[ESKI_SPARES_MAX];
     size_t spare_count;
     uint64_t number_next;
@@ -91,25 +97,34 @@ struct esk_journal {
     uint64_t pace_since_ns;
     uint64_t pace_position; /* The file position at which the current step began. */
     uint64_t pace_ns;       /* How long the previous step took to fill; initially UINT64_MAX. */
-    atomic_bool abandon;    /* Set on close or failure, so that background work stops early. */
-    bool renewed;           /* Files from earlier runs are removed instead of recycled. */
-    /* When to start erasing deleted Raft groups' data from the journal; 0 if no erasure is
-     * scheduled. */
-    uint64_t erase_at_ns;
-    uint64_t erased_at_ns; /* When the last such erasure started; 0 if none has. */
-    bool cutting;          /* The current file is being truncated; no frames are built meanwhile. */
-    uint64_t cut_bytes;    /* The size to which the current file is being truncated. */
-    struct esk_mail cut_mail;
-    enum esk_err cut_result;
+};
 
+/* The erasure of deleted Raft groups' data from the journal's files. */
+struct eski_journal_erasure {
+    uint64_t due_ns;   /* When the next erasure starts; 0 if none is scheduled. */
+    uint64_t begun_ns; /* When the last erasure started; 0 if none has. */
+    bool renewed;      /* Files from earlier runs are removed instead of recycled. */
+};
+
+/* A truncation of the current file, which frees space on a full disk. */
+struct eski_journal_cut {
+    bool is_running; /* No frames are built meanwhile. */
+    uint64_t bytes;  /* The file's new size. */
+    struct esk_mail mail;
+    enum esk_err result;
+};
+
+/* Group commit: appends on their way from the queue to durability (commit.c, deliver.c). */
+struct eski_journal_commit {
     struct eski_write_slot slots[ESKI_WRITES_MAX];
+    unsigned slots_busy;
+    unsigned stalled;                          /* The slots whose write found the disk full. */
     struct eski_frame frames[ESKI_FRAMES_MAX]; /* A ring buffer. */
     size_t frame_first;
     size_t frame_count;
-    unsigned stalled;
     uint64_t sequence_next;
-    uint64_t content_sequence; /* The sequence of the last frame that contains records. */
-    uint64_t vouched_sequence; /* The durable_upto of the last frame built. */
+    uint64_t content_sequence;          /* The sequence of the last frame that contains records. */
+    uint64_t recorded_durable_sequence; /* The durable_upto of the last frame built. */
 
     struct esk_link queue;   /* Appends that are not yet in a frame. */
     struct esk_link pending; /* Appends in frames, in order, until their `durable` is called. */
@@ -118,30 +133,60 @@ struct esk_journal {
     uint64_t built_position;
     uint64_t written_sequence, written_position;
     uint64_t durable_sequence, durable_position;
-    bool want_empty;
+    bool want_empty; /* The next frame is built even without an append. */
+    struct esk_mail build_mail, deliver_mail;
+    bool build_posted, deliver_posted;
+};
 
-    bool syncing; /* This and the following sync fields are used in relaxed mode. */
+/* The syncs of relaxed mode, which run separately from the writes (deliver.c). */
+struct eski_journal_sync {
+    bool is_running;
+    uint64_t sequence, position; /* What the running sync makes durable. */
+    /* The following members describe what was written since the last sync began. */
     bool strict_written;
     uint64_t records_written;
     uint64_t unsynced_since_ns;
-    uint64_t sync_sequence, sync_position;
+};
 
-    struct esk_mail build_mail, deliver_mail, close_mail, start_mail;
-    bool build_posted, deliver_posted, close_posted, start_posted;
-    struct esk_journal_recovery *recovery; /* Kept until start_mail has run. */
+struct esk_journal {
+    struct esk_journal_options options;
+    char *folder;
+    enum eski_journal_state state;
+    enum eski_write_mode mode;
+    struct eski_journal_groups groups;
+    struct eski_evidence_writer evidence;
+    struct eski_journal_rotation rotation;
+    struct eski_journal_erasure erasure;
+    struct eski_journal_cut cut;
+    struct eski_journal_commit commit;
+    struct eski_journal_sync sync;
+
+    struct esk_executor *helper;
+    unsigned helper_jobs;
+    atomic_bool abandon; /* Set when RUNNING ends, so that background work stops early. */
+
+    struct esk_mail close_mail, start_mail;
+    bool close_posted;
+    struct esk_journal_recovery *recovery; /* Not NULL until start_mail has run. */
     struct esk_timer timer;
     uint64_t timer_due_ns; /* 0 if the timer is not running. */
     uint64_t active_ns;    /* When the last write or sync completed. */
     uint64_t retry_at_ns;  /* When to retry after the disk was full; 0 if no retry is scheduled. */
     atomic_uint_fast64_t unfinished_since_ns;
-    unsigned slots_busy;
+    uint64_t no_room_count; /* File preparations and writes that found the disk full. */
     uint64_t held_bytes;
     bool had_room;
-    bool failed;
-    bool closing;
     void (*done)(void *context);
     void *done_context;
 };
+
+static inline bool eski_journal_has_failed(const struct esk_journal *journal) {
+    return journal->state == ESKI_JOURNAL_FAILED || journal->state == ESKI_JOURNAL_CLOSING_FAILED;
+}
+
+static inline bool eski_journal_is_closing(const struct esk_journal *journal) {
+    return journal->state == ESKI_JOURNAL_CLOSING || journal->state == ESKI_JOURNAL_CLOSING_FAILED;
+}
 
 /* Returns true for a lack of disk space, descriptors or memory. Such an operation is retried,
  * because the error does not indicate lost data. */
@@ -171,6 +216,7 @@ struct esk_slice eski_relocated_enter(struct esk_journal *journal, struct esk_re
  * group; otherwise the payload holds encoded records to relocate. */
 void eski_append_own(struct esk_journal *journal, struct esk_journal_append *append);
 bool eski_is_own(const struct esk_journal_append *append);
+void eski_journal_set_state(struct esk_journal *journal, enum eski_journal_state state);
 void eski_journal_fail(struct esk_journal *journal, const struct esk_error *error);
 /* Runs follow-up work after any completion. May free the journal. */
 void eski_journal_advance(struct esk_journal *journal);

@@ -21,9 +21,9 @@ static void an_append_is_reported_once_durable_and_replayed(void **unused) {
     (void)unused;
     struct entry *entry = append(&f, 7, 1, "hello");
     fake_run_loop(&f.fake);
-    assert_int_equal(entry->told, 0);
+    assert_int_equal(entry->callbacks, 0);
     fake_run_all(&f.fake);
-    assert_int_equal(entry->told, PERSISTED | DURABLE);
+    assert_int_equal(entry->callbacks, PERSISTED | DURABLE);
     assert_true(entry->append.position > 0);
     fixture_crash(&f);
     fixture_recover(&f);
@@ -73,11 +73,11 @@ static void a_later_write_acknowledges_nothing_while_an_earlier_one_is_out(void 
     fake_run_loop(&f.fake);
     assert_true(run_one(&f.fake.workers[1])); /* Runs the second write's flusher. */
     fake_run_loop(&f.fake);
-    assert_int_equal(second->told, 0);
+    assert_int_equal(second->callbacks, 0);
     assert_true(run_one(&f.fake.workers[0]));
     fake_run_loop(&f.fake);
-    assert_int_equal(first->told, PERSISTED | DURABLE);
-    assert_int_equal(second->told, PERSISTED | DURABLE);
+    assert_int_equal(first->callbacks, PERSISTED | DURABLE);
+    assert_int_equal(second->callbacks, PERSISTED | DURABLE);
     assert_true(first->order < second->order);
 }
 
@@ -109,9 +109,9 @@ static void an_entry_larger_than_a_file_is_written_and_its_buffer_given_back(voi
     struct entry *entry = append_bytes(&f, 7, 1, esk_slice(payload, size));
     append(&f, 7, 2, "small");
     fake_run_all(&f.fake);
-    assert_int_equal(entry->told, PERSISTED | DURABLE);
+    assert_int_equal(entry->callbacks, PERSISTED | DURABLE);
     for (unsigned i = 0; i < f.options.writes_max; i++) {
-        assert_true(f.journal->slots[i].capacity <= 128u << 10);
+        assert_true(f.journal->commit.slots[i].capacity <= 128u << 10);
     }
     fixture_crash(&f);
     fixture_recover(&f);
@@ -125,14 +125,14 @@ static void an_idle_journal_vouches_for_its_last_frame_and_frees_its_buffers(voi
     fake_run_all(&f.fake);
     uint64_t before = f.fake.disk.writes;
     fake_advance(&f.fake, 20000000);
-    uint64_t last = f.journal->sequence_next - 1;
-    assert_int_equal(f.journal->vouched_sequence, last - 1);
-    assert_int_equal(f.journal->content_sequence, last - 1);
+    uint64_t last = f.journal->commit.sequence_next - 1;
+    assert_int_equal(f.journal->commit.recorded_durable_sequence, last - 1);
+    assert_int_equal(f.journal->commit.content_sequence, last - 1);
     assert_true(f.fake.disk.writes > before);
     before = f.fake.disk.writes;
     fake_advance(&f.fake, 10000000000);
     assert_int_equal(f.fake.disk.writes, before);
-    assert_null(f.journal->slots[0].buffer);
+    assert_null(f.journal->commit.slots[0].buffer);
     assert_null(esk_deadlines_min(&f.fake.timers));
 }
 
@@ -202,7 +202,7 @@ static void a_forgotten_group_is_gone_and_holds_nothing(void **unused) {
     fake_run_all(&f.fake);
     assert_null(esk_journal_state(f.journal, 7));
     uint64_t held = 0;
-    for (struct esk_link *link = f.journal->files.next; link != &f.journal->files;
+    for (struct esk_link *link = f.journal->rotation.files.next; link != &f.journal->rotation.files;
          link = link->next) {
         held += ESK_CONTAINER(link, struct eski_file, link)->held;
     }

@@ -74,7 +74,7 @@ static uint64_t *adopt_states(struct esk_journal *journal,
                               size_t *forgets) {
     struct eski_journal_groups *groups = &journal->groups;
     for (size_t i = 0; i < count; i++) {
-        eski_journal_group_store(groups, &states[i], ESK_STATE_WHOLE, journal->current);
+        eski_journal_group_store(groups, &states[i], ESK_STATE_WHOLE, journal->rotation.current);
     }
     uint64_t *ids = esk_alloc((groups->map.count + 1) * sizeof(*ids));
     size_t position = 0;
@@ -82,7 +82,7 @@ static uint64_t *adopt_states(struct esk_journal *journal,
     *forgets = 0;
     while (esk_u64_map_next(&groups->map, &position, NULL, &value)) {
         const struct eski_journal_group *group = value;
-        if (group->state_file != journal->current) {
+        if (group->state_file != journal->rotation.current) {
             ids[(*forgets)++] = group->state.group_id;
         }
     }
@@ -95,22 +95,23 @@ static uint64_t *adopt_states(struct esk_journal *journal,
 /* Takes over the recovered files. Files from the first one still needed onwards stay live; the
  * others are queued for release. */
 static void adopt_files(struct esk_journal *journal, struct esk_journal_recovery *recovery) {
-    for (size_t i = 0; i < recovery->void_count; i++) {
+    for (size_t i = 0; i < recovery->discarded_count; i++) {
         struct eski_file *file = eski_file_create(journal, recovery->discarded_files[i]);
-        file->stale = journal->renewed;
-        esk_list_append(&journal->retiring, &file->link);
+        file->stale = journal->erasure.renewed;
+        esk_list_append(&journal->rotation.retiring, &file->link);
     }
-    recovery->void_count = 0;
+    recovery->discarded_count = 0;
     bool needed = false;
     for (size_t i = 0; i < recovery->file_count; i++) {
         struct eski_file *file = recovery->files[i];
         file->journal = journal;
-        file->stale = journal->renewed;
+        file->stale = journal->erasure.renewed;
         needed = needed || file->held > 0;
-        esk_list_append(needed ? &journal->files : &journal->retiring, &file->link);
+        esk_list_append(needed ? &journal->rotation.files : &journal->rotation.retiring,
+                        &file->link);
     }
     recovery->file_count = 0;
-    esk_list_append(&journal->files, &journal->current->link);
+    esk_list_append(&journal->rotation.files, &journal->rotation.current->link);
 }
 
 static void build_head(struct esk_journal *journal, const struct esk_raft_group_state *states,
@@ -118,11 +119,11 @@ static void build_head(struct esk_journal *journal, const struct esk_raft_group_
     head->bytes = eski_aligned_alloc(
         head_bytes_max(states, count, forgets * ESKI_RECORD_HEADER_BYTES + head->entries.size));
     head->header = (struct eski_frame_header){
-        .file = journal->current->number,
+        .file = journal->rotation.current->number,
         .position = ESKI_BLOCK_BYTES,
-        .generation = journal->header.generation,
-        .sequence = journal->sequence_next,
-        .durable_upto = journal->sequence_next - 1,
+        .generation = journal->rotation.header.generation,
+        .sequence = journal->commit.sequence_next,
+        .durable_upto = journal->commit.sequence_next - 1,
         .oldest_file = eski_oldest_file(journal),
     };
     for (size_t i = 0; i < forgets; i++) {
@@ -162,17 +163,17 @@ static bool can_renew(const struct esk_journal *journal) {
 static enum esk_err pick_spare(struct esk_journal *journal, struct esk_journal_recovery *recovery,
                                uint64_t *number, struct esk_error *error) {
     *number = 0;
-    if (recovery->next_exists || journal->renewed) {
+    if (recovery->next_exists || journal->erasure.renewed) {
         return ESK_OK;
     }
     if (recovery->spare_count > 0) {
         *number = recovery->spares[--recovery->spare_count];
         return ESK_OK;
     }
-    if (recovery->void_count == 0 || recovery->is_salvaged) {
+    if (recovery->discarded_count == 0 || recovery->is_salvaged) {
         return ESK_OK;
     }
-    *number = recovery->discarded_files[--recovery->void_count];
+    *number = recovery->discarded_files[--recovery->discarded_count];
     return eski_to_spare(journal->options.platform, journal->folder, *number, error);
 }
 
@@ -185,13 +186,13 @@ static enum esk_err make_folder(struct esk_journal *journal, struct esk_error *e
 static enum esk_err make_file(struct esk_journal *journal, const struct head *head, uint64_t spare,
                               struct esk_error *error) {
     struct eski_prepare prepare = {
-        .header = journal->header,
+        .header = journal->rotation.header,
         .spare = spare,
-        .fresh = journal->renewed,
+        .fresh = journal->erasure.renewed,
         .head = esk_slice(head->bytes, head->size),
-        .file = journal->current,
+        .file = journal->rotation.current,
     };
-    prepare.header.file = journal->current->number;
+    prepare.header.file = journal->rotation.current->number;
     enum esk_err err = eski_prepare_run(journal, &prepare, error);
     if (err == ESK_ERR_UNSUPPORTED && journal->mode == ESKI_MODE_DIRECT) {
         ESK_REACHED(JOURNAL_BUFFERED);
@@ -209,27 +210,27 @@ static void start(struct esk_journal *journal, struct esk_journal_recovery *reco
                   const struct head *head) {
     struct esk_platform *platform = journal->options.platform;
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
-        journal->slots[i].journal = journal;
-        journal->slots[i].number = i;
-        journal->slots[i].worker = esk_worker_create(platform, "flusher", 1);
+        journal->commit.slots[i].journal = journal;
+        journal->commit.slots[i].number = i;
+        journal->commit.slots[i].worker = esk_worker_create(platform, "flusher", 1);
     }
     journal->helper = esk_worker_create(platform, "journal", 1);
-    journal->current->position = head->header.position;
-    journal->current->last_sequence = head->header.sequence - 1;
-    journal->sequence_next = head->header.sequence;
+    journal->rotation.current->position = head->header.position;
+    journal->rotation.current->last_sequence = head->header.sequence - 1;
+    journal->commit.sequence_next = head->header.sequence;
     /* Recovery treats a generation's first frame as durable, so no later frame has to record
      * that. */
     bool several = head->header.sequence > head->header.durable_upto + 2;
-    journal->content_sequence = several ? head->header.sequence - 1 : 0;
-    journal->vouched_sequence = head->header.durable_upto;
-    journal->relocate_below = journal->current->number;
-    journal->written_sequence = journal->durable_sequence = journal->sequence_next - 1;
+    journal->commit.content_sequence = several ? head->header.sequence - 1 : 0;
+    journal->commit.recorded_durable_sequence = head->header.durable_upto;
+    journal->rotation.relocate_below = journal->rotation.current->number;
+    journal->commit.written_sequence = journal->commit.durable_sequence =
+        journal->commit.sequence_next - 1;
     journal->timer.run = eski_journal_tick;
     eski_files_account(journal);
     enum esk_err err;
     journal->had_room = esk_journal_has_room(journal, &err);
     journal->recovery = recovery;
-    journal->start_posted = true;
     journal->start_mail.run = eski_start_in_loop;
     esk_post(&journal->options.loop->executor, &journal->start_mail);
 }
@@ -242,26 +243,26 @@ static struct esk_journal *create(const struct esk_journal_options *options,
     journal->mode = options->flush_every_records == 1 ? ESKI_MODE_DIRECT : ESKI_MODE_RELAXED;
     journal->groups = recovery->groups;
     eski_journal_groups_init(&recovery->groups);
-    esk_list_init(&journal->files);
-    esk_list_init(&journal->retiring);
-    esk_list_init(&journal->releasing);
-    esk_list_init(&journal->queue);
-    esk_list_init(&journal->pending);
-    atomic_init(&journal->is_urgent, false);
-    journal->pace_ns = UINT64_MAX;
+    esk_list_init(&journal->rotation.files);
+    esk_list_init(&journal->rotation.retiring);
+    esk_list_init(&journal->rotation.releasing);
+    esk_list_init(&journal->commit.queue);
+    esk_list_init(&journal->commit.pending);
+    atomic_init(&journal->rotation.is_urgent, false);
+    journal->rotation.pace_ns = UINT64_MAX;
     atomic_init(&journal->abandon, false);
-    journal->number_next = recovery->number_max + 2;
-    journal->sequence_next = recovery->sequence + 1;
-    journal->current = eski_file_create(journal, recovery->number_max + 1);
-    journal->header.generation = recovery->generation + !ESK_MUTATED(NO_GENERATION);
-    journal->current->generation = journal->header.generation;
+    journal->rotation.number_next = recovery->number_max + 2;
+    journal->commit.sequence_next = recovery->sequence + 1;
+    journal->rotation.current = eski_file_create(journal, recovery->number_max + 1);
+    journal->rotation.header.generation = recovery->generation + !ESK_MUTATED(NO_GENERATION);
+    journal->rotation.current->generation = journal->rotation.header.generation;
     if (recovery->file_count > 0) {
         const struct eski_file *last = recovery->files[recovery->file_count - 1];
-        journal->header.previous_file = last->number;
+        journal->rotation.header.previous_file = last->number;
         if (!ESK_MUTATED(NO_GENERATION)) {
-            journal->header.cut_file = last->number;
-            journal->header.cut_position = last->position;
-            journal->header.cut_sequence = recovery->sequence;
+            journal->rotation.header.cut_file = last->number;
+            journal->rotation.header.cut_position = last->position;
+            journal->rotation.header.cut_sequence = recovery->sequence;
         }
     }
     return journal;
@@ -273,7 +274,8 @@ static struct esk_journal *create(const struct esk_journal_options *options,
 static enum esk_err finish_salvage(struct esk_journal *journal, const struct head *head,
                                    struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    for (struct esk_link *link; err == ESK_OK && (link = esk_list_first(&journal->retiring));) {
+    for (struct esk_link *link;
+         err == ESK_OK && (link = esk_list_first(&journal->rotation.retiring));) {
         struct eski_file *file = ESK_CONTAINER(link, struct eski_file, link);
         char *path = eski_path(journal->folder, file->number, "journal");
         err = esk_path_remove(journal->options.platform, path, error);
@@ -288,8 +290,8 @@ static enum esk_err finish_salvage(struct esk_journal *journal, const struct hea
 
 static void abandon(struct esk_journal *journal) {
     eski_evidence_fini(journal);
-    eski_files_destroy(&journal->files);
-    eski_files_destroy(&journal->retiring);
+    eski_files_destroy(&journal->rotation.files);
+    eski_files_destroy(&journal->rotation.retiring);
     eski_journal_groups_fini(&journal->groups);
     free(journal->folder);
     free(journal);
@@ -315,7 +317,7 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
         err = eski_evidence_reset(journal, recovery->sequence, error);
     }
     if (err == ESK_OK) {
-        journal->renewed = can_renew(journal);
+        journal->erasure.renewed = can_renew(journal);
         err = pick_spare(journal, recovery, &spare, error);
     }
     adopt_files(journal, recovery);
@@ -324,8 +326,8 @@ enum esk_err esk_journal_open(const struct esk_journal_options *options,
         err = make_file(journal, &head, spare, error);
     }
     /* Other writers have taken the space for a new file, so reuse an old file after all. */
-    if (err == ESK_ERR_NO_SPACE && journal->renewed) {
-        journal->renewed = false;
+    if (err == ESK_ERR_NO_SPACE && journal->erasure.renewed) {
+        journal->erasure.renewed = false;
         recovery->next_exists = false;
         err = pick_spare(journal, recovery, &spare, error);
         err = err == ESK_OK ? make_file(journal, &head, spare, error) : err;

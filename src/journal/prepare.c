@@ -217,7 +217,7 @@ static enum esk_err fill(struct esk_journal *journal, struct esk_file *file, uin
             err = esk_fail(error, ESK_ERR_AGAIN, "closing");
             break;
         }
-        bool is_urgent = atomic_load_explicit(&journal->is_urgent, memory_order_relaxed);
+        bool is_urgent = atomic_load_explicit(&journal->rotation.is_urgent, memory_order_relaxed);
         size_t slice = is_urgent ? FILL_URGENT_BYTES : FILL_SLICE_BYTES;
         size_t size = until - from < slice ? (size_t)(until - from) : slice;
         struct esk_slice part = esk_slice(zeros, size);

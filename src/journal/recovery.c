@@ -120,7 +120,8 @@ static enum esk_err separate(struct eski_journal_scan *scan, struct esk_error *e
     for (size_t i = 0; i < scan->count; i++) {
         struct eski_scan_file *file = &scan->files[i];
         if (!file->live) {
-            eski_numbers_add(&recovery->discarded_files, &recovery->void_count, file->header.file);
+            eski_numbers_add(&recovery->discarded_files, &recovery->discarded_count,
+                             file->header.file);
             continue;
         }
         if (live > 0 && file->header.previous_file != scan->files[live - 1].header.file) {
@@ -138,9 +139,10 @@ static enum esk_err separate(struct eski_journal_scan *scan, struct esk_error *e
  * frames that match its header. */
 static void leave_out_newest(struct eski_journal_scan *scan, size_t count, uint64_t *generation) {
     struct esk_journal_recovery *recovery = scan->recovery;
+    ESK_ASSERT(count == 0 || recovery->is_salvaged); /* Only a salvage may drop durable frames. */
     for (; count > 0 && scan->count > 0; count--) {
         struct eski_scan_file file = scan->files[--scan->count];
-        eski_numbers_add(&recovery->discarded_files, &recovery->void_count, file.header.file);
+        eski_numbers_add(&recovery->discarded_files, &recovery->discarded_count, file.header.file);
         if (read_header(scan, &file, NULL) == ESK_OK && file.header.generation > *generation) {
             *generation = file.header.generation;
         }
@@ -181,6 +183,19 @@ static enum esk_err read_files(struct esk_journal_recovery *recovery, size_t lef
     return err;
 }
 
+/* Opening the journal overwrites the discarded files, and numbers new files from number_max on.
+ * Neither may hit a live file, and the replay relies on the order of the live files. */
+static void assert_live_files_are_safe(const struct esk_journal_recovery *recovery) {
+    for (size_t i = 0; i < recovery->file_count; i++) {
+        uint64_t number = recovery->files[i]->number;
+        ESK_ASSERT(i == 0 || recovery->files[i - 1]->number < number);
+        ESK_ASSERT(number <= recovery->number_max);
+        for (size_t j = 0; j < recovery->discarded_count; j++) {
+            ESK_ASSERT(recovery->discarded_files[j] != number);
+        }
+    }
+}
+
 static enum esk_err recover_journal(const struct esk_journal_options *options, bool salvages,
                                     size_t left_out, struct esk_journal_recovery **result,
                                     struct esk_error *error) {
@@ -204,6 +219,7 @@ static enum esk_err recover_journal(const struct esk_journal_options *options, b
         esk_journal_recovery_destroy(recovery);
         return err;
     }
+    assert_live_files_are_safe(recovery);
     eski_recovery_sort(recovery);
     *result = recovery;
     return ESK_OK;

@@ -28,7 +28,7 @@ struct esk_journal_recovery {
     struct eski_file **files; /* The live files, ordered by number. */
     size_t file_count;
     uint64_t *discarded_files; /* The numbers of discarded files that follow a generation's end. */
-    size_t void_count;
+    size_t discarded_count;
     uint64_t *spares;
     size_t spare_count;
     struct eski_journal_groups groups;

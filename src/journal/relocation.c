@@ -29,8 +29,8 @@ static uint8_t *copy_entry(uint8_t *at, uint64_t group_id, const struct esk_entr
  * held_bytes_max. No produce request is admitted then, but the journal only rolls when it builds a
  * frame, so a relocation has to supply that frame. */
 static bool is_overgrown(const struct esk_journal *journal) {
-    const struct eski_file *current = journal->current;
-    return journal->next != NULL && current->position > current->prepared_bytes &&
+    const struct eski_file *current = journal->rotation.current;
+    return journal->rotation.next != NULL && current->position > current->prepared_bytes &&
            current->position > journal->options.held_bytes_max;
 }
 
@@ -41,7 +41,7 @@ bool esk_journal_should_relocate(const struct esk_journal *journal, uint64_t gro
     while (hold && hold->index_max < index) {
         hold = hold->next;
     }
-    return hold && (hold->file != journal->current || is_overgrown(journal));
+    return hold && (hold->file != journal->rotation.current || is_overgrown(journal));
 }
 
 bool esk_journal_relocate(struct esk_journal *journal, uint64_t group_id,
@@ -80,6 +80,7 @@ struct esk_slice eski_relocated_enter(struct esk_journal *journal, struct esk_re
     ESK_ASSERT(eski_record_decode(records, &record, NULL) == ESK_OK);
     struct eski_journal_group *group = eski_journal_group_obtain(&journal->groups, record.group_id);
     group->relocating = false;
-    (void)eski_journal_group_enter(&journal->groups, group, record.entry.index, journal->current);
+    (void)eski_journal_group_enter(&journal->groups, group, record.entry.index,
+                                   journal->rotation.current);
     return esk_slice(start, (size_t)(records->at - start));
 }

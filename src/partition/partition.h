@@ -52,7 +52,7 @@ struct esk_partition_spec {
     /* Set if other components act on the entries, so a restart must not undo an applied entry. An
      * entry is then applied only when a restart would apply it too, and followers are notified of
      * each commit at once. */
-    bool never_goes_back;
+    bool applies_durably;
     /* Set in recovery if the other replicas are permanently gone. This replica becomes the only
      * member, with the id `replica`, and all of its stored entries count as committed. */
     bool survives_alone;

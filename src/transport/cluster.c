@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 static void port_closed(struct esk_port *port) {
-    atomic_fetch_sub(&ESK_CONTAINER(port, struct esk_transport, port)->cluster->busy, 1);
+    atomic_fetch_sub(&ESK_CONTAINER(port, struct esk_transport, port)->cluster->references, 1);
 }
 
 struct esk_cluster *esk_cluster_create(const struct esk_cluster_options *options) {
@@ -30,7 +30,7 @@ struct esk_cluster *esk_cluster_create(const struct esk_cluster_options *options
 }
 
 bool esk_cluster_is_quiet(const struct esk_cluster *cluster) {
-    return atomic_load(&cluster->busy) == 0;
+    return atomic_load(&cluster->references) == 0;
 }
 
 bool esk_cluster_uses_relay(const struct esk_cluster *cluster) {
@@ -61,7 +61,7 @@ void esk_transport_open(struct esk_transport *transport, void *shard) {
     ESK_ASSERT(esk_executor_is_current(&transport->loop->executor));
     transport->shard = shard;
     transport->is_open = true;
-    atomic_fetch_add(&cluster->busy, 1);
+    atomic_fetch_add(&cluster->references, 1);
     cluster->options.network->ops->port_open(cluster->options.network, &transport->port);
     if (transport->port.index == 0) {
         eski_liveness_start(cluster);

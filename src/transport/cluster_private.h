@@ -108,7 +108,7 @@ struct esk_transport {
 struct esk_cluster {
     struct esk_cluster_options options;
     /* The number of open ports (each a shard's endpoint in the network) plus mails in flight. */
-    atomic_uint busy;
+    atomic_uint references;
     atomic_bool uses_relay;
     /* The failure detector's state. Shard 0 owns this and the next members. */
     struct eski_monitored_node monitored[ESKI_PEERS_MAX];

@@ -176,7 +176,7 @@ static void on_forwarded_message(struct esk_mail *mail) {
     }
     atomic_fetch_sub(&owner->mailed_bytes, sizeof(*forwarded) + forwarded->delivery.body.size);
     free(forwarded);
-    atomic_fetch_sub(&owner->cluster->busy, 1);
+    atomic_fetch_sub(&owner->cluster->references, 1);
 }
 
 static void forward_to_owner(struct esk_transport *transport, struct esk_transport *owner,
@@ -192,7 +192,7 @@ static void forward_to_owner(struct esk_transport *transport, struct esk_transpo
     forwarded->delivery.body.data = forwarded->bytes;
     forwarded->delivery.channel = 0;
     atomic_fetch_add(&owner->mailed_bytes, size);
-    atomic_fetch_add(&transport->cluster->busy, 1);
+    atomic_fetch_add(&transport->cluster->references, 1);
     esk_post(&owner->loop->executor, &forwarded->mail);
 }
 

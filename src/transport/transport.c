@@ -114,7 +114,7 @@ static void on_peer_update(struct esk_mail *mail) {
         update_peer(transport, &transport->peers[peer_update->slot], &peer_update->peer_info);
     }
     free(peer_update);
-    atomic_fetch_sub(&transport->cluster->busy, 1);
+    atomic_fetch_sub(&transport->cluster->references, 1);
 }
 
 void eski_peer_info_broadcast(struct esk_cluster *cluster,
@@ -125,7 +125,7 @@ void eski_peer_info_broadcast(struct esk_cluster *cluster,
                                             .transport = &cluster->transports[i],
                                             .slot = (size_t)(monitored - cluster->monitored),
                                             .peer_info = monitored->peer_info};
-        atomic_fetch_add(&cluster->busy, 1);
+        atomic_fetch_add(&cluster->references, 1);
         esk_post(&peer_update->transport->loop->executor, &peer_update->mail);
     }
 }

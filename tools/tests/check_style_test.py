@@ -59,7 +59,7 @@ def test_a_good_file_passes_and_its_functions_are_seen():
     ("tools/a.py", "x = 1\n", "SPDX"),
     ("do", "#!/bin/sh\nset -e\n", "SPDX"),
     ("src/base/a.c", C + "int x;\n" * 800, "801 lines, more than 800"),
-    ("src/base/a.h", C + "int x;\n" * 200, "201 lines, more than 200"),
+    ("src/base/a.h", C + "int x;\n" * 300, "301 lines, more than 300"),
     ("src/base/a.c", C + function("f", 71), "71 lines, more than 70"),
     ("src/base/a.c", C + function("helper", 5, "int "), "neither static nor named"),
     ("src/base/a.c", C + "/*" + "x" * 99 + "*/\n", "columns"),

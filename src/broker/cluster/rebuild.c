@@ -109,7 +109,7 @@ static void renewal_answered(struct esk_rpc *rpc, enum esk_err err) {
     integrity->spec = (struct esk_partition_spec){
         .group_id = ESK_CATALOGUE_GROUP,
         .machine = &shard0->catalogue.machine,
-        .never_goes_back = true,
+        .applies_durably = true,
         .replica = esk_replica_id(shard0->broker->node, integrity->renewal.serial)};
     integrity->creation = (struct esk_partition_creation){
         .specs = &integrity->spec, .count = 1, .done = replica_created};

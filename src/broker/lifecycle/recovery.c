@@ -302,7 +302,7 @@ static enum esk_err recover_catalogue(struct esk_broker *broker, const struct ca
     struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     struct esk_partition_spec spec = {.group_id = ESK_CATALOGUE_GROUP,
                                       .machine = &catalogue->machine,
-                                      .never_goes_back = !ESK_MUTATED(CATALOGUE_GOES_BACK),
+                                      .applies_durably = !ESK_MUTATED(CATALOGUE_GOES_BACK),
                                       .replica = broker->catalogue_replica};
     enum esk_err err = recover_replica(broker, &spec, carried, error);
     err = err == ESK_OK ? replay_all(broker, ESK_CATALOGUE_GROUP, error) : err;

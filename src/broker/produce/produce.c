@@ -162,14 +162,14 @@ static void answer(struct eski_produce_job *job) {
 
 /* Runs the `advanced` callback, or completes the produce if the last part has finished
  * meanwhile. */
-static void show(struct esk_mail *mail) {
-    struct eski_produce_job *job = ESK_CONTAINER(mail, struct eski_produce_job, show);
-    job->is_show_posted = false;
+static void report_progress(struct esk_mail *mail) {
+    struct eski_produce_job *job = ESK_CONTAINER(mail, struct eski_produce_job, progress_mail);
+    job->is_progress_posted = false;
     if (job->waiting == 0) {
         answer(job);
         return;
     }
-    job->shown_waiting = job->waiting;
+    job->reported_waiting = job->waiting;
     restart_results(job);
     job->produce->advanced(job->produce);
 }
@@ -183,15 +183,15 @@ static void part_back(struct esk_mail *mail) {
     struct eski_produce_job *job = part->job;
     part->is_back = true;
     job->waiting--;
-    if (job->is_show_posted) {
+    if (job->is_progress_posted) {
         return;
     }
     if (job->waiting == 0) {
         answer(job);
     } else if (job->produce->advanced != NULL && job->sequenced == NULL &&
-               job->waiting <= job->shown_waiting - job->shown_waiting / 4) {
-        job->is_show_posted = true;
-        eski_post(job->home, &job->show, show);
+               job->waiting <= job->reported_waiting - job->reported_waiting / 4) {
+        job->is_progress_posted = true;
+        eski_post(job->home, &job->progress_mail, report_progress);
     }
 }
 
@@ -230,7 +230,7 @@ static void send(struct eski_produce_job *job) {
         return;
     }
     job->waiting = job->part_count;
-    job->shown_waiting = job->part_count;
+    job->reported_waiting = job->part_count;
     if (job->home->transport != NULL) {
         eski_produce_forward(job);
         return;

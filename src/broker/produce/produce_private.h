@@ -68,9 +68,10 @@ struct eski_produce_job {
     uint32_t sequence_capacity;
     /* The number of parts (one batch per partition) that are still being written. */
     uint32_t waiting;
-    uint32_t shown_waiting;  /* `waiting` when `advanced` last ran; initially the part count. */
-    struct esk_mail show;    /* Posted to the home shard to run `advanced` or finish the produce. */
-    bool is_show_posted;     /* The `show` mail has been posted and has not run yet. */
+    uint32_t reported_waiting; /* `waiting` when `advanced` last ran; initially the part count. */
+    struct esk_mail
+        progress_mail;       /* Posted to the home shard to run `advanced` or finish the produce. */
+    bool is_progress_posted; /* The `progress_mail` mail has been posted and has not run yet. */
     uint32_t reported_count; /* Records that esk_produce_next_run has reported so far. */
     /* Set by esk_produce_seal if there is a producer_id; otherwise NULL. */
     struct eski_sequenced_produce *sequenced;
@@ -114,10 +115,10 @@ struct eski_sequenced_produce {
     struct esk_broker_shard *here; /* The shard that is currently processing the request. */
     /* All parts before this index hold their sequence locks and have valid sequence numbers. */
     uint32_t at;
-    uint32_t end;     /* The index after the current shard's last part. */
-    uint32_t waiting; /* The number of outstanding lock acquisitions or releases. */
-    enum esk_err err; /* The error of the part that failed. */
-    bool told;        /* produce->error already has the message for `err`. */
+    uint32_t end;        /* The index after the current shard's last part. */
+    uint32_t waiting;    /* The number of outstanding lock acquisitions or releases. */
+    enum esk_err err;    /* The error of the part that failed. */
+    bool has_error_text; /* produce->error already has the message for `err`. */
 };
 
 /* Adds all records of the request's array and seals the produce. Any thread may call this. */

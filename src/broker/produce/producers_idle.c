@@ -149,7 +149,7 @@ static enum esk_err decide_used(struct esk_change *change, const struct esk_cata
     return ESK_OK;
 }
 
-static void told(struct esk_change *change, enum esk_err err) {
+static void use_recorded(struct esk_change *change, enum esk_err err) {
     struct round *round = ESK_CONTAINER(change, struct round, change);
     if (err != ESK_OK || round->shard0->stopping) {
         round_end(round);
@@ -180,7 +180,7 @@ static void report_used(struct eski_visits *visits) {
         free(share->ids);
     }
     round->change.decide = decide_used;
-    round->change.done = told;
+    round->change.done = use_recorded;
     esk_change_submit(round->shard0, &round->change);
 }
 

@@ -69,7 +69,7 @@ static void refused(struct esk_mail *mail) {
     struct eski_sequenced_produce *sequenced =
         ESK_CONTAINER(mail, struct eski_sequenced_produce, mail);
     enum esk_err err = sequenced->err;
-    if (!sequenced->told) {
+    if (!sequenced->has_error_text) {
         eski_explain(err, &sequenced->job->produce->error);
     }
     eski_produce_refuse(sequenced->job, err);
@@ -196,7 +196,7 @@ static void validate(struct eski_sequenced_produce *sequenced) {
         struct eski_sequenced_part *part = &sequenced->parts[i];
         sequenced->err = eski_sequences_validate(&part->sequences, part->part->partition,
                                                  &sequenced->job->produce->error);
-        sequenced->told = sequenced->err != ESK_OK;
+        sequenced->has_error_text = sequenced->err != ESK_OK;
     }
     if (sequenced->err != ESK_OK) {
         release_locks(sequenced);
@@ -244,7 +244,7 @@ static bool refuse_forgotten(struct eski_sequenced_produce *sequenced) {
     if (esk_producer_by_id(&sequenced->here->catalogue.producers, sequenced->producer_id) != NULL) {
         return false;
     }
-    sequenced->told = true;
+    sequenced->has_error_text = true;
     sequenced->err =
         esk_fail(&produce->error, ESK_ERR_UNAVAILABLE,
                  "producer_id '%.*s' was forgotten meanwhile: send it again",
@@ -337,7 +337,7 @@ void eski_sequenced_start(struct eski_produce_job *job) {
         eski_producer_use_start(&first->use);
     } else {
         sequenced->err = err;
-        sequenced->told = true;
+        sequenced->has_error_text = true;
         eski_post(job->home, &sequenced->mail, refused);
     }
 }

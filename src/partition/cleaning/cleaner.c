@@ -26,7 +26,7 @@ void eski_cleaning_destroy(struct eski_cleaning *cleaning, struct esk_platform *
 }
 
 static void on_checkpoint(struct esk_partition *partition) {
-    if (!partition->removed && !eski_cleaning_is_stopping(partition->shard)) {
+    if (!eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
         /* The log start may already be past segments that were not checkpointed until now. */
         eski_log_start_applied(partition);
     }

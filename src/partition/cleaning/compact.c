@@ -37,7 +37,7 @@ void eski_compact_post_removals(struct eski_compaction *compaction) {
 
 bool eski_compaction_defers(struct esk_shard *shard, struct esk_partition_removal *removal) {
     struct eski_compaction *compaction = running(shard);
-    if (compaction == NULL || !compaction->working || !compaction->partition->removed) {
+    if (compaction == NULL || !compaction->working || !eski_is_removed(compaction->partition)) {
         return false;
     }
     atomic_store_explicit(&compaction->pace.stop, true, memory_order_relaxed);
@@ -67,7 +67,7 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
 
 static void begin_work(struct eski_compaction *compaction) {
     compaction->waiting = false;
-    if (compaction->partition->cleaned_known) {
+    if (compaction->partition->cleaned.is_known) {
         eski_compact_plan(compaction);
     } else {
         eski_compact_work(compaction, ESKI_COMPACT_LOAD);
@@ -76,7 +76,7 @@ static void begin_work(struct eski_compaction *compaction) {
 
 static bool needs_checkpoint(const struct esk_partition *partition) {
     return eski_checkpointed_segments(partition) + 1 < partition->segment_count ||
-           partition->submit_segment_offset > eski_active_segment(partition)->base_offset;
+           partition->submit.segment_offset > eski_active_segment(partition)->base_offset;
 }
 
 /* Starts compacting a partition. With `everything`, first waits for its sealed segments to be
@@ -98,7 +98,8 @@ static void begin_partition(struct eski_compaction *compaction, struct esk_parti
 }
 
 static void wait_over(struct eski_compaction *compaction) {
-    if (eski_cleaning_is_stopping(compaction->pass.shard) || compaction->partition->removed) {
+    if (eski_cleaning_is_stopping(compaction->pass.shard) ||
+        eski_is_removed(compaction->partition)) {
         eski_compact_partition_done(compaction);
     } else {
         begin_work(compaction);
@@ -110,7 +111,7 @@ void eski_compaction_on_checkpoint(struct esk_partition *partition) {
     if (compaction == NULL || !compaction->waiting || compaction->partition != partition) {
         return;
     }
-    if (needs_checkpoint(partition) && !partition->removed &&
+    if (needs_checkpoint(partition) && !eski_is_removed(partition) &&
         !eski_cleaning_is_stopping(compaction->pass.shard)) {
         eski_segment_writer_request_checkpoint(partition);
     } else {
@@ -139,7 +140,7 @@ static void watch(struct esk_timer *timer) {
     esk_timer_start(shard->loop, &compaction->pass.timer, now + WATCH_NS);
     if (compaction->waiting &&
         (now >= compaction->deadline_ns || eski_cleaning_is_stopping(shard) ||
-         compaction->partition->removed)) {
+         eski_is_removed(compaction->partition))) {
         wait_over(compaction);
     } else if (compaction->waiting) {
         /* Request the checkpoint again, because the segment's roll may have been applied only
@@ -164,7 +165,7 @@ static void begin_compaction(struct eski_pass *pass) {
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
-    if (partition->machine != NULL || !partition->serving ||
+    if (partition->machine != NULL || !eski_is_serving(partition) ||
         eski_partition_is_sending_snapshot(partition) || partition->is_repairing ||
         (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0) {
         return true;

@@ -30,7 +30,7 @@ static void finish_round(struct eski_compaction *compaction, bool complete) {
     compaction->complete = complete;
     compaction->cleaned_offset = compaction->map_end;
     compaction->store_cleaned =
-        complete && !partition->removed && compaction->map_end > partition->cleaned_offset;
+        complete && !eski_is_removed(partition) && compaction->map_end > partition->cleaned.offset;
     eski_compact_work(compaction, ESKI_COMPACT_FINISH);
 }
 
@@ -43,14 +43,14 @@ static bool is_only_copy(const struct esk_partition *partition) {
 static void round_finished(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
     bool complete = compaction->err == ESK_OK && compaction->complete;
-    if (complete && compaction->map_end > partition->cleaned_offset) {
-        partition->cleaned_offset = compaction->map_end;
+    if (complete && compaction->map_end > partition->cleaned.offset) {
+        partition->cleaned.offset = compaction->map_end;
         if (is_only_copy(partition)) {
             eski_producers_trim_aborted(&partition->producers, compaction->map_end);
         }
     }
     if ((complete || compaction->again) && !eski_cleaning_is_stopping(compaction->pass.shard) &&
-        !partition->removed) {
+        !eski_is_removed(partition)) {
         eski_compact_plan(compaction);
     } else {
         eski_compact_partition_done(compaction);
@@ -72,7 +72,7 @@ static uint64_t tombstones_stay_from(const struct esk_partition *partition) {
 static bool has_expired_tombstones(const struct esk_partition *partition,
                                    const struct esk_compaction_input *input, int64_t now_ms) {
     return input->horizon_ms != ESK_HORIZON_NONE && input->horizon_ms <= now_ms &&
-           input->end_offset <= partition->cleaned_offset;
+           input->end_offset <= partition->cleaned.offset;
 }
 
 static bool is_due(const struct eski_compaction *compaction,
@@ -88,8 +88,8 @@ static void request_compaction_of_replicas(struct eski_compaction *compaction, i
     for (size_t i = 0; i < compaction->input_count; i++) {
         const struct esk_compaction_input *input = &compaction->inputs[i];
         if (has_expired_tombstones(partition, input, now_ms) &&
-            input->end_offset > partition->cleaned_offset_wanted) {
-            partition->cleaned_offset_wanted = input->end_offset;
+            input->end_offset > partition->cleaned.offset_wanted) {
+            partition->cleaned.offset_wanted = input->end_offset;
         }
     }
 }
@@ -141,7 +141,7 @@ static void take_inputs(struct eski_compaction *compaction, int64_t now_ms) {
  * sealed segment loaded at startup counts as very old. */
 static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
     const struct esk_partition *partition = compaction->partition;
-    uint64_t cleaned_offset = partition->cleaned_offset;
+    uint64_t cleaned_offset = partition->cleaned.offset;
     int64_t waited_ms = now_ms - eski_segment_at(partition, cleaned_offset)->begun_ms;
     uint64_t bytes = 0;
     uint64_t dirty_bytes = 0;
@@ -153,7 +153,7 @@ static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
     return compaction->inputs[compaction->input_count - 1].end_offset > cleaned_offset &&
            (compaction->pass.everything || waited_ms > partition->settings.max_compaction_lag_ms ||
             esk_counter_get(&partition->shard->metrics.is_full) != 0 ||
-            cleaned_offset < partition->cleaned_offset_wanted ||
+            cleaned_offset < partition->cleaned.offset_wanted ||
             (double)dirty_bytes >= (double)bytes * partition->settings.min_cleanable_dirty_ratio);
 }
 
@@ -162,7 +162,7 @@ static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
 static bool keep_clean_inputs(struct eski_compaction *compaction, int64_t now_ms) {
     const struct esk_compaction_input *inputs = compaction->inputs;
     size_t count = compaction->input_count;
-    while (count > 0 && inputs[count - 1].end_offset > compaction->partition->cleaned_offset) {
+    while (count > 0 && inputs[count - 1].end_offset > compaction->partition->cleaned.offset) {
         count--;
     }
     compaction->input_count = count;
@@ -188,7 +188,7 @@ static bool choose_range(struct eski_compaction *compaction, int64_t now_ms) {
         return keep_clean_inputs(compaction, now_ms);
     }
     uint64_t first = compaction->inputs[0].base_offset;
-    uint64_t cleaned = compaction->partition->cleaned_offset;
+    uint64_t cleaned = compaction->partition->cleaned.offset;
     compaction->from = cleaned > first ? cleaned : first;
     compaction->map_end = compaction->inputs[compaction->input_count - 1].end_offset;
     return true;
@@ -338,17 +338,17 @@ static void rewritten(struct eski_compaction *compaction) {
     /* The segments' `compacting` flags kept retention from dropping them. */
     ESK_ASSERT(find_group(compaction, &first));
     mark_group(compaction, first, false);
-    if (compaction->err == ESK_OK && compaction->result.rewritten && !partition->removed) {
+    if (compaction->err == ESK_OK && compaction->result.rewritten && !eski_is_removed(partition)) {
         swap(compaction, first);
         eski_partition_check(partition);
     }
     esk_segment_release(compaction->result.file);
     esk_index_fini(&compaction->result.index);
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         eski_log_start_applied(partition); /* Drop the segments that expired during the rewrite. */
     }
-    if ((compaction->err != ESK_OK && compaction->err != ESK_ERR_NO_SPACE) || partition->removed ||
-        eski_cleaning_is_stopping(compaction->pass.shard)) {
+    if ((compaction->err != ESK_OK && compaction->err != ESK_ERR_NO_SPACE) ||
+        eski_is_removed(partition) || eski_cleaning_is_stopping(compaction->pass.shard)) {
         finish_round(compaction, false);
     } else if (compaction->err == ESK_ERR_NO_SPACE) {
         continue_without_space(compaction);
@@ -372,7 +372,8 @@ static void notify(struct eski_compaction *compaction, enum esk_err err,
     struct esk_shard *shard = compaction->pass.shard;
     if (err == ESK_ERR_IO) {
         eski_shard_fail(shard, error);
-    } else if (err != ESK_OK && err != ESK_ERR_UNAVAILABLE && !compaction->partition->removed) {
+    } else if (err != ESK_OK && err != ESK_ERR_UNAVAILABLE &&
+               !eski_is_removed(compaction->partition)) {
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "not-compacted",
                 "a partition could not be compacted, or files it no longer needs stay until the "
                 "next start",
@@ -405,7 +406,7 @@ void eski_compact_done(struct eski_compaction *compaction) {
     }
     notify(compaction, compaction->remove_err, &compaction->remove_error);
     compaction->remove_err = ESK_OK;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         eski_compact_post_removals(compaction);
     } else if (eski_is_damage(compaction->err)) {
         report_damage(compaction);
@@ -413,10 +414,11 @@ void eski_compact_done(struct eski_compaction *compaction) {
     switch (compaction->step) {
     case ESKI_COMPACT_LOAD:
         if (compaction->err == ESK_OK) {
-            partition->cleaned_known = true;
-            partition->cleaned_offset = compaction->cleaned_offset;
+            partition->cleaned.is_known = true;
+            partition->cleaned.offset = compaction->cleaned_offset;
         }
-        if (compaction->err == ESK_OK && !partition->removed && !eski_cleaning_is_stopping(shard)) {
+        if (compaction->err == ESK_OK && !eski_is_removed(partition) &&
+            !eski_cleaning_is_stopping(shard)) {
             eski_compact_plan(compaction);
         } else {
             eski_compact_partition_done(compaction);
@@ -425,7 +427,8 @@ void eski_compact_done(struct eski_compaction *compaction) {
     case ESKI_COMPACT_MAP:
         esk_counter_set(&shard->metrics.key_map_bytes,
                         compaction->map.capacity * sizeof(struct esk_key_map_entry));
-        if (compaction->err != ESK_OK || partition->removed || eski_cleaning_is_stopping(shard)) {
+        if (compaction->err != ESK_OK || eski_is_removed(partition) ||
+            eski_cleaning_is_stopping(shard)) {
             finish_round(compaction, false);
             break;
         }

@@ -273,12 +273,12 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     const struct eski_segment *segment = eski_active_segment(partition);
     int64_t now_ms = esk_partition_time_ms(partition);
     int64_t open_ms = now_ms - segment->begun_ms;
-    if (segment->bytes == 0 || partition->submit_segment_offset > segment->base_offset) {
+    if (segment->bytes == 0 || partition->submit.segment_offset > segment->base_offset) {
         return false;
     }
     bool is_set = (settings->given & ESK_SETTING_BIT(ESK_SETTING_SEGMENT_MS)) != 0;
     bool has_expired = (settings->cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
-                       partition->submit_segment_bytes == segment->bytes &&
+                       partition->submit.segment_bytes == segment->bytes &&
                        is_old(partition, segment, now_ms);
     bool is_overdue = (settings->cleanup_policy & ESK_CLEANUP_COMPACT) != 0 &&
                       open_ms > settings->max_compaction_lag_ms;
@@ -325,7 +325,7 @@ void eski_retention_on_checkpoint(struct esk_partition *partition) {
         return;
     }
     esk_list_remove(&partition->retention_wait);
-    if (!partition->removed && !eski_cleaning_is_stopping(partition->shard)) {
+    if (!eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
         check_partition(retention, partition);
     }
     end_wait(retention);

@@ -89,7 +89,7 @@ void eski_downtime_confirm(struct esk_partition *partition) {
     }
     /* A follower keeps its downtime open: a leader that has confirmed less may still set the
      * follower's clock back, and the follower may lead afterwards. */
-    partition->downtime.is_open = !is_final(now) || !partition->leadership.leads;
+    partition->downtime.is_open = !is_final(now) || !eski_is_leading(partition);
 }
 
 void eski_downtime_follow(struct esk_partition *partition, int64_t leader_ms) {
@@ -137,7 +137,7 @@ static void mark_durable(struct esk_journal_append *append) {
 }
 
 void eski_downtime_store_mark(struct esk_partition *partition) {
-    if (partition->checkpointing || partition->removed ||
+    if (partition->flush.is_checkpointing || eski_is_removed(partition) ||
         (partition->replica != NULL && partition->replica->install != NULL)) {
         return; /* A newer checkpoint is being stored, and the old one must not overwrite it. */
     }

@@ -2,30 +2,8 @@
 /* The internal interface of a partition's log, on which cleaning, recovery and replication build.
  * Functions run in the shard's event loop or, before the start, in the recovery thread.
  *
- * The states of a partition. They follow from its flags and its Raft role; there is no enum.
- *
- *    RECOVERING or new (!serving)
- *      | several replicas                  | one replica
- *      v             wins an election      v
- *    FOLLOWER --------------------------> ELECTED (Raft leader, !leads)
- *     |  ^  ^                              |   |                  ^
- *     |  |  +---------- deposed -----------+   | whole log is     | resigns: no commit
- *     |  |  |                                  v applied          | for too long
- *     |  |  +---------- deposed --------- LEADING (leads) --------+
- *     |  |  |                                  | transfer   ^ transfer
- *     |  |  |                                  v begins     | fails
- *     |  |  +---------- deposed --------- TRANSFERRING (transferee != 0; submits wait)
- *     |  |
- *     |  +-- done or failed --+
- *     v                       |
- *    INSTALLING a snapshot ---+  (replica->install; the leader's backlog lacks the needed entries)
- *
- *    any state -- entries or votes missing --> LOST (salvage.h) --> replaced, or resumes alone
- *    any state -- partition deleted ---------> REMOVED -----------> freed when busy == 0
- *
- * FOLLOWER includes candidates and learners. ELECTED becomes LEADING only while a majority is
- * alive. Only LEADING turns submits into entries. When leadership ends, submits that already have
- * an index fail with ESK_ERR_OUTCOME_UNKNOWN.
+ * Only a LEADING partition (see state.h) turns submits into entries. When leadership ends, submits
+ * that already have an index fail with ESK_ERR_OUTCOME_UNKNOWN.
  *
  * The path of an entry:
  *
@@ -71,6 +49,7 @@ static inline bool eski_partition_is_sending_snapshot(const struct esk_partition
 struct esk_partition *eski_partition_create(struct esk_shard *shard,
                                             const struct esk_partition_spec *spec);
 void eski_partition_destroy(struct esk_partition *partition);
+void eski_partition_set_state(struct esk_partition *partition, enum eski_partition_state state);
 void eski_partition_retain(struct esk_partition *partition);
 /* Drops a reference. The last release frees a removed partition. */
 void eski_partition_release(struct esk_partition *partition);

@@ -20,12 +20,12 @@ struct esk_partition *eski_partition_create(struct esk_shard *shard,
     partition->group_id = spec->group_id;
     partition->settings = spec->settings;
     partition->machine = spec->machine;
-    partition->never_goes_back = spec->never_goes_back;
+    partition->applies_durably = spec->applies_durably;
     esk_list_init(&partition->leadership.ready);
     esk_list_init(&partition->pending);
-    esk_list_init(&partition->full);
+    esk_list_init(&partition->flush.full);
     esk_list_init(&partition->direct_write.queue_link);
-    esk_list_init(&partition->checkpoint_requests);
+    esk_list_init(&partition->flush.checkpoint_requests);
     esk_list_init(&partition->retention_wait);
     esk_list_init(&partition->reads);
     esk_list_init(&partition->watches);
@@ -34,6 +34,21 @@ struct esk_partition *eski_partition_create(struct esk_shard *shard,
     esk_tail_init(&partition->tail);
     ESK_ASSERT(esk_u64_map_put(&shard->partitions, spec->group_id, partition) == NULL);
     return partition;
+}
+
+void eski_partition_set_state(struct esk_partition *partition, enum eski_partition_state state) {
+    static const bool may_follow[ESKI_PARTITION_REMOVED][ESKI_PARTITION_REMOVED] = {
+        [ESKI_PARTITION_RECOVERING][ESKI_PARTITION_STARTING] = true,
+        [ESKI_PARTITION_STARTING][ESKI_PARTITION_FOLLOWING] = true,
+        [ESKI_PARTITION_STARTING][ESKI_PARTITION_LEADING] = true,
+        [ESKI_PARTITION_FOLLOWING][ESKI_PARTITION_LEADING] = true,
+        [ESKI_PARTITION_FOLLOWING][ESKI_PARTITION_INSTALLING] = true,
+        [ESKI_PARTITION_LEADING][ESKI_PARTITION_FOLLOWING] = true,
+        [ESKI_PARTITION_INSTALLING][ESKI_PARTITION_FOLLOWING] = true,
+    };
+    ESK_ASSERT(!eski_is_removed(partition));
+    ESK_ASSERT(state == ESKI_PARTITION_REMOVED || may_follow[partition->state][state]);
+    partition->state = state;
 }
 
 static void segment_destroy(struct esk_shard *shard, struct eski_segment *segment) {
@@ -78,29 +93,29 @@ void eski_partition_destroy(struct esk_partition *partition) {
     forget_pending(partition);
     eski_producers_fini(&partition->producers);
     free(partition->segments);
-    esk_buffer_fini(&partition->cut.edge);
+    ESK_ASSERT(partition->recovery == NULL);
     eski_tail_bytes_release(shard, partition->tail.bytes);
     esk_tail_fini(&partition->tail);
     if (partition->group != NULL) {
         esk_raft_group_destroy(partition->group);
     }
-    esk_deadlines_remove(&shard->segment_writer.oldest, &partition->oldest);
-    esk_list_remove(&partition->full);
-    esk_list_remove(&partition->checkpoint_requests);
+    esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
+    esk_list_remove(&partition->flush.full);
+    esk_list_remove(&partition->flush.checkpoint_requests);
     free(partition);
 }
 
 void eski_segment_writer_track(struct esk_partition *partition, uint64_t journal_position) {
-    if (!esk_deadline_queued(&partition->oldest)) {
-        esk_deadlines_push(&partition->shard->segment_writer.oldest, &partition->oldest,
+    if (!esk_deadline_queued(&partition->flush.oldest)) {
+        esk_deadlines_push(&partition->shard->segment_writer.oldest, &partition->flush.oldest,
                            journal_position);
     }
 }
 
 void eski_segment_writer_track_tail(struct esk_partition *partition) {
     if (partition->tail.bytes >= partition->shard->options.tail_flush_bytes &&
-        esk_list_empty(&partition->full)) {
-        esk_list_append(&partition->shard->segment_writer.full, &partition->full);
+        esk_list_empty(&partition->flush.full)) {
+        esk_list_append(&partition->shard->segment_writer.full, &partition->flush.full);
     }
 }
 
@@ -116,12 +131,12 @@ void eski_batch_mark_written(struct esk_partition *partition, struct eski_segmen
                       batch->segment_position, esk_batch_largest_ms(batch->block->data));
         segment->indexed = segment->written;
     }
-    partition->flushed_offset = batch->end_offset;
+    partition->flush.offset = batch->end_offset;
 }
 
 void eski_tail_drop_direct_writes(struct esk_partition *partition) {
     size_t count = 0;
-    for (; !partition->flushing && count < partition->tail.count; count++) {
+    for (; !partition->flush.is_running && count < partition->tail.count; count++) {
         const struct esk_tail_batch *batch = esk_tail_at(&partition->tail, count);
         struct eski_segment *segment = eski_segment_at(partition, batch->base_offset);
         if (batch->segment_position >= segment->direct_end ||
@@ -155,7 +170,7 @@ void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes) {
 }
 
 void eski_partition_retain(struct esk_partition *partition) {
-    partition->busy++;
+    partition->references++;
 }
 
 /* Frees a removed partition, over several loop iterations if it has many producers. */
@@ -170,9 +185,9 @@ static void reap(struct esk_partition *partition) {
 }
 
 void eski_partition_release(struct esk_partition *partition) {
-    ESK_ASSERT(partition->busy > 0);
-    partition->busy--;
-    if (partition->busy == 0 && partition->removed) {
+    ESK_ASSERT(partition->references > 0);
+    partition->references--;
+    if (partition->references == 0 && eski_is_removed(partition)) {
         reap(partition);
     }
 }
@@ -285,7 +300,7 @@ void eski_partition_check_end(const struct esk_partition *partition) {
     ESK_ASSERT(!open->sealed && open->end_offset == partition->next_offset);
     ESK_ASSERT(open->written <= open->bytes);
     ESK_ASSERT(partition->log_start <= partition->next_offset);
-    ESK_ASSERT(partition->flushed_offset <= partition->next_offset);
+    ESK_ASSERT(partition->flush.offset <= partition->next_offset);
     ESK_ASSERT(partition->checkpoint.applied_index <= partition->applied_index);
 }
 

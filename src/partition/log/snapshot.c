@@ -23,7 +23,7 @@ void eski_partition_reset_to(struct esk_partition *partition,
     partition->checkpoint = *checkpoint;
     partition->applied_index = partition->durable_index = checkpoint->applied_index;
     partition->applied_term = partition->durable_term = checkpoint->applied_term;
-    partition->next_offset = partition->flushed_offset = checkpoint->next_offset;
+    partition->next_offset = partition->flush.offset = checkpoint->next_offset;
     partition->log_start = checkpoint->log_start_offset;
 }
 

@@ -21,20 +21,65 @@
 
 #include <stdatomic.h>
 
-/* The point at which recovery truncates a partition's files: the checkpoint, or the end of the last
- * batch that the journal references. */
-struct eski_cut {
-    bool due; /* Recovery has not truncated the segment file yet. */
-    uint64_t segment_offset, bytes;
-    uint64_t reference_index; /* The Raft index of the last batch reference. */
-    /* The bytes in the file's last disk block, as copied in batch references. */
-    struct esk_buffer edge;
-    uint64_t edge_end_offset; /* The offset after the batches in `edge`. */
+/* The states of a partition. eski_partition_set_state asserts that a change is one of these:
+ *
+ *     RECOVERING --> STARTING --> FOLLOWING <--> INSTALLING
+ *                        |          ^   |
+ *                        |          |   v
+ *                        +-------> LEADING           any state --> REMOVED
+ *
+ * Raft's role is kept by the Raft group. A replica that has won an election stays FOLLOWING until
+ * its whole log is applied and a majority is alive. It returns to FOLLOWING when it is deposed,
+ * has committed nothing for too long, or is lost (salvage.h). */
+enum eski_partition_state {
+    ESKI_PARTITION_RECOVERING, /* Being loaded from its files and the journal. */
+    ESKI_PARTITION_STARTING,   /* Waits for its first Raft state to be durable. */
+    ESKI_PARTITION_FOLLOWING,  /* Serves reads and refuses submits. */
+    ESKI_PARTITION_LEADING,    /* Accepts submits, which wait during a leadership transfer. */
+    ESKI_PARTITION_INSTALLING, /* Installs a snapshot, and neither applies nor serves reads. */
+    ESKI_PARTITION_REMOVED,    /* Freed when its last reference is released. */
+};
+
+/* The log as of the leader's last submit, which determines the offset and segment of the next
+ * entry (write/submit.c). */
+struct eski_submit_state {
+    uint64_t offset;
+    /* The base offset of the last segment roll submitted in this period of leadership. */
+    uint64_t segment_offset;
+    uint64_t segment_bytes, segment_limit;
+    /* ESK_ENTRY_KEEP_EMPTY_VALUES was submitted in this period of leadership. */
+    bool keeps_empty_values;
+};
+
+/* What the segment writer is doing with the partition (flush/segment_writer.c). */
+struct eski_flush_state {
+    uint64_t offset;       /* The records below this offset are in their segment files. */
+    bool names_dirty;      /* The partition's folder needs a sync. */
+    bool is_running;       /* A tail flush is in progress. */
+    bool is_checkpointing; /* A checkpoint is being appended to the journal. */
+    /* The node in the segment writer's `oldest` queue, keyed by the journal position of the oldest
+     * entry that is not checkpointed. */
+    struct esk_deadline oldest;
+    struct esk_link full; /* The link in the shard's list of tails to flush. */
+    /* The link in the shard's list of requested checkpoints. */
+    struct esk_link checkpoint_requests;
+};
+
+/* How far the partition is compacted (cleaning/compact.c). */
+struct eski_cleaned_state {
+    uint64_t offset; /* Below this offset, each key is known to occur only once. */
+    bool is_known;   /* `offset` has been loaded. */
+    /* The offset up to which some replica needs this log compacted, for a repair or to remove
+     * tombstones. */
+    uint64_t offset_wanted;
 };
 
 struct esk_partition {
     struct esk_shard *shard;
     uint64_t group_id;
+    enum eski_partition_state state;
+    uint32_t references;  /* Held by pending entries, jobs and reads. */
+    bool applies_durably; /* See struct esk_partition_spec. */
     struct esk_topic_config settings;
     struct esk_state_machine *machine;
     struct esk_raft_group *group;
@@ -45,13 +90,7 @@ struct esk_partition {
     int64_t newest_ms; /* When the newest applied record was written, by the partition's clock. */
     struct eski_downtime downtime;
 
-    /* The log as of the last submit, which determines the offset and segment of the next entry. */
-    uint64_t submit_offset;
-    /* The base offset of the last segment roll submitted in this period of leadership. */
-    uint64_t submit_segment_offset;
-    uint64_t submit_segment_bytes;
-    uint64_t submit_segment_limit;
-    bool submitted_empty_stays;
+    struct eski_submit_state submit;
     struct esk_link pending;
     struct esk_link *unapplied; /* The first unapplied entry in `pending`; NULL if none. */
     struct eski_direct_write_state direct_write;
@@ -77,51 +116,37 @@ struct esk_partition {
     /* Continues freeing a removed partition. The removal sets its `run`. */
     struct esk_mail reap_mail;
 
-    /* Compaction state. */
-    uint64_t cleaned_offset; /* Below this offset, each key is known to occur only once. */
-    bool cleaned_known;      /* cleaned_offset has been loaded. */
-    /* The offset up to which some replica needs this log compacted, for a repair or to remove
-     * tombstones. */
-    uint64_t cleaned_offset_wanted;
+    struct eski_cleaned_state cleaned;
     /* A repair owns the files, so no compaction, deletion or direct write may begin. */
     bool is_repairing;
 
-    /* The following members describe what has been flushed to the partition's files. */
-    uint64_t flushed_offset;
-    bool names_dirty, flushing, checkpointing;
+    struct eski_flush_state flush;
     struct esk_checkpoint checkpoint; /* The newest durable checkpoint. */
-    /* The node in the segment writer's `oldest` queue, keyed by the journal position of the oldest
-     * entry that is not checkpointed. */
-    struct esk_deadline oldest;
-    struct esk_link full; /* The link in the shard's list of tails to flush. */
-    /* The link in the shard's list of requested checkpoints. */
-    struct esk_link checkpoint_requests;
     /* The link in the list of partitions for which the running retention pass waits. */
     struct esk_link retention_wait;
 
     struct esk_link reads;   /* The reads that wait at the log end. */
     struct esk_link watches; /* A list of struct esk_watch. */
-    uint32_t busy;           /* The reference count, held by pending entries, jobs and reads. */
-    bool serving;            /* The partition can be read. */
-    bool has_served, removed, never_goes_back;
     struct esk_partition_creation *creation;
-    bool headless; /* Recovery: files below the first segment were being deleted. */
-    /* Recovery: if `headless` is set, the base offset of a segment below the first one that is
-     * missing or has no index. */
-    uint64_t headless_offset;
-    struct eski_cut cut;  /* Recovery: where the partition's files are truncated. */
-    bool strays;          /* Recovery: there are leftover files that no segment index refers to. */
-    bool discarded_files; /* Recovery: there are segment files after the truncation point `cut`. */
-    uint64_t void_offset; /* Recovery: the base offset of the last segment file after that point. */
-    bool is_salvaged;     /* Recovery: this start found the replica to be lost. */
-    bool is_from_files;   /* Recovery: the replica is loaded without its journal entries. */
-    bool is_padded;       /* Recovery: bytes missing from segment files were replaced with zeros. */
-    bool has_failed_to_load; /* Recovery: another salvage pass is needed. */
+    struct eski_partition_recovery *recovery; /* NULL once the shard has started. */
     bool is_contradicted; /* The group continued without entries that this replica had committed. */
     /* The state found in the journal, but with the latest applied configuration. */
     struct esk_raft_group_state recovered;
     uint64_t records_in, bytes_in, records_out, bytes_out;
 };
+
+static inline bool eski_is_leading(const struct esk_partition *partition) {
+    return partition->state == ESKI_PARTITION_LEADING;
+}
+
+/* Returns whether the partition can be read. */
+static inline bool eski_is_serving(const struct esk_partition *partition) {
+    return partition->state == ESKI_PARTITION_FOLLOWING || eski_is_leading(partition);
+}
+
+static inline bool eski_is_removed(const struct esk_partition *partition) {
+    return partition->state == ESKI_PARTITION_REMOVED;
+}
 
 /* The callbacks through which the log reaches cleaning, which is a higher layer. */
 struct eski_cleaner {

@@ -53,8 +53,8 @@ static enum esk_err restore_log(struct esk_partition *partition, struct esk_slic
     uint64_t end = copy.manifest->end_offset;
     ESK_ASSERT(partition->segment_count == 1 && segment->bytes == 0);
     segment->base_offset = segment->end_offset = end;
-    partition->next_offset = partition->flushed_offset = partition->epoch_start = end;
-    partition->submit_offset = partition->submit_segment_offset = end;
+    partition->next_offset = partition->flush.offset = partition->epoch_start = end;
+    partition->submit.offset = partition->submit.segment_offset = end;
     partition->log_start = copy.start_offset;
     esk_manifest_destroy(takes_manifest ? partition->producers.manifest : copy.manifest);
     partition->producers.manifest = takes_manifest ? copy.manifest : partition->producers.manifest;
@@ -105,7 +105,7 @@ void esk_partition_submit_manifest_entry(struct esk_partition *partition,
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};
     if (!takes_entries(partition)) {
         eski_submit_fail(submit, ESK_ERR_NOT_LEADER);
-    } else if (entry->verb == ESK_MANIFEST_RESTORED && partition->submit_offset > 0) {
+    } else if (entry->verb == ESK_MANIFEST_RESTORED && partition->submit.offset > 0) {
         const struct esk_manifest *manifest = eski_manifest_of(partition);
         eski_submit_fail(submit,
                          manifest && manifest->restored_offset > 0 ? ESK_OK : ESK_ERR_CONFLICT);

@@ -18,10 +18,10 @@ static void record_edge(struct esk_partition *partition,
     if (reference->edge.size < header->size_bytes || reference->position == 0) {
         /* Restart the saved bytes of the last block. They are extended only by a batch that lies
          * wholly in the block in which the previous batch ended. */
-        partition->cut.edge.size = 0;
+        partition->recovery->cut.edge.size = 0;
     }
-    esk_buffer_append(&partition->cut.edge, reference->edge.data, reference->edge.size);
-    partition->cut.edge_end_offset =
+    esk_buffer_append(&partition->recovery->cut.edge, reference->edge.data, reference->edge.size);
+    partition->recovery->cut.edge_end_offset =
         (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
 }
 
@@ -90,15 +90,15 @@ void eski_direct_write_keep(struct esk_partition *partition, uint64_t bytes, uin
     segment->direct_end = bytes;
     segment->on_disk |= !ESK_MUTATED(RANGE_FILE_AS_VOID);
     if (ESK_MUTATED(RANGE_CUT_TO_CHECKPOINT)) {
-        partition->cut.edge.size = 0;
+        partition->recovery->cut.edge.size = 0;
         return;
     }
-    if (partition->cut.edge_end_offset != end_offset) {
-        partition->cut.edge.size = 0;
+    if (partition->recovery->cut.edge_end_offset != end_offset) {
+        partition->recovery->cut.edge.size = 0;
     }
-    partition->cut.due = true;
-    partition->cut.segment_offset = segment->base_offset;
-    partition->cut.bytes = bytes;
+    partition->recovery->cut.due = true;
+    partition->recovery->cut.segment_offset = segment->base_offset;
+    partition->recovery->cut.bytes = bytes;
 }
 
 enum esk_err eski_direct_write_verify(const struct esk_partition *partition,
@@ -110,7 +110,7 @@ enum esk_err eski_direct_write_verify(const struct esk_partition *partition,
         if (segment->direct_end == 0) {
             continue;
         }
-        if (partition->is_padded) {
+        if (partition->recovery->is_padded) {
             err = eski_segment_pad(partition, segment->base_offset, 0, segment->direct_end, error);
             continue;
         }

@@ -117,7 +117,7 @@ enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t off
     checkpoint.segment_timestamp_ms = -1;
     eski_partition_reset_to(partition, &checkpoint);
     eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
-    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->oldest);
+    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     eski_partition_check(partition);
     return ESK_OK;
 }

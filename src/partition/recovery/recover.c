@@ -30,8 +30,8 @@ static enum esk_err lost(const struct esk_partition *partition, uint64_t base_of
  * range. */
 static void leave_gap(struct esk_partition *partition, uint64_t missing_offset) {
     eski_segments_forget(partition, 0);
-    partition->headless = true;
-    partition->headless_offset = missing_offset;
+    partition->recovery->has_missing_segment = true;
+    partition->recovery->missing_offset = missing_offset;
 }
 
 static void check_gap(struct esk_partition *partition, uint64_t base_offset) {
@@ -49,8 +49,8 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     size_t named = 0;
     enum esk_err err = esk_segment_load(partition->shard->options.storage, partition->group_id,
                                         base_offset, &summary, NULL, error);
-    if (err == ESK_ERR_NOT_FOUND ||
-        (partition->is_from_files && (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION))) {
+    if (err == ESK_ERR_NOT_FOUND || (partition->recovery->is_from_files &&
+                                     (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION))) {
         leave_gap(partition, base_offset);
         return ESK_OK;
     }
@@ -60,7 +60,7 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     while (named < count && files[named].revision != summary.revision) {
         named++;
     }
-    partition->strays |= count > 1;
+    partition->recovery->has_strays |= count > 1;
     if (named == count) {
         leave_gap(partition, base_offset);
         return ESK_OK;
@@ -72,10 +72,14 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
 
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error) {
     struct esk_segment *file;
-    struct eski_cut *cut = &partition->cut;
+    struct eski_cut *cut = &partition->recovery->cut;
     if (!cut->due) {
         return ESK_OK;
     }
+    /* The journal no longer has the checkpointed batches, so none of them may be cut off. */
+    ESK_ASSERT(cut->segment_offset >= partition->checkpoint.segment_offset);
+    ESK_ASSERT(cut->segment_offset > partition->checkpoint.segment_offset ||
+               cut->bytes >= partition->checkpoint.segment_bytes);
     cut->due = false;
     enum esk_err err = esk_segment_open(partition->shard->options.storage, partition->group_id,
                                         cut->segment_offset, &file, error);
@@ -128,9 +132,9 @@ static enum esk_err recover_open(struct esk_partition *partition, bool on_disk,
         segment->bytes = segment->written = segment->synced = end_as_found(partition);
         return ESK_OK;
     }
-    partition->cut.due = on_disk;
-    partition->cut.segment_offset = checkpoint->segment_offset;
-    partition->cut.bytes = checkpoint->segment_bytes;
+    partition->recovery->cut.due = on_disk;
+    partition->recovery->cut.segment_offset = checkpoint->segment_offset;
+    partition->recovery->cut.bytes = checkpoint->segment_bytes;
     return ESK_OK;
 }
 
@@ -142,7 +146,7 @@ static enum esk_err recover_below(struct esk_partition *partition,
     bool covered = partition->segment_count > 0 &&
                    eski_active_segment(partition)->end_offset > files[0].base_offset;
     if (covered || files[0].lone_index) {
-        partition->strays = true;
+        partition->recovery->has_strays = true;
         return ESK_OK;
     }
     return recover_sealed(partition, files, count, error);
@@ -169,14 +173,14 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
         if (base_offset < checkpoint->segment_offset) {
             err = recover_below(partition, &files[i], end - i, error);
         } else if (files[i].lone_index) {
-            partition->strays = true;
+            partition->recovery->has_strays = true;
         } else if (base_offset == checkpoint->segment_offset && checkpoint->segment_bytes > 0) {
             /* The active segment's file is kept only if the checkpoint has data in it. Otherwise
              * even its header may be invalid. */
             open_on_disk = true;
         } else {
-            partition->discarded_files = true;
-            partition->void_offset = base_offset;
+            partition->recovery->has_files_after_cut = true;
+            partition->recovery->last_file_offset = base_offset;
         }
     }
     free(files);
@@ -200,7 +204,7 @@ static enum esk_err drop_if_stray(struct esk_partition *partition,
     if (known && segment->revision == file->revision) {
         return ESK_OK;
     }
-    if (partition->is_salvaged && !known && !file->lone_index) {
+    if (partition->recovery->is_salvaged && !known && !file->lone_index) {
         return esk_segment_set_aside(storage, partition->group_id, file, time_ms, error);
     }
     if (known || file->revision > 0) {
@@ -219,7 +223,8 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
     size_t count = 0;
     enum esk_err err = esk_segment_list(partition->shard->options.storage, partition->group_id,
                                         &files, &count, error);
-    int64_t time_ms = partition->is_salvaged ? esk_wall_ms(partition->shard->platform) : 0;
+    int64_t time_ms =
+        partition->recovery->is_salvaged ? esk_wall_ms(partition->shard->platform) : 0;
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         err = drop_if_stray(partition, &files[i], time_ms, error);
     }
@@ -228,6 +233,12 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
 }
 
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error) {
+    /* Files that the loaded segments do not name are deleted below, so the load must be complete.
+     */
+    ESK_ASSERT(partition->state == ESKI_PARTITION_RECOVERING);
+    ESK_ASSERT(!partition->recovery->has_failed_to_load);
+    ESK_ASSERT(partition->checkpoint.applied_index <= partition->applied_index);
+    ESK_ASSERT(partition->applied_index <= partition->durable_index);
     if (partition->recovered.configuration.index == ESKI_INDEX_OF_SURVIVAL) {
         partition->recovered.configuration.index = partition->applied_index;
     }
@@ -238,10 +249,13 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     const struct eski_segment *first = partition->segments[0];
     if (err == ESK_OK && first->base_offset > eski_files_start(partition)) {
         err = lost(partition,
-                   partition->headless ? partition->headless_offset : eski_files_start(partition),
+                   partition->recovery->has_missing_segment ? partition->recovery->missing_offset
+                                                            : eski_files_start(partition),
                    "the file or its index is missing", error);
     }
-    if (err == ESK_OK && (partition->headless || partition->discarded_files || partition->strays)) {
+    if (err == ESK_OK &&
+        (partition->recovery->has_missing_segment || partition->recovery->has_files_after_cut ||
+         partition->recovery->has_strays)) {
         err = drop_strays(partition, error);
     }
     if (err == ESK_OK) {
@@ -314,6 +328,14 @@ static enum esk_err check_state(const struct esk_shard *shard,
     return ESK_OK;
 }
 
+void eski_partition_recovery_end(struct esk_partition *partition) {
+    if (partition->recovery != NULL) {
+        esk_buffer_fini(&partition->recovery->cut.edge);
+        free(partition->recovery);
+        partition->recovery = NULL;
+    }
+}
+
 enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
                                          const struct esk_partition_spec *spec,
                                          const struct esk_raft_group_state *carried,
@@ -328,6 +350,7 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
         ESK_REACHED(CHECKPOINT_USED);
     }
     struct esk_partition *made = eski_partition_create(shard, spec);
+    made->recovery = esk_alloc_zeroed(1, sizeof(*made->recovery));
     if (partition != NULL) {
         *partition = made;
     }
@@ -347,7 +370,7 @@ enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
         return err;
     }
     made->recovered = state;
-    made->cut.reference_index =
+    made->recovery->cut.reference_index =
         esk_journal_recovery_reference_index(shard->recovery, spec->group_id);
     eski_partition_reset_to(made, &state.checkpoint);
     eski_clock_begin(made, &state.clock);

@@ -11,6 +11,37 @@
  * keeps replayed entries from replacing that configuration. */
 #define ESKI_INDEX_OF_SURVIVAL UINT64_MAX
 
+/* The point at which recovery truncates a partition's files: the checkpoint, or the end of the last
+ * batch that the journal references. */
+struct eski_cut {
+    bool due; /* Recovery has not truncated the segment file yet. */
+    uint64_t segment_offset, bytes;
+    uint64_t reference_index; /* The Raft index of the last batch reference. */
+    /* The bytes in the file's last disk block, as copied in batch references. */
+    struct esk_buffer edge;
+    uint64_t edge_end_offset; /* The offset after the batches in `edge`. */
+};
+
+/* What recovery has found out about one partition. */
+struct eski_partition_recovery {
+    struct eski_cut cut;
+    /* The segment at missing_offset, below the first loaded segment, has no file or no index. That
+     * is normal if retention was deleting it. */
+    bool has_missing_segment;
+    uint64_t missing_offset;
+    bool has_strays; /* There are leftover files that no segment index refers to. */
+    /* There are segment files after `cut`, of which the last begins at last_file_offset. */
+    bool has_files_after_cut;
+    uint64_t last_file_offset;
+    bool is_salvaged;        /* This start found the replica to be lost. */
+    bool is_from_files;      /* The replica is loaded without its journal entries. */
+    bool is_padded;          /* Bytes missing from segment files were replaced with zeros. */
+    bool has_failed_to_load; /* Another salvage pass is needed. */
+};
+
+/* Frees partition->recovery, if the partition has one. */
+void eski_partition_recovery_end(struct esk_partition *partition);
+
 /* Truncates the last valid segment as struct eski_cut describes. Call it before anything is written
  * to that segment, but only after esk_shard_verify has found the journals complete, because the
  * truncated bytes might otherwise be the only copy. */

@@ -69,8 +69,8 @@ static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
            (oldest = esk_deadlines_min(&shard->segment_writer.oldest)) != NULL) {
         struct esk_raft_group_state ignored;
         ESK_REACHED(REPLAY_MOVES);
-        err = eski_partition_checkpoint_all(ESK_CONTAINER(oldest, struct esk_partition, oldest),
-                                            &ignored, error);
+        err = eski_partition_checkpoint_all(
+            ESK_CONTAINER(oldest, struct esk_partition, flush.oldest), &ignored, error);
         esk_deadlines_remove(&shard->segment_writer.oldest, oldest);
     }
     shard->admission.tail_bytes += size;
@@ -106,7 +106,7 @@ static enum esk_err take_batch(struct esk_partition *partition, struct eski_entr
     }
     uint32_t held_bytes = referred ? ESK_BATCH_HEADER_BYTES : header.size_bytes;
     err = check_batch(partition, entry, held_bytes, &header, error);
-    if (entry->index <= partition->cut.reference_index) {
+    if (entry->index <= partition->recovery->cut.reference_index) {
         applied->direct_bytes = header.size_bytes;
     } else if (err == ESK_OK) {
         err = make_room(partition, header.size_bytes, error);
@@ -122,7 +122,7 @@ static enum esk_err take_batch(struct esk_partition *partition, struct eski_entr
 
 static bool is_committed(const struct esk_partition *partition, uint64_t index) {
     return index <= partition->recovered.commit_index ||
-           (partition->recovered.voted_for == ESK_VOTE_LOST && !partition->never_goes_back) ||
+           (partition->recovered.voted_for == ESK_VOTE_LOST && !partition->applies_durably) ||
            esk_raft_group_state_is_alone(&partition->recovered) || ESK_MUTATED(REPLAY_APPLIES_ALL);
 }
 
@@ -146,7 +146,7 @@ static enum esk_err keep_pending(struct esk_partition *partition, const struct e
     ESK_REACHED(REPLAY_KEEPS_PENDING);
     pending->durable = true;
     eski_pending_link(pending);
-    if (entry->index <= partition->cut.reference_index && pending->batch_bytes > 0) {
+    if (entry->index <= partition->recovery->cut.reference_index && pending->batch_bytes > 0) {
         eski_direct_write_keep(partition, pending->position + pending->batch_bytes,
                                pending->entry.base_offset + pending->entry.record_count);
     }
@@ -157,7 +157,7 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
                                  struct esk_error *error) {
     struct esk_shard *shard = context;
     struct esk_partition *partition = esk_shard_find(shard, group_id);
-    if (partition == NULL || partition->has_failed_to_load ||
+    if (partition == NULL || partition->recovery->has_failed_to_load ||
         entry->index <= partition->durable_index) {
         /* The partition is deleted or failed to load, or an earlier pass replayed the entry. */
         return ESK_OK;
@@ -185,7 +185,7 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
     }
     if (err != ESK_OK) {
         esk_wrap(error, "replay group %016llx", (unsigned long long)group_id);
-        esk_deadlines_remove(&shard->segment_writer.oldest, &partition->oldest);
+        esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
         return eski_salvage_record_failure(partition, err, error);
     }
     partition->durable_index = entry->index;
@@ -196,7 +196,8 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
     }
     /* Before its last batch reference a partition has no memory tail, and a tail flush would
      * truncate its file. */
-    if (entry->index >= partition->cut.reference_index || ESK_MUTATED(REPLAY_MOVES_OVER_RANGE)) {
+    if (entry->index >= partition->recovery->cut.reference_index ||
+        ESK_MUTATED(REPLAY_MOVES_OVER_RANGE)) {
         eski_segment_writer_track(partition, 0);
     }
     return ESK_OK;
@@ -226,9 +227,9 @@ static enum esk_err verify(const struct esk_partition *partition, struct esk_err
     }
     bool was_alone = esk_raft_group_state_is_alone(&partition->recovered) &&
                      partition->recovered.configuration.index == 0;
-    bool has_later_files =
-        snapshot_index > partition->applied_index ||
-        (partition->discarded_files && partition->void_offset > partition->next_offset);
+    bool has_later_files = snapshot_index > partition->applied_index ||
+                           (partition->recovery->has_files_after_cut &&
+                            partition->recovery->last_file_offset > partition->next_offset);
     if ((was_alone && has_later_files) ||
         !eski_producers_covered(&partition->producers, partition->applied_index)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
@@ -249,7 +250,7 @@ enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *e
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_u64_map_next(&shard->partitions, &position, &group_id, &value)) {
         struct esk_partition *partition = value;
-        if (!partition->has_failed_to_load) {
+        if (!partition->recovery->has_failed_to_load) {
             err = eski_salvage_record_failure(partition, verify(partition, error), error);
         }
     }
@@ -299,7 +300,8 @@ void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffe
            !ESK_MUTATED(LAYOUT_DROPS_OPEN_ENTRIES)) {
         for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
              pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
-            const struct packed_entry packed = {partition->group_id, partition->cut.reference_index,
+            const struct packed_entry packed = {partition->group_id,
+                                                partition->recovery->cut.reference_index,
                                                 pending->entry.entry};
             esk_buffer_append(entries, &packed, sizeof(packed));
             esk_buffer_append(entries, packed.entry.payload.data, packed.entry.payload.size);
@@ -317,7 +319,7 @@ enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_s
         at += sizeof(packed) + packed.entry.payload.size;
         struct esk_partition *partition = esk_shard_find(shard, packed.group_id);
         if (partition != NULL) {
-            partition->cut.reference_index = packed.reference_index;
+            partition->recovery->cut.reference_index = packed.reference_index;
             esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);
             err = replay_entry(shard, packed.group_id, &packed.entry, error);
         }

@@ -31,7 +31,7 @@ static enum source source_of(const struct esk_salvage *salvage, uint64_t group_i
  * feature level, so an unknown version in another group's files is damage. */
 static bool is_damage(const struct esk_partition *partition, enum esk_err err) {
     return err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND ||
-           (err == ESK_ERR_VERSION && !partition->never_goes_back);
+           (err == ESK_ERR_VERSION && !partition->applies_durably);
 }
 
 /* Returns the source to try after a failure. A replica with a complete journal has all its entries
@@ -40,11 +40,11 @@ static bool is_damage(const struct esk_partition *partition, enum esk_err err) {
 static enum source next_source(const struct esk_partition *partition) {
     const struct esk_salvage *salvage = partition->shard->options.salvage;
     enum source source = source_of(salvage, partition->group_id);
-    if (source == FROM_JOURNAL && partition->machine == NULL && !partition->is_salvaged &&
+    if (source == FROM_JOURNAL && partition->machine == NULL && !partition->recovery->is_salvaged &&
         !salvage->accepts_loss) {
         return FROM_PADDED_SEGMENTS;
     }
-    return source == FROM_FILES || partition->is_from_files ? FROM_NOTHING : FROM_FILES;
+    return source == FROM_FILES || partition->recovery->is_from_files ? FROM_NOTHING : FROM_FILES;
 }
 
 enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum esk_err err,
@@ -60,10 +60,12 @@ enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum e
             "a replica cannot be loaded as it was stored; what is left of it is kept",
             esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
             esk_field_u64("group", partition->group_id), esk_field_text("detail", error->text));
+    /* Each pass tries a later source, so the passes end. */
+    ESK_ASSERT(next_source(partition) > source_of(salvage, partition->group_id));
     esk_u64_map_put(&salvage->failures, partition->group_id,
                     (void *)(uintptr_t)next_source(partition));
     salvage->needs_another_pass = true;
-    partition->has_failed_to_load = true;
+    partition->recovery->has_failed_to_load = true;
     return ESK_OK;
 }
 
@@ -113,7 +115,7 @@ bool esk_shard_drops_entries(const struct esk_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
          !drops_entries && (partition = esk_shard_next_partition(shard, &position)) != NULL;) {
-        drops_entries = partition->is_from_files;
+        drops_entries = partition->recovery->is_from_files;
     }
     return drops_entries;
 }
@@ -128,6 +130,8 @@ enum esk_err esk_shard_preserve_journal(const struct esk_shard *shard, const cha
 enum esk_err eski_segment_pad(const struct esk_partition *partition, uint64_t base_offset,
                               uint32_t revision, uint64_t bytes, struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
+    /* Only for a padded partition does the start schedule the repair of the zeros. */
+    ESK_ASSERT(partition->recovery->is_padded);
     return esk_segment_pad(storage, partition->group_id, base_offset, revision, bytes, error);
 }
 
@@ -215,6 +219,9 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
                                         .segment_timestamp_ms = -1};
     struct esk_segment_end end = {0};
     enum esk_err err = ESK_OK;
+    /* A replica that drops its entries must not go on as the voter that acknowledged them. */
+    ESK_ASSERT(partition->recovery->is_salvaged);
+    ESK_ASSERT(source >= FROM_FILES);
     if (source == FROM_NOTHING) {
         err = esk_raft_group_files_set_aside(shard->options.storage, partition->group_id, error);
         err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
@@ -239,8 +246,9 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
     state->commit_index = checkpoint.applied_index;
     state->configuration.index = checkpoint.applied_index;
     state->install_index = 0;
+    ESK_ASSERT(checkpoint.applied_index >= state->checkpoint.applied_index);
     state->checkpoint = checkpoint;
-    partition->is_from_files = true;
+    partition->recovery->is_from_files = true;
     return err;
 }
 
@@ -258,7 +266,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
         return ESK_OK;
     }
     if (source == FROM_PADDED_SEGMENTS) {
-        partition->is_padded = true;
+        partition->recovery->is_padded = true;
         return pad_segments(partition, &state->checkpoint, error);
     }
     if (is_unknown && ESK_MUTATED(LOST_REPLICA_FOUNDS)) {
@@ -267,7 +275,7 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
         return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
     }
     source = source == FROM_JOURNAL && is_unknown ? FROM_FILES : source;
-    partition->is_salvaged = true;
+    partition->recovery->is_salvaged = true;
     enum esk_err err =
         source != FROM_JOURNAL ? derive_state(partition, source, state, error) : ESK_OK;
     if (salvage->accepts_loss) {
@@ -282,12 +290,12 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
 /* --- Checking files against the journal; an ordinary start does so only as it changes them --- */
 
 enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct esk_error *error) {
-    const struct eski_cut *cut = &partition->cut;
+    const struct eski_cut *cut = &partition->recovery->cut;
     if (partition->shard->options.salvage == NULL || partition->machine != NULL) {
         return ESK_OK;
     }
     uint64_t first_offset = partition->segments[0]->base_offset;
-    if (partition->is_from_files && first_offset > eski_files_start(partition)) {
+    if (partition->recovery->is_from_files && first_offset > eski_files_start(partition)) {
         partition->log_start = partition->checkpoint.log_start_offset = first_offset;
         partition->recovered.checkpoint = partition->checkpoint;
     }
@@ -313,7 +321,7 @@ enum esk_err eski_salvage_check_replay(const struct esk_partition *partition,
         return esk_fail(error, ESK_ERR_CORRUPT, "a segment below offset %llu is missing",
                         (unsigned long long)partition->segments[0]->base_offset);
     }
-    if (!partition->is_salvaged || partition->is_from_files) {
+    if (!partition->recovery->is_salvaged || partition->recovery->is_from_files) {
         return ESK_OK;
     }
     uint64_t base_offset, snapshot_index = 0;

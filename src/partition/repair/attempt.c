@@ -53,7 +53,7 @@ void eski_attempt_run(struct eski_repair_attempt *attempt,
                       enum esk_err (*job)(struct eski_repair_attempt *attempt),
                       void (*then)(struct eski_repair_attempt *attempt)) {
     const struct esk_partition *partition = attempt->partition;
-    if (!partition->serving || eski_cleaning_is_stopping(partition->shard)) {
+    if (!eski_is_serving(partition) || eski_cleaning_is_stopping(partition->shard)) {
         eski_attempt_fail(attempt, "the replica is stopping or installing a snapshot");
     } else {
         post_job(attempt, job, then);
@@ -80,7 +80,8 @@ static void forget_damaged_state(struct eski_repair_attempt *attempt) {
         return;
     }
     eski_segment_forget_file(partition->shard, segment);
-    if ((attempt->outcome == ESKI_REPAIR_DONE || attempt->adds_checksums) && !partition->flushing) {
+    if ((attempt->outcome == ESKI_REPAIR_DONE || attempt->adds_checksums) &&
+        !partition->flush.is_running) {
         esk_index_fini(&segment->index);
         segment->index_ready = false;
     }
@@ -96,7 +97,8 @@ static void destroy_attempt(struct eski_repair_attempt *attempt) {
     partition->is_repairing = false;
     shard->repairs->attempt = NULL;
     eski_damage_complete(shard, attempt->damage, attempt->outcome, attempt->error.text);
-    if (partition->machine == NULL && partition->serving && !eski_cleaning_is_stopping(shard)) {
+    if (partition->machine == NULL && eski_is_serving(partition) &&
+        !eski_cleaning_is_stopping(shard)) {
         shard->cleaner->log_start_applied(partition);
     }
     esk_block_release(attempt->remote.batches);

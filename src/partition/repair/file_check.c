@@ -113,7 +113,7 @@ static void list_files(const struct esk_partition *partition, struct esk_buffer 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     struct check *check = (struct check *)pass;
     check->files.size = 0;
-    if (partition->serving) {
+    if (eski_is_serving(partition)) {
         list_files(partition, &check->files);
     }
     if (check->files.size > 0) {

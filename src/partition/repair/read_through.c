@@ -24,7 +24,7 @@ static void remote_done(struct eski_repair_read *remote, enum esk_err err) {
         }
         read->error = (struct esk_error){0};
         eski_read_later(shard, read);
-    } else if (remote->partition->removed) {
+    } else if (eski_is_removed(remote->partition)) {
         eski_read_finish(read, ESK_ERR_NOT_FOUND);
     } else {
         /* An I/O error does not prove that the stored bytes are corrupt. */
@@ -36,7 +36,7 @@ static void remote_done(struct eski_repair_read *remote, enum esk_err err) {
 
 bool eski_read_other_copy(struct esk_read *read) {
     struct esk_partition *partition = read->partition;
-    if (partition->removed || eski_cleaning_is_stopping(partition->shard) ||
+    if (eski_is_removed(partition) || eski_cleaning_is_stopping(partition->shard) ||
         !eski_has_other_copy(partition, read->next_offset)) {
         return false;
     }

@@ -160,7 +160,7 @@ static void try_next_source(struct esk_timer *timer) {
     struct eski_repair_read *read = ESK_CONTAINER(timer, struct eski_repair_read, timer);
     struct esk_partition *partition = read->partition;
     uint64_t now_ns = eski_now_ns(partition);
-    if (partition->removed || eski_cleaning_is_stopping(partition->shard) ||
+    if (eski_is_removed(partition) || eski_cleaning_is_stopping(partition->shard) ||
         now_ns >= read->deadline_ns || (read->only_replica != 0 && read->replica_count == 0)) {
         finish(read, ESK_ERR_UNAVAILABLE);
         return;

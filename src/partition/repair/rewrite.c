@@ -44,6 +44,8 @@ static void old_file_removed(struct eski_repair_attempt *attempt) {
 }
 
 static enum esk_err commit(struct eski_repair_attempt *attempt) {
+    /* The new revision replaces the old one, so it must cover the segment's whole offset range. */
+    ESK_ASSERT(attempt->cursor >= attempt->input.end_offset || ESK_MUTATED(REPAIR_DROPS_RECORDS));
     enum esk_err err = esk_rewriter_commit(attempt->rewriter, &attempt->result, &attempt->error);
     esk_rewriter_destroy(attempt->rewriter);
     attempt->rewriter = NULL;
@@ -56,8 +58,14 @@ static void committed(struct eski_repair_attempt *attempt) {
         size_t first = 0;
         while (partition->segments[first]->base_offset != attempt->input.base_offset) {
             first++;
+            ESK_ASSERT(first < partition->segment_count);
         }
-        (void)eski_segments_adopt(partition, first, 1, &attempt->result);
+        /* Nothing else has rewritten the segment meanwhile, and it keeps its offset range. */
+        ESK_ASSERT(partition->segments[first]->revision == attempt->input.revision);
+        const struct eski_segment *segment =
+            eski_segments_adopt(partition, first, 1, &attempt->result);
+        ESK_ASSERT(segment->end_offset == attempt->input.end_offset);
+        ESK_ASSERT(segment->revision > attempt->input.revision);
         eski_partition_check(partition);
         attempt->result.rewritten = false;
     }
@@ -173,6 +181,8 @@ static void begin_segment(struct eski_repair_attempt *attempt, uint64_t offset) 
         eski_attempt_end(attempt, ESKI_REPAIR_NOT_NEEDED);
         return;
     }
+    ESK_ASSERT(partition->is_repairing);
+    ESK_ASSERT(segment->sealed);
     attempt->input = (struct esk_compaction_input){.base_offset = segment->base_offset,
                                                    .end_offset = segment->end_offset,
                                                    .bytes = segment->bytes,
@@ -216,7 +226,7 @@ void eski_rewrite_begin(struct eski_repair_attempt *attempt) {
     const struct eski_segment *segment = eski_segment_at(partition, attempt->file.number);
     bool compacts = (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     if (!eski_segment_is_checkpointed(partition, segment)) {
-        if (partition->serving && segment->sealed) {
+        if (eski_is_serving(partition) && segment->sealed) {
             eski_segment_writer_request_checkpoint(partition);
         }
         eski_attempt_fail(attempt, "the segment can't be rewritten before it is sealed");

@@ -219,7 +219,7 @@ static void take_step(struct esk_timer *timer) {
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     struct scrub *scrub = (struct scrub *)pass;
     uint64_t snapshot_index = partition->checkpoint.snapshot_index;
-    if (!partition->serving || (snapshot_index == 0 && partition->next_offset == 0)) {
+    if (!eski_is_serving(partition) || (snapshot_index == 0 && partition->next_offset == 0)) {
         return true;
     }
     scrub->is_visiting = true;

@@ -27,7 +27,7 @@ static void respond(struct esk_partition *partition, uint64_t to, uint64_t id, u
     struct eski_replica_message response = {
         .kind = ESKI_REPLICA_READ_RESPONSE, .session = id, .offset = next_offset};
     const struct esk_frame_part part = {batches, 0, batches != NULL ? batches->size : 0};
-    if (!partition->removed && partition->replica != NULL && !partition->shard->stopping) {
+    if (!eski_is_removed(partition) && partition->replica != NULL && !partition->shard->stopping) {
         eski_replica_message_send(partition, to, &response, batches != NULL ? &part : NULL);
     }
 }
@@ -79,11 +79,11 @@ static bool is_compacted_enough(struct esk_partition *partition,
     if (request->cleaned_offset == 0 || ESK_MUTATED(REPAIR_FROM_LESS_COMPACTED)) {
         return true;
     }
-    if (partition->cleaned_known && partition->cleaned_offset >= request->cleaned_offset) {
+    if (partition->cleaned.is_known && partition->cleaned.offset >= request->cleaned_offset) {
         return !eski_is_remote(partition, request->offset);
     }
-    if (request->cleaned_offset > partition->cleaned_offset_wanted) {
-        partition->cleaned_offset_wanted = request->cleaned_offset;
+    if (request->cleaned_offset > partition->cleaned.offset_wanted) {
+        partition->cleaned.offset_wanted = request->cleaned_offset;
     }
     if (pass->done == NULL) {
         pass->done = compacted;

@@ -46,14 +46,14 @@ static void file_verified(struct eski_repair_attempt *attempt) {
         eski_attempt_end(attempt, ESKI_REPAIR_NOT_NEEDED);
         return;
     }
-    if (attempt->err != ESK_ERR_CORRUPT || !partition->serving) {
+    if (attempt->err != ESK_ERR_CORRUPT || !eski_is_serving(partition)) {
         eski_attempt_end(attempt, ESKI_REPAIR_FAILED);
         return;
     }
     eski_damage_confirm(partition->shard, attempt->damage, attempt->error.text);
     bool has_changed =
         partition->machine != NULL ? partition->machine_changed : partition->producers.changed;
-    if (has_changed || partition->flushing || partition->checkpointing) {
+    if (has_changed || partition->flush.is_running || partition->flush.is_checkpointing) {
         eski_segment_writer_request_checkpoint(partition);
         eski_attempt_fail(attempt, "the next checkpoint replaces the snapshot");
         return;

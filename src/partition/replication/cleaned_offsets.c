@@ -17,8 +17,8 @@
 #include "base/mutation.h"
 
 static struct eski_cleaned_report own_report(const struct esk_partition *partition) {
-    bool is_known = partition->cleaned_known && partition->replica->install == NULL;
-    return (struct eski_cleaned_report){.offset = is_known ? partition->cleaned_offset : 0,
+    bool is_known = partition->cleaned.is_known && partition->replica->install == NULL;
+    return (struct eski_cleaned_report){.offset = is_known ? partition->cleaned.offset : 0,
                                         .has_remote_objects =
                                             partition->producers.manifest != NULL};
 }
@@ -30,9 +30,9 @@ static void send_cleaned(struct esk_partition *partition, uint64_t to,
         .kind = has_level ? ESKI_REPLICA_COMPACTED : ESKI_REPLICA_CLEANED,
         .applied_index = partition->applied_index,
         .cleaned_offset = report.offset,
-        .cleaned_offset_wanted = partition->cleaned_offset_wanted,
+        .cleaned_offset_wanted = partition->cleaned.offset_wanted,
         .has_remote_objects = report.has_remote_objects};
-    bool has_news = has_level ? report.offset > 0 || partition->cleaned_offset_wanted > 0
+    bool has_news = has_level ? report.offset > 0 || partition->cleaned.offset_wanted > 0
                               : report.offset > 0 && !report.has_remote_objects;
     if (to != 0 && to != partition->replica->id && has_news) {
         eski_replica_message_send(partition, to, &message, NULL);
@@ -74,7 +74,7 @@ void eski_cleaned_process_ready(struct esk_partition *partition) {
         return;
     }
     replica->has_cleaned_news = false;
-    if (!partition->leadership.leads) {
+    if (!eski_is_leading(partition)) {
         send_cleaned(partition, esk_raft_group_leader_replica(partition->group),
                      own_report(partition));
         return;
@@ -96,8 +96,8 @@ void eski_cleaned_receive(struct esk_partition *partition,
     const struct eski_cleaned_report report = {raft->term, message->applied_index,
                                                message->cleaned_offset,
                                                message->has_remote_objects != 0};
-    if (message->cleaned_offset_wanted > partition->cleaned_offset_wanted) {
-        partition->cleaned_offset_wanted = message->cleaned_offset_wanted;
+    if (message->cleaned_offset_wanted > partition->cleaned.offset_wanted) {
+        partition->cleaned.offset_wanted = message->cleaned_offset_wanted;
     }
     if (eski_is_elected(partition)) {
         peer->cleaned = report;

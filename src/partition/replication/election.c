@@ -20,7 +20,7 @@
 /* How long a new group's other voters wait for its designated first leader. */
 #define BOOTSTRAP_NS (3000 * ESK_NS_PER_MS)
 #define DOUBLINGS 5 /* How many times RETRY_NS may double. */
-#define DOUBT_NS (1500 * ESK_NS_PER_MS)
+#define SUSPICION_NS (1500 * ESK_NS_PER_MS)
 
 /* Returns this replica's rank: the number of live voters before it in the configuration, counting
  * cyclically from after replica `last`. If `last` is unknown, the start depends on group and
@@ -77,7 +77,7 @@ void eski_election_drop_leader(struct esk_partition *partition) {
     ESK_REACHED(LEADER_DROPPED);
     plan_campaign(partition, 0, esk_raft_group_leader_replica(partition->group),
                   ESKI_CAUSE_FIRST_RANK);
-    partition->replica->doubt_ns = 0;
+    partition->replica->leader_suspected_ns = 0;
     esk_raft_group_forget_leader(partition->group);
     eski_partition_mark_ready(partition);
 }
@@ -91,7 +91,7 @@ void eski_election_receive(struct esk_partition *partition,
     bool stands = raft->kind == ESK_RAFT_PRE_VOTE; /* A pre-vote carries the next term. */
     replica->pace.saw_campaign |= stands || raft->kind == ESK_RAFT_VOTE;
     if (raft->kind == ESK_RAFT_HEARTBEAT && raft->term >= term) {
-        replica->doubt_ns = 0;
+        replica->leader_suspected_ns = 0;
         replica->had_heartbeat = true;
     } else if (leader == 0 || leader == replica->id) {
         return;
@@ -99,8 +99,8 @@ void eski_election_receive(struct esk_partition *partition,
                (stands || message->kind == ESKI_REPLICA_LEADER_QUERY)) {
         eski_election_drop_leader(partition);
         replica->campaign_ns += RANK_DELAY_NS;
-    } else if (stands && replica->doubt_ns == 0) {
-        replica->doubt_ns = eski_now_ns(partition);
+    } else if (stands && replica->leader_suspected_ns == 0) {
+        replica->leader_suspected_ns = eski_now_ns(partition);
     }
 }
 
@@ -177,10 +177,11 @@ bool eski_election_tick(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
     if (leader == 0 || leader == replica->id) {
-        replica->doubt_ns = 0;
-    } else if (replica->doubt_ns != 0 && eski_now_ns(partition) >= replica->doubt_ns + DOUBT_NS) {
+        replica->leader_suspected_ns = 0;
+    } else if (replica->leader_suspected_ns != 0 &&
+               eski_now_ns(partition) >= replica->leader_suspected_ns + SUSPICION_NS) {
         eski_election_drop_leader(partition);
-    } else if (replica->doubt_ns != 0 ||
+    } else if (replica->leader_suspected_ns != 0 ||
                (!replica->had_heartbeat && partition->unapplied != NULL)) {
         request_heartbeat(partition, leader);
     }
@@ -188,6 +189,6 @@ bool eski_election_tick(struct esk_partition *partition) {
         !eski_pacing_holds_back(partition)) {
         eski_partition_mark_ready(partition);
     }
-    return replica->doubt_ns != 0 ||
+    return replica->leader_suspected_ns != 0 ||
            (replica->campaign_ns != 0 && replica->pace.slot != ESKI_SLOT_QUEUED);
 }

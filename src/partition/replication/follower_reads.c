@@ -36,7 +36,7 @@ static bool keeps_up(const struct esk_partition *partition) {
 bool esk_partition_admit_follower_read(struct esk_partition *partition) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !partition->serving || is_being_rebuilt(partition)) {
+    if (replica == NULL || !eski_is_serving(partition) || is_being_rebuilt(partition)) {
         return false;
     }
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
@@ -71,7 +71,7 @@ void eski_follower_subscribe(struct esk_partition *partition, struct eski_replic
 bool esk_partition_delegate_read(struct esk_partition *partition, uint32_t node) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !partition->leadership.leads || !eski_majority_lives(partition)) {
+    if (replica == NULL || !eski_is_leading(partition) || !eski_majority_lives(partition)) {
         return false;
     }
     struct eski_members members;

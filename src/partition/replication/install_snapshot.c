@@ -105,7 +105,9 @@ static void end_install_snapshot(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
     struct esk_shard *shard = partition->shard;
     eski_install_snapshot_destroy(install);
-    partition->serving = !partition->removed;
+    if (!eski_is_removed(partition)) {
+        eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
+    }
     eski_partition_mark_ready(partition);
     eski_partition_release(partition);
     begin_offered(shard);
@@ -149,7 +151,7 @@ static void start_job(struct eski_install_snapshot *install, enum stage stage,
  * the next start then deals with the installation's files. */
 static bool is_cut_short(const struct eski_install_snapshot *install) {
     const struct esk_partition *partition = install->partition;
-    return partition->removed || partition->shard->stopping || partition->shard->failed;
+    return eski_is_removed(partition) || partition->shard->stopping || partition->shard->failed;
 }
 
 static bool is_outdated(const struct eski_install_snapshot *install) {
@@ -180,7 +182,7 @@ void eski_install_snapshot_abort_if_stale(struct esk_partition *partition) {
 static void adopt_snapshot(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
     struct esk_shard *shard = partition->shard;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         end_install_snapshot(install);
         return;
     }
@@ -197,7 +199,7 @@ static void adopt_snapshot(struct eski_install_snapshot *install) {
             esk_field_u64("group", partition->group_id), esk_field_u64("bytes", install->position));
     partition->replica->installed_ns = eski_now_ns(partition);
     partition->replica->refused_snapshots = 0;
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         esk_raft_group_state_stored(partition->group);
         eski_partition_advance(partition, NULL);
         shard->cleaner->on_checkpoint(partition);
@@ -556,8 +558,8 @@ static bool quiesce_partition(struct eski_install_snapshot *install) {
         eski_segment_writer_request_checkpoint(partition);
         return false;
     }
-    if (partition->busy > 1 || partition->machine != NULL) {
-        return partition->busy == 1;
+    if (partition->references > 1 || partition->machine != NULL) {
+        return partition->references == 1;
     }
     struct eski_segment *open = eski_active_segment(partition);
     if (open->direct_end <= open->bytes || install->has_relocated ||
@@ -606,7 +608,7 @@ static void begin_install_snapshot(struct esk_partition *partition) {
     ESK_ASSERT(replica->install == NULL);
     replica->install = install;
     eski_follower_reads_interrupt(partition);
-    partition->serving = false;
+    eski_partition_set_state(partition, ESKI_PARTITION_INSTALLING);
     eski_direct_writer_drain(partition);
     shard->replicas.installs += partition->machine == NULL;
     eski_partition_retain(partition);
@@ -625,7 +627,7 @@ static void begin_offered(struct esk_shard *shard) {
 static void take_offer(struct esk_partition *partition, const struct eski_replica_message *offer) {
     struct eski_replica *replica = partition->replica;
     struct esk_link *queue = &partition->shard->replicas.offered;
-    if (!partition->serving || !esk_list_empty(&replica->offered) ||
+    if (!eski_is_serving(partition) || !esk_list_empty(&replica->offered) ||
         partition->applied_index >= offer->shared_index ||
         eski_now_ns(partition) < replica->install_after_ns) {
         return;

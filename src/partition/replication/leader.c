@@ -96,7 +96,7 @@ static uint64_t needless_index(const struct eski_replica *replica,
 static bool is_commit_urgent(const struct esk_partition *partition,
                              const struct eski_replica_peer *peer, uint64_t index) {
     return index > peer->commit_index &&
-           (partition->never_goes_back ||
+           (partition->applies_durably ||
             peer->commit_index < partition->recovered.configuration.index ||
             eski_now_ns(partition) < peer->subscribed_until_ns);
 }
@@ -166,7 +166,7 @@ bool eski_leader_tick(struct esk_partition *partition) {
         is_owed |= members.all[i].id != replica->id && remind_member(partition, &members.all[i]);
     }
     uint64_t deadline_ns = eski_majority_lives(partition) ? NO_PROGRESS_NS : NO_MAJORITY_NS;
-    if (partition->leadership.leads && replica->stuck_since_ns != 0 &&
+    if (eski_is_leading(partition) && replica->stuck_since_ns != 0 &&
         eski_now_ns(partition) >= replica->stuck_since_ns + deadline_ns &&
         !ESK_MUTATED(WAITS_FOR_QUORUM)) {
         ESK_REACHED(NO_QUORUM);

@@ -48,7 +48,7 @@ static bool is_stalled(const struct esk_partition *partition) {
 bool esk_partition_transfer_leadership(struct esk_partition *partition, uint32_t node) {
     eski_assert_in_loop(partition->shard);
     struct eski_replica *replica = partition->replica;
-    if (replica == NULL || !(partition->leadership.leads || is_stalled(partition))) {
+    if (replica == NULL || !(eski_is_leading(partition) || is_stalled(partition))) {
         return false;
     }
     if (replica->transferee == 0 &&
@@ -110,7 +110,7 @@ static bool is_replaced(const struct esk_partition *partition) {
 
 bool eski_leadership_transfer_is_needed(const struct esk_partition *partition) {
     const struct esk_shard *shard = partition->shard;
-    if (!partition->leadership.leads) {
+    if (!eski_is_leading(partition)) {
         return is_stalled(partition);
     }
     return shard->replicas.is_leaving || is_replaced(partition) || is_stalled(partition) ||

@@ -20,15 +20,16 @@ void esk_partition_mark_lost(struct esk_partition *partition) {
     }
     eski_partition_retain(partition);
     esk_raft_group_mark_lost(partition->group,
-                             !partition->never_goes_back && !ESK_MUTATED(LOSS_DROPS_UNCOMMITTED));
+                             !partition->applies_durably && !ESK_MUTATED(LOSS_DROPS_UNCOMMITTED));
     if (partition->replica == NULL) {
         eski_replica_create(partition);
     }
     eski_partition_advance(partition, NULL);
     /* The only member of a group starts serving when it becomes leader. A lost replica never will,
      * so it starts serving here. */
-    if (!partition->has_served && !partition->removed) {
-        eski_partition_serve(partition);
+    if (partition->state == ESKI_PARTITION_STARTING) {
+        eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
+        eski_partition_report_started(partition);
     }
     eski_partition_mark_ready(partition);
     eski_partition_release(partition);
@@ -64,7 +65,8 @@ void esk_partition_step_down(struct esk_partition *partition) {
 }
 
 bool esk_partition_is_idle(const struct esk_partition *partition) {
-    return partition->busy == 0 && !partition->checkpointing && partition->unapplied == NULL;
+    return partition->references == 0 && !partition->flush.is_checkpointing &&
+           partition->unapplied == NULL;
 }
 
 bool esk_shard_has_stored_losses(const struct esk_shard *shard) {

@@ -95,14 +95,14 @@ void esk_partition_change_membership(struct esk_partition *partition,
 
 bool esk_partition_has_membership(const struct esk_partition *partition) {
     const struct eski_leader_state *leadership = &partition->leadership;
-    return leadership->leads && leadership->wanted != NULL &&
+    return eski_is_leading(partition) && leadership->wanted != NULL &&
            esk_raft_group_has_membership(partition->group, leadership->wanted);
 }
 
 static bool is_changing_membership(const struct esk_partition *partition) {
     const struct eski_leader_state *leadership = &partition->leadership;
-    return leadership->leads && leadership->wanted != NULL && !leadership->notified_membership &&
-           !esk_partition_has_membership(partition);
+    return eski_is_leading(partition) && leadership->wanted != NULL &&
+           !leadership->notified_membership && !esk_partition_has_membership(partition);
 }
 
 static void step_membership(struct esk_partition *partition) {

@@ -41,14 +41,14 @@ uint32_t esk_partition_min_in_sync(const struct esk_partition *partition) {
 
 bool esk_partition_lacks_in_sync(const struct esk_partition *partition) {
     uint32_t required = esk_partition_min_in_sync(partition);
-    return required > 0 && partition->leadership.leads && eski_majority_lives(partition) &&
+    return required > 0 && eski_is_leading(partition) && eski_majority_lives(partition) &&
            count_voters(partition, 0).in_sync < required;
 }
 
 void esk_partition_await_in_sync(struct esk_partition *partition, struct esk_in_sync_wait *wait) {
     eski_assert_in_loop(partition->shard);
     esk_list_init(&wait->call.link);
-    if (!partition->leadership.leads || partition->replica == NULL) {
+    if (!eski_is_leading(partition) || partition->replica == NULL) {
         eski_read_barrier_complete(partition, &wait->call, ESK_ERR_OUTCOME_UNKNOWN);
         return;
     }

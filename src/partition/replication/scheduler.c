@@ -45,7 +45,7 @@ static void wake_replica(struct eski_replica *replica) {
 }
 
 static bool has_ended(const struct esk_partition *partition) {
-    return partition->removed || partition->shard->stopping || partition->shard->failed;
+    return eski_is_removed(partition) || partition->shard->stopping || partition->shard->failed;
 }
 
 /* --- Processing the partitions that were marked ready --- */
@@ -56,10 +56,10 @@ static void notify_cluster(struct esk_partition *partition) {
     struct eski_leader_state *leadership = &partition->leadership;
     uint32_t leader = esk_partition_leader(partition);
     uint64_t term = esk_raft_group_term(partition->group);
-    if (leadership->notified_leads != leadership->leads || leadership->notified_leader != leader ||
-        leadership->notified_term != term) {
-        bool has_resigned = leadership->notified_leads && !leadership->leads;
-        leadership->notified_leads = leadership->leads;
+    if (leadership->notified_leads != eski_is_leading(partition) ||
+        leadership->notified_leader != leader || leadership->notified_term != term) {
+        bool has_resigned = leadership->notified_leads && !eski_is_leading(partition);
+        leadership->notified_leads = eski_is_leading(partition);
         leadership->notified_leader = leader;
         leadership->notified_term = term;
         leadership->notified_membership = false;
@@ -162,7 +162,7 @@ static void relocate_open_entries(struct esk_partition *partition) {
  * coordinator answers its group members' heartbeats without writing, so no write times out. It must
  * still step down, or those members would never look for the new coordinator. */
 static bool coordinates_without_majority(const struct esk_partition *partition) {
-    return partition->machine != NULL && partition->leadership.leads &&
+    return partition->machine != NULL && eski_is_leading(partition) &&
            !eski_majority_lives(partition) && !ESK_MUTATED(IDLE_LEADER_STAYS);
 }
 
@@ -325,7 +325,7 @@ void eski_replication_end(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     esk_list_remove(&partition->leadership.ready);
     if (replica == NULL) {
-        partition->leadership.leads = false;
+        ESK_ASSERT(eski_is_removed(partition));
         return;
     }
     if (replica->notified_lost) {
@@ -339,7 +339,7 @@ void eski_replication_end(struct esk_partition *partition) {
     eski_leadership_end(partition, ESK_ERR_NOT_LEADER);
     eski_snapshot_senders_sweep(partition, true);
     eski_install_snapshot_abort_if_stale(partition);
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         eski_pending_cut(partition, replica->backlog.applied_index + 1);
     }
 }

@@ -270,7 +270,7 @@ static void adopt_segments(const struct eski_partition_snapshot *snapshot,
     open->index_ready = open->bytes == 0;
     open->limit_bytes = snapshot->limit_bytes;
     open->begun_ms = snapshot->begun_ms;
-    partition->cleaned_known = false;
+    partition->cleaned.is_known = false;
 }
 
 enum esk_err eski_snapshot_writer_adopt(const struct eski_snapshot_writer *writer,

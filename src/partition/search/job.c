@@ -13,9 +13,9 @@ void eski_search_finish(struct eski_search_job *job) {
 
 static void run_step(struct esk_mail *mail) {
     struct eski_search_job *job = ESK_CONTAINER(mail, struct eski_search_job, mail);
-    if (job->partition->removed) {
+    if (eski_is_removed(job->partition)) {
         job->err = ESK_ERR_NOT_FOUND;
-    } else if (!job->partition->serving || job->partition->shard->no_waits) {
+    } else if (!eski_is_serving(job->partition) || job->partition->shard->no_waits) {
         job->err = ESK_ERR_UNAVAILABLE;
     }
     if (job->err == ESK_OK) {

@@ -66,7 +66,7 @@ static void a_consumer_near_the_end_needs_no_file_and_no_page_cache(void **state
     struct world *world = *state;
     assert_true(read_is_from_memory(world, 0));
     write_numbers(world, 20);
-    assert_true(world->partitions[0]->flushed_offset >= 16);
+    assert_true(world->partitions[0]->flush.offset >= 16);
     assert_true(uncached_writes(world) >= 2);
     for (uint64_t offset = 0; offset < 20; offset++) {
         assert_true(read_is_from_memory(world, offset));
@@ -78,7 +78,7 @@ static void a_consumer_near_the_end_needs_no_file_and_no_page_cache(void **state
 static void a_partition_that_nobody_reads_caches_nothing(void **state) {
     struct world *world = *state;
     write_numbers(world, 20);
-    assert_true(world->partitions[0]->flushed_offset >= 16);
+    assert_true(world->partitions[0]->flush.offset >= 16);
     assert_int_equal(world->shard->batch_cache.bytes, 0);
     assert_false(read_is_from_memory(world, 0));
 }

@@ -306,7 +306,7 @@ static void a_small_map_takes_several_rounds(void **state) {
     uint64_t checkpointed = partition->segments[eski_checkpointed_segments(partition)]->base_offset;
     assert_true(checkpointed > 250);
     assert_int_equal(pass.pass.records_removed, checkpointed - 200);
-    assert_int_equal(partition->cleaned_offset, checkpointed);
+    assert_int_equal(partition->cleaned.offset, checkpointed);
 }
 
 /* Fails each disk call in turn, and restarts the broker on the resulting files. */
@@ -437,7 +437,7 @@ static void retention_on_demand_first_checkpoints_expired_segments(void **state)
     world->options.tail_flush_bytes = 1u << 20;
     assert_int_equal(world_start(world), ESK_OK);
     write_many(world, 0, RECORDS); /* All records are still in the memory tail. */
-    assert_int_equal(world->partitions[0]->flushed_offset, 0);
+    assert_int_equal(world->partitions[0]->flush.offset, 0);
     esk_shard_run_retention(world->shard, &retention);
     run_all(world);
     assert_int_equal(retention.segments_deleted, 0);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "partition/recovery/recovery.h"
 #include "partition/replication/replication.h"
 #include "partition/salvage.h"
 #include "storage/incoming.h"
@@ -28,7 +29,7 @@ static void bootstrap_durable(struct esk_journal_append *append) {
     struct bootstrap *bootstrap = ESK_CONTAINER(append, struct bootstrap, append);
     struct esk_partition *partition = bootstrap->partition;
     free(bootstrap);
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         eski_partition_begin(partition);
     }
     eski_partition_release(partition);
@@ -52,6 +53,7 @@ static void bootstrap_replica(struct esk_shard *shard, const struct esk_partitio
     struct esk_partition *partition = eski_partition_create(shard, spec);
     partition->recovered = eski_first_state(shard, spec);
     partition->creation = creation;
+    eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
     eski_clock_begin(partition, &partition->recovered.clock);
     partition->checkpoint = partition->recovered.checkpoint;
     if (spec->machine == NULL) {
@@ -79,7 +81,7 @@ void esk_shard_create_partitions(struct esk_shard *shard, struct esk_partition_c
 /* Only a whole state includes the replica id. A whole state would also overwrite a newer
  * checkpoint, so no checkpoint may be in progress. */
 void esk_partition_rename(struct esk_partition *partition, uint64_t replica) {
-    ESK_ASSERT(!partition->checkpointing);
+    ESK_ASSERT(!partition->flush.is_checkpointing);
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     esk_raft_group_rename(partition->group, replica);
     partition->recovered.replica = partition->replica->id = replica;
@@ -175,12 +177,12 @@ static void reap_run(struct esk_mail *mail) {
 static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     eski_partition_retain(partition);
     partition->reap_mail.run = reap_run;
-    partition->removed = true;
-    partition->serving = false;
+    eski_partition_set_state(partition, ESKI_PARTITION_REMOVED);
+    eski_partition_recovery_end(partition);
     esk_u64_map_remove(&shard->partitions, partition->group_id);
-    esk_deadlines_remove(&shard->segment_writer.oldest, &partition->oldest);
-    esk_list_remove(&partition->full);
-    esk_list_remove(&partition->checkpoint_requests);
+    esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
+    esk_list_remove(&partition->flush.full);
+    esk_list_remove(&partition->flush.checkpoint_requests);
     eski_retention_on_checkpoint(partition);
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);

@@ -14,8 +14,8 @@ static int setup_records(struct world *world, size_t size) {
     for (uint64_t number = 0; number < RECORDS; number++) {
         assert_int_equal(write_number(world, 0, number, value_bytes), ESK_OK);
     }
-    assert_true(world->partitions[0]->flushed_offset > 20);
-    assert_true(world->partitions[0]->flushed_offset < RECORDS);
+    assert_true(world->partitions[0]->flush.offset > 20);
+    assert_true(world->partitions[0]->flush.offset < RECORDS);
     return 0;
 }
 

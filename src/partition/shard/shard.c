@@ -77,6 +77,7 @@ void esk_shard_destroy(struct esk_shard *shard) {
     uint64_t group_id;
     void *partition;
     while (esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
+        eski_partition_recovery_end(partition);
         eski_partition_destroy(partition);
     }
     if (shard->recovery != NULL) {
@@ -111,6 +112,7 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
            esk_u64_map_next(&shard->partitions, &position, &group_id, &partition)) {
         err = eski_partition_ready(partition, error);
         if (err == ESK_OK) {
+            eski_partition_set_state(partition, ESKI_PARTITION_STARTING);
             eski_partition_create_raft_group(partition, &states[i++]);
         }
     }
@@ -130,7 +132,8 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
 }
 
 static void repair_padded_segments(struct esk_partition *partition) {
-    for (size_t i = 0; partition->is_padded && i < partition->segment_count; i++) {
+    bool is_padded = partition->recovery != NULL && partition->recovery->is_padded;
+    for (size_t i = 0; is_padded && i < partition->segment_count; i++) {
         partition->shard->repairer->suspect(partition, partition->segments[i]->base_offset);
     }
 }
@@ -151,6 +154,7 @@ static void start_run(struct esk_mail *mail) {
         }
         eski_segment_writer_track_tail(partition);
         repair_padded_segments(partition);
+        eski_partition_recovery_end(partition);
         if (partition->machine == NULL) {
             /* Deletes expired files that the previous run left. */
             shard->cleaner->log_start_applied(partition);

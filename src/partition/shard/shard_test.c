@@ -136,7 +136,7 @@ static void a_partition_may_be_removed_while_it_is_flushed_and_read(void **state
     struct reading reading;
     write_numbers(world, 1, 0, 60, 500);
     world->fake.disk.uncached = true;
-    assert_true(world->partitions[1]->flushed_offset > 0);
+    assert_true(world->partitions[1]->flush.offset > 0);
     struct write write;
     write_begin(world, 1, &write, 60, 20000); /* Large enough to trigger a tail flush. */
     while (!world->shard->segment_writer.flushing) {

@@ -43,7 +43,7 @@ static const struct {
 static struct esk_partition *partition_of(const struct eski_archiver *archiver) {
     struct esk_partition *partition =
         esk_shard_find(archiver->tier_scheduler->shard, archiver->group_id);
-    return partition != NULL && partition->serving ? partition : NULL;
+    return partition != NULL && eski_is_serving(partition) ? partition : NULL;
 }
 
 static void begin_due_task(struct eski_archiver *archiver) {

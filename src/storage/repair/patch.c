@@ -2,6 +2,7 @@
 /* Repairs the header, batches and index of a segment in place. */
 #include "storage/repair/patch.h"
 
+#include "base/assert.h"
 #include "base/mutation.h"
 #include "storage/header_check.h"
 #include "storage/repair/unopenable.h"
@@ -14,6 +15,8 @@
  * write affects no other data and need not be fatal. */
 static enum esk_err write_bytes(struct esk_file *file, const char *path, struct esk_slice bytes,
                                 uint64_t at, struct esk_error *error) {
+    /* A crash tears at most the one block that was damaged already. */
+    ESK_ASSERT(at % ESK_FILE_ALIGNMENT + bytes.size <= ESK_FILE_ALIGNMENT);
     enum esk_err err = esk_file_write(file, &bytes, 1, at, error);
     if (err != ESK_OK) {
         esk_wrap(error, "repair %s at byte %" PRIu64, path, at);
@@ -96,6 +99,7 @@ enum esk_err esk_segment_patch_header(const struct esk_storage *storage, uint64_
 
 static enum esk_err patch_blocks(struct esk_file *file, const char *path, uint64_t at,
                                  struct esk_slice bytes, struct esk_error *error) {
+    ESK_ASSERT(at >= ESK_SEGMENT_HEADER_BYTES);
     uint8_t found[ESK_FILE_ALIGNMENT];
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && bytes.size > 0) {
@@ -180,6 +184,8 @@ enum esk_err esk_segment_check_index(const struct esk_storage *storage, uint64_t
 enum esk_err esk_segment_reindex(struct esk_segment *segment,
                                  const struct esk_segment_summary *summary,
                                  struct esk_error *error) {
+    /* With another segment's summary, the end mark would overwrite a batch. */
+    ESK_ASSERT(summary->base_offset == segment->base_offset);
     uint8_t end_mark[ESKI_END_MARK_BYTES];
     struct esk_index index;
     esk_index_init(&index);

@@ -12,13 +12,13 @@ static void on_room(void *context) {
 }
 static void on_persisted(struct esk_journal_append *append) {
     struct entry *entry = ESK_CONTAINER(append, struct entry, append);
-    assert_int_equal(entry->told, 0);
-    entry->told = PERSISTED;
+    assert_int_equal(entry->callbacks, 0);
+    entry->callbacks = PERSISTED;
 }
 void on_durable(struct esk_journal_append *append) {
     struct entry *entry = ESK_CONTAINER(append, struct entry, append);
-    assert_int_equal(entry->told, PERSISTED);
-    entry->told |= DURABLE;
+    assert_int_equal(entry->callbacks, PERSISTED);
+    entry->callbacks |= DURABLE;
     entry->order = ++entry->fixture->told_durable;
 }
 static void on_closed(void *context) {
@@ -166,18 +166,18 @@ static void fixture_drop(struct fixture *f) {
         return;
     }
     for (unsigned i = 0; i < f->options.writes_max; i++) {
-        free(journal->slots[i].buffer);
+        free(journal->commit.slots[i].buffer);
     }
-    if (journal->preparing) {
-        eski_file_destroy(journal->prepare.file);
+    if (journal->rotation.preparing) {
+        eski_file_destroy(journal->rotation.prepare.file);
     }
-    if (journal->next) {
-        eski_file_destroy(journal->next);
+    if (journal->rotation.next) {
+        eski_file_destroy(journal->rotation.next);
     }
     esk_journal_recovery_destroy(journal->recovery);
-    eski_files_destroy(&journal->files);
-    eski_files_destroy(&journal->retiring);
-    eski_files_destroy(&journal->releasing);
+    eski_files_destroy(&journal->rotation.files);
+    eski_files_destroy(&journal->rotation.retiring);
+    eski_files_destroy(&journal->rotation.releasing);
     eski_journal_groups_fini(&journal->groups);
     free(journal->folder);
     free(journal);

@@ -28,7 +28,7 @@ struct entry {
     struct esk_raft_group_state state;
     char text[16]; /* Storage for a generated payload. */
     struct fixture *fixture;
-    unsigned told;
+    unsigned callbacks;
     unsigned order; /* This entry's position in the order of `durable` callbacks. */
 };
 

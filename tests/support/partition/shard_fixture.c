@@ -107,7 +107,7 @@ enum esk_err world_recover(struct world *world) {
                                                : ESK_CLEANUP_DELETE,
                          .tombstone_retention_ms = world->tombstone_retention_ms},
             .machine = i == 0 && world->machine ? &world->numbers.machine : NULL,
-            .never_goes_back = i == 0 && world->machine,
+            .applies_durably = i == 0 && world->machine,
             .survives_alone = world->membership.survives_alone,
             .replica = world->membership.replica,
             .initial_members = world->membership.initial_members,

@@ -43,9 +43,9 @@ struct checkpoint {
 };
 
 void eski_segment_writer_request_checkpoint(struct esk_partition *partition) {
-    if (esk_list_empty(&partition->checkpoint_requests)) {
+    if (esk_list_empty(&partition->flush.checkpoint_requests)) {
         esk_list_append(&partition->shard->segment_writer.checkpoint_requests,
-                        &partition->checkpoint_requests);
+                        &partition->flush.checkpoint_requests);
     }
     eski_segment_writer_kick(partition->shard);
 }
@@ -70,7 +70,7 @@ static void checkpoint_durable(struct esk_journal_append *append) {
     if (partition->log_start < partition->checkpoint.log_start_offset) {
         partition->log_start = partition->checkpoint.log_start_offset;
     }
-    partition->checkpointing = false;
+    partition->flush.is_checkpointing = false;
     ESK_ASSERT(shard->segment_writer.checkpoints_out > 0);
     shard->segment_writer.checkpoints_out--;
     ESK_ASSERT(shard->admission.in_journal > 0);
@@ -78,7 +78,7 @@ static void checkpoint_durable(struct esk_journal_append *append) {
     ESK_REACHED(CHECKPOINT);
     esk_counter_add(&shard->metrics.checkpoints, 1);
     free(checkpoint);
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         if (partition->applied_index > partition->checkpoint.applied_index) {
             eski_segment_writer_track(partition,
                                       partition->tail.count > 0
@@ -108,10 +108,10 @@ static void append_checkpoint(struct esk_partition *partition,
     checkpoint->append.strict = true;
     checkpoint->append.persisted = checkpoint_persisted;
     checkpoint->append.durable = checkpoint_durable;
-    partition->checkpointing = true;
+    partition->flush.is_checkpointing = true;
     partition->direct_write.checkpoint_due = false;
     partition->shard->segment_writer.checkpoints_out++;
-    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->oldest);
+    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
     /* Store the commit index first, because the checkpoint's producer state may include later
      * entries. */
     if (!ESK_MUTATED(CHECKPOINT_WITHOUT_COMMIT)) {
@@ -156,7 +156,7 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
             append_checkpoint(partition, &state);
         }
     }
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         eski_segment_writer_track_tail(partition);
     }
     return err;
@@ -188,7 +188,7 @@ static bool expects_range(const struct esk_partition *partition) {
 static struct eski_tail_flush *pick_full(struct esk_shard *shard) {
     struct esk_link *link;
     while ((link = esk_list_first(&shard->segment_writer.full)) != NULL) {
-        struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, full);
+        struct esk_partition *partition = ESK_CONTAINER(link, struct esk_partition, flush.full);
         esk_list_remove(link);
         if (partition->tail.bytes < shard->options.tail_flush_bytes || expects_range(partition)) {
             continue;
@@ -206,7 +206,7 @@ static struct eski_tail_flush *pick_full(struct esk_shard *shard) {
  * entries can be flushed, and with relaxed flushing the next sync could be far away. */
 static void make_durable(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
-    if (shard->options.journal.flush_every_records != 1 && !partition->checkpointing &&
+    if (shard->options.journal.flush_every_records != 1 && !partition->flush.is_checkpointing &&
         partition->durable_index < partition->applied_index) {
         const struct esk_raft_group_state state =
             *esk_journal_state(shard->journal, partition->group_id);
@@ -217,14 +217,14 @@ static void make_durable(struct esk_partition *partition) {
 void eski_segment_writer_mark_clock(struct esk_partition *partition) {
     const struct esk_raft_group_state *stored =
         esk_journal_state(partition->shard->journal, partition->group_id);
-    if (stored == NULL || !partition->serving) {
+    if (stored == NULL || !eski_is_serving(partition)) {
         return;
     }
     if (partition->shard->options.peers != NULL) {
         if (eski_downtime_mark_is_stale(partition, &stored->clock)) {
             eski_downtime_store_mark(partition);
         }
-    } else if (!partition->flushing && !partition->checkpointing &&
+    } else if (!partition->flush.is_running && !partition->flush.is_checkpointing &&
                eski_clock_was_set(partition, &stored->clock)) {
         struct esk_raft_group_state state = *stored;
         state.clock = eski_clock_mark(partition, &state.checkpoint);
@@ -248,8 +248,8 @@ void eski_segment_writer_follow_clock(struct esk_partition *partition, int64_t l
 void eski_segment_writer_raise_log_start(struct esk_partition *partition, uint64_t offset) {
     uint64_t checkpointed_offset = partition->checkpoint.segment_offset;
     offset = offset < checkpointed_offset ? offset : checkpointed_offset;
-    if (offset > partition->log_start && partition->serving && !partition->flushing &&
-        !partition->checkpointing) {
+    if (offset > partition->log_start && eski_is_serving(partition) &&
+        !partition->flush.is_running && !partition->flush.is_checkpointing) {
         struct esk_raft_group_state state;
         eski_partition_state(partition, &state);
         state.checkpoint.log_start_offset = offset;
@@ -271,7 +271,7 @@ static struct eski_tail_flush *pick_oldest(struct esk_shard *shard) {
     if (first == NULL) {
         return NULL;
     }
-    struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, oldest);
+    struct esk_partition *partition = ESK_CONTAINER(first, struct esk_partition, flush.oldest);
     uint64_t now = esk_loop_now_ns(shard->loop);
     if (range_will_checkpoint(partition, now)) {
         partition->direct_write.checkpoint_due = true;
@@ -285,7 +285,7 @@ static struct eski_tail_flush *pick_oldest(struct esk_shard *shard) {
     }
     struct eski_tail_flush *flush =
         eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true);
-    if (flush == NULL && !partition->flushing && !partition->checkpointing &&
+    if (flush == NULL && !partition->flush.is_running && !partition->flush.is_checkpointing &&
         partition->applied_index == partition->checkpoint.applied_index) {
         /* Nothing was applied since the partition's checkpoint. */
         esk_deadlines_remove(&shard->segment_writer.oldest, first);
@@ -336,8 +336,8 @@ static struct eski_tail_flush *pick_requested(struct esk_shard *shard) {
     struct esk_link *link;
     while ((link = esk_list_first(&shard->segment_writer.checkpoint_requests)) != NULL) {
         struct esk_partition *partition =
-            ESK_CONTAINER(link, struct esk_partition, checkpoint_requests);
-        if (partition->flushing || partition->checkpointing) {
+            ESK_CONTAINER(link, struct esk_partition, flush.checkpoint_requests);
+        if (partition->flush.is_running || partition->flush.is_checkpointing) {
             return NULL; /* Retry when that work is done. */
         }
         if (partition->durable_index < partition->applied_index) {

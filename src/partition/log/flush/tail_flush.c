@@ -167,7 +167,7 @@ static void set_checkpoint(struct eski_tail_flush *flush) {
             timestamp_ms = flush->runs[r].timestamp_ms;
         }
     }
-    uint64_t next_offset = flush->slice_count > 0 ? flush->end_offset : partition->flushed_offset;
+    uint64_t next_offset = flush->slice_count > 0 ? flush->end_offset : partition->flush.offset;
     flush->checkpoint = (struct esk_checkpoint){
         .applied_index = flush->index,
         .applied_term = flush->term,
@@ -240,7 +240,7 @@ static struct eski_tail_flush *flush_begin(struct esk_partition *partition, bool
     flush->term = flush->index == partition->applied_index ? partition->applied_term
                                                            : partition->durable_term;
     esk_buffer_init(&flush->snapshot);
-    partition->flushing = true;
+    partition->flush.is_running = true;
     eski_partition_retain(partition);
     return flush;
 }
@@ -261,13 +261,13 @@ static void add_tail(struct eski_tail_flush *flush, size_t count, size_t more) {
     }
     set_checkpoint(flush);
     set_windows(flush);
-    flush->sync_names = partition->names_dirty;
+    flush->sync_names = partition->flush.names_dirty;
 }
 
 struct eski_tail_flush *eski_tail_flush_create(struct esk_partition *partition, uint64_t bytes_max,
                                                bool sync) {
-    if (partition->flushing || partition->checkpointing || partition->removed ||
-        !eski_partition_dirty(partition)) {
+    if (partition->flush.is_running || partition->flush.is_checkpointing ||
+        eski_is_removed(partition) || !eski_partition_dirty(partition)) {
         return NULL;
     }
     if (partition->machine != NULL && flushable_index(partition) < partition->applied_index) {
@@ -327,7 +327,7 @@ static void add_ahead(struct eski_tail_flush *flush, const struct eski_pending_e
 /* Returns whether a direct write, which syncs anyway, should end in a checkpoint. It should if that
  * makes a sealed segment available to cleaning, or if the segment writer requested a checkpoint. */
 static bool range_checkpoints(const struct esk_partition *partition) {
-    return !partition->checkpointing && eski_partition_dirty(partition) &&
+    return !partition->flush.is_checkpointing && eski_partition_dirty(partition) &&
            (partition->direct_write.checkpoint_due ||
             partition->checkpoint.segment_offset < eski_active_segment(partition)->base_offset);
 }

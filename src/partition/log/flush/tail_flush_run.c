@@ -181,7 +181,7 @@ static void finish_run(struct eski_tail_flush *flush, struct eski_segment_run *r
         segment->on_disk = true;
         eski_segment_keep_file(flush->partition->shard, segment, esk_segment_retain(run->file));
     }
-    if (run->needs_repair && !flush->partition->removed) {
+    if (run->needs_repair && !eski_is_removed(flush->partition)) {
         flush->partition->shard->repairer->suspect(flush->partition, run->base_offset);
     }
 }
@@ -189,7 +189,7 @@ static void finish_run(struct eski_tail_flush *flush, struct eski_segment_run *r
 static void finish_tail(struct eski_tail_flush *flush) {
     struct esk_partition *partition = flush->partition;
     if (flush->slice_count > 0) {
-        partition->flushed_offset = flush->end_offset;
+        partition->flush.offset = flush->end_offset;
         eski_tail_drop_flushed(partition, flush->is_large);
     }
 }
@@ -198,22 +198,22 @@ enum esk_err eski_tail_flush_finish(struct eski_tail_flush *flush, bool *checkpo
                                     struct esk_raft_group_state *state, struct esk_error *error) {
     struct esk_partition *partition = flush->partition;
     *checkpoint = false;
-    partition->flushing = false;
+    partition->flush.is_running = false;
     for (size_t i = 0; i < flush->run_count; i++) {
         finish_run(flush, &flush->runs[i]);
     }
     if (flush->err != ESK_OK) {
         partition->machine_changed |= flush->store_snapshot && partition->machine != NULL;
         partition->producers.changed |= flush->store_snapshot && partition->machine == NULL;
-        partition->names_dirty |= flush->sync_names;
+        partition->flush.names_dirty |= flush->sync_names;
         *error = flush->error;
         return flush->err;
     }
     finish_tail(flush);
     eski_tail_drop_direct_writes(partition);
     eski_partition_check(partition);
-    partition->names_dirty = flush->sync_names && !makes_names_durable(flush);
-    if (flush->sync && !partition->removed) {
+    partition->flush.names_dirty = flush->sync_names && !makes_names_durable(flush);
+    if (flush->sync && !eski_is_removed(partition)) {
         *checkpoint = true;
         *state = (struct esk_raft_group_state){
             .group_id = partition->group_id,

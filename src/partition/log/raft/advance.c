@@ -42,7 +42,7 @@ static void state_durable(struct esk_journal_append *append) {
     partition->shard->admission.in_journal--;
     partition->replica->votes_out -= write->is_awaited;
     partition->replica->stored_commit = write->state.commit_index;
-    if (write->is_awaited && !partition->removed && !partition->shard->stopping) {
+    if (write->is_awaited && !eski_is_removed(partition) && !partition->shard->stopping) {
         esk_raft_group_state_stored(partition->group);
         eski_partition_advance(partition, NULL);
     }
@@ -99,7 +99,7 @@ static void append_term_entry(struct esk_partition *partition, uint64_t index) {
 }
 
 static bool is_deposed(const struct esk_partition *partition) {
-    return partition->replica != NULL && partition->leadership.leads &&
+    return partition->replica != NULL && eski_is_leading(partition) &&
            (esk_raft_group_role(partition->group) != ESK_ROLE_LEADER ||
             esk_raft_group_term(partition->group) != partition->leadership.term);
 }
@@ -132,7 +132,7 @@ static bool needs_stored_commit(const struct esk_partition *partition, uint8_t k
         return false;
     }
     return partition->machine != NULL
-               ? partition->never_goes_back
+               ? partition->applies_durably
                : !esk_entry_has_batch(kind) && kind != ESK_ENTRY_SEGMENT_ROLL;
 }
 
@@ -149,7 +149,7 @@ static struct eski_pending_entry *next_to_apply(struct esk_partition *partition)
         return pending;
     }
     if (replica->install != NULL ||
-        (partition->leadership.notified_leads && !partition->leadership.leads)) {
+        (partition->leadership.notified_leads && !eski_is_leading(partition))) {
         return NULL;
     }
     const struct esk_entry *entry = &pending->entry.entry;
@@ -164,7 +164,7 @@ static enum esk_err apply_entry(struct esk_partition *partition,
                                 struct eski_pending_entry *pending) {
     const struct esk_entry *entry = &pending->entry.entry;
     struct esk_error error;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         eski_tail_bytes_release(partition->shard, pending->batch_bytes);
         esk_block_release(pending->entry.block);
         pending->entry.block = NULL;
@@ -178,7 +178,7 @@ static enum esk_err apply_entry(struct esk_partition *partition,
     }
     if (eski_apply(partition, &pending->entry, &error) != ESK_OK) {
         /* A leader's own entries were validated before their submit. */
-        ESK_ASSERT(!partition->leadership.leads);
+        ESK_ASSERT(!eski_is_leading(partition));
         esk_wrap(&error, "apply an entry of the leader of group %016llx",
                  (unsigned long long)partition->group_id);
         eski_shard_fail(partition->shard, &error);
@@ -204,15 +204,15 @@ static void apply_committed(struct esk_partition *partition) {
             esk_list_remove(&pending->link);
             free(pending);
         }
-        if ((has_records || partition->machine != NULL) && !partition->removed) {
+        if ((has_records || partition->machine != NULL) && !eski_is_removed(partition)) {
             eski_reads_wake(partition);
         }
     }
 }
 
-void eski_partition_serve(struct esk_partition *partition) {
+void eski_partition_report_started(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
-    partition->serving = partition->has_served = true;
+    ESK_ASSERT(eski_is_serving(partition));
     if (partition->creation != NULL) {
         struct esk_partition_creation *creation = partition->creation;
         partition->creation = NULL;
@@ -225,14 +225,14 @@ void eski_partition_serve(struct esk_partition *partition) {
 }
 
 void eski_partition_advance(struct esk_partition *partition, struct esk_link *arrived) {
-    ESK_ASSERT(partition->busy > 0); /* A submit's callback may remove the partition. */
+    ESK_ASSERT(partition->references > 0); /* A submit's callback may remove the partition. */
     take_update(partition, arrived);
     apply_committed(partition);
     /* With several replicas, entries are durable before they are applied. */
     if (partition->replica != NULL) {
         eski_tail_drop_direct_writes(partition);
     }
-    if (!partition->leadership.leads) {
+    if (!eski_is_leading(partition)) {
         eski_leadership_begin(partition);
     }
 }
@@ -268,8 +268,9 @@ void eski_partition_begin(struct esk_partition *partition) {
     if (partition->replica == NULL) {
         esk_raft_group_state_stored(partition->group);
         take_update(partition, NULL);
-    } else if (!partition->has_served) {
+    } else if (partition->state == ESKI_PARTITION_STARTING) {
         eski_partition_mark_ready(partition);
-        eski_partition_serve(partition);
+        eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
+        eski_partition_report_started(partition);
     }
 }

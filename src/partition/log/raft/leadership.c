@@ -12,8 +12,8 @@
 
 void eski_partition_mark_ready(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
-    if (!esk_list_empty(&partition->leadership.ready) || partition->removed || shard->stopping ||
-        (shard->options.peers == NULL && partition->replica == NULL)) {
+    if (!esk_list_empty(&partition->leadership.ready) || eski_is_removed(partition) ||
+        shard->stopping || (shard->options.peers == NULL && partition->replica == NULL)) {
         return;
     }
     if (partition->machine != NULL) { /* The catalogue and the offset partitions go first. */
@@ -54,11 +54,11 @@ bool eski_majority_lives(const struct esk_partition *partition) {
 }
 
 bool esk_partition_leads(const struct esk_partition *partition) {
-    return partition->leadership.leads;
+    return eski_is_leading(partition);
 }
 
 bool eski_partition_takes_entries(const struct esk_partition *partition) {
-    return partition->leadership.leads &&
+    return eski_is_leading(partition) &&
            (partition->replica == NULL || esk_raft_group_can_submit(partition->group));
 }
 
@@ -77,30 +77,45 @@ enum esk_err eski_leadership_refusal(const struct esk_partition *partition) {
     if (partition->replica == NULL) {
         return ESK_ERR_UNAVAILABLE;
     }
-    return !partition->leadership.leads && has_led_this_term(partition) ? ESK_ERR_NO_QUORUM
-                                                                        : ESK_ERR_NOT_LEADER;
+    return !eski_is_leading(partition) && has_led_this_term(partition) ? ESK_ERR_NO_QUORUM
+                                                                       : ESK_ERR_NOT_LEADER;
+}
+
+/* A leader assigns offsets and checks sequences from its applied state, so that state must reflect
+ * its whole log, which ends in an entry of its own term. */
+static void assert_may_lead(const struct esk_partition *partition) {
+    const struct esk_raft_group *group = partition->group;
+    ESK_ASSERT(esk_raft_group_role(group) == ESK_ROLE_LEADER);
+    ESK_ASSERT(esk_raft_group_term(group) >= partition->leadership.term);
+    if (!partition->shard->failed && !ESK_MUTATED(LEADS_BEFORE_APPLIED)) {
+        ESK_ASSERT(partition->applied_index == esk_raft_group_last_index(group));
+        ESK_ASSERT(partition->applied_term == esk_raft_group_term(group));
+        eski_partition_check_end(partition);
+    }
 }
 
 void eski_leadership_begin(struct esk_partition *partition) {
     struct eski_leader_state *leadership = &partition->leadership;
     if (!esk_raft_group_can_submit(partition->group) || leadership->notified_leads ||
-        partition->removed ||
+        eski_is_removed(partition) ||
         (partition->unapplied != NULL && !ESK_MUTATED(LEADS_BEFORE_APPLIED)) ||
         !eski_majority_lives(partition)) {
         return;
     }
-    leadership->leads = true;
+    bool was_starting = partition->state == ESKI_PARTITION_STARTING;
+    assert_may_lead(partition);
+    eski_partition_set_state(partition, ESKI_PARTITION_LEADING);
     eski_downtime_confirm(partition);
     leadership->term = esk_raft_group_term(partition->group);
     if (partition->machine == NULL) {
         const struct eski_segment *open = eski_active_segment(partition);
-        partition->submit_offset = partition->next_offset;
-        partition->submit_segment_bytes = open->bytes;
-        partition->submit_segment_limit = open->limit_bytes;
+        partition->submit.offset = partition->next_offset;
+        partition->submit.segment_bytes = open->bytes;
+        partition->submit.segment_limit = open->limit_bytes;
     }
     eski_partition_mark_ready(partition);
-    if (!partition->has_served) {
-        eski_partition_serve(partition);
+    if (was_starting) {
+        eski_partition_report_started(partition);
     }
 }
 
@@ -150,15 +165,19 @@ static void abandon_in_flight(struct esk_partition *partition) {
 void eski_leadership_end(struct esk_partition *partition, enum esk_err why) {
     struct eski_replica *replica = partition->replica;
     struct esk_link *link;
-    partition->leadership.leads = false;
+    if (eski_is_leading(partition)) {
+        eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
+    }
     partition->producers.resignations++;
-    partition->submit_segment_offset = 0;
-    partition->submitted_empty_stays = false;
+    partition->submit.segment_offset = 0;
+    partition->submit.keeps_empty_values = false;
     eski_partition_mark_ready(partition);
     abandon_in_flight(partition);
     if (partition->leadership.waiting_bytes > 0) {
         eski_waiting_drop_refused(partition->shard);
     }
+    /* A submit of this period of leadership must not become an entry of the next. */
+    ESK_ASSERT(partition->leadership.waiting_bytes == 0);
     while ((link = esk_list_first(&replica->queue)) != NULL) {
         esk_list_remove(link);
         eski_submit_fail(ESK_CONTAINER(link, struct esk_submit, link), why);

@@ -101,7 +101,7 @@ static void on_durable(struct esk_journal_append *append) {
         esk_list_remove(&pending->link);
         free(pending);
     }
-    if (!partition->removed) {
+    if (!eski_is_removed(partition)) {
         eski_segment_writer_track_tail(partition);
     }
     eski_partition_release(partition);

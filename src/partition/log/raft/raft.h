@@ -13,7 +13,7 @@
  * not installed yet. Its log start is then higher than the group's. */
 static inline bool eski_awaits_snapshot(const struct esk_partition *partition) {
     return partition->recovered.install_index == ESK_SNAPSHOT_AWAITED &&
-           !partition->leadership.leads;
+           !eski_is_leading(partition);
 }
 
 /* --- pending_entry.c: entries that have an index but are not yet applied --- */
@@ -57,8 +57,8 @@ void eski_partition_state(const struct esk_partition *partition,
                           struct esk_raft_group_state *state);
 /* Appends the commit index to the journal, unless `index` or a later one was already appended. */
 void eski_commit_store(struct esk_partition *partition, uint64_t index);
-/* Makes the partition readable, and counts it as ready for its creation or the shard's start. */
-void eski_partition_serve(struct esk_partition *partition);
+/* Counts a partition that has just left STARTING as ready for its creation or the shard's start. */
+void eski_partition_report_started(struct esk_partition *partition);
 /* Creates the Raft group from `recovered` and the pending entries. A single replica raises its
  * term. The caller stores *state and then calls eski_partition_begin. */
 void eski_partition_create_raft_group(struct esk_partition *partition,

@@ -22,7 +22,7 @@ void esk_partition_read_barrier(struct esk_partition *partition,
     eski_assert_in_loop(partition->shard);
     esk_list_init(&read_barrier->link);
     read_barrier->round = 0;
-    if (!partition->leadership.leads) {
+    if (!eski_is_leading(partition)) {
         eski_read_barrier_complete(partition, read_barrier, eski_leadership_refusal(partition));
     } else if (partition->replica == NULL) {
         eski_read_barrier_complete(partition, read_barrier, ESK_OK);

@@ -15,7 +15,6 @@ struct eski_leader_state {
     struct esk_link ready;
     /* The target membership, owned; NULL keeps the current members. */
     struct esk_configuration *wanted;
-    bool leads;
     /* The notified_* members hold the values last reported through esk_peer_ops. */
     bool notified_leads, notified_membership;
     uint32_t notified_leader;
@@ -105,7 +104,7 @@ struct eski_replica {
     uint64_t election_term; /* The term in which campaign_ns was set. */
     uint64_t campaign_ns;   /* When to start an election; 0 if none is planned. */
     /* Since when the leader has been suspected to have failed; 0 if it is not. */
-    uint64_t doubt_ns;
+    uint64_t leader_suspected_ns;
     unsigned campaigns; /* The number of campaigns since the replica last had a leader. */
     struct eski_campaign_pace pace;
     bool is_first_candidate, awaits_first_leader;

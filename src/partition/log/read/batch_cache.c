@@ -120,7 +120,7 @@ void eski_batch_cache_init(struct eski_batch_cache *cache) {
 
 static void cache_flushed(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
-    size_t count = esk_tail_find(&partition->tail, partition->flushed_offset);
+    size_t count = esk_tail_find(&partition->tail, partition->flush.offset);
     bool was_empty = shard->batch_cache.bytes == 0;
     for (size_t i = 0; i < count; i++) {
         const struct esk_tail_batch *batch = esk_tail_at(&partition->tail, i);
@@ -146,6 +146,6 @@ void eski_tail_drop_flushed(struct esk_partition *partition, bool may_cache) {
         eski_batch_cache_clear(partition);
     }
     eski_tail_bytes_release(partition->shard,
-                            esk_tail_drop(&partition->tail, partition->flushed_offset));
+                            esk_tail_drop(&partition->tail, partition->flush.offset));
     eski_batch_cache_trim(partition->shard);
 }

@@ -44,7 +44,7 @@ bool eski_partition_has_lagging_reader(const struct esk_partition *partition);
  * or NULL if only a file has that offset. */
 const struct esk_tail *eski_batches_in_memory(const struct esk_partition *partition,
                                               uint64_t offset);
-/* Drops the batches below partition->flushed_offset from the tail. Caches them if `may_cache` is
+/* Drops the batches below partition->flush.offset from the tail. Caches them if `may_cache` is
  * set and the partition is being read. */
 void eski_tail_drop_flushed(struct esk_partition *partition, bool may_cache);
 /* Evicts the oldest batches until the cache fits in the memory that the tails leave. */

@@ -107,7 +107,7 @@ static void reads_go_on(struct esk_mail *mail) {
     while (!shard->reads.posted && (link = esk_list_first(&shard->reads.later))) {
         struct esk_read *read = ESK_CONTAINER(link, struct esk_read, link);
         esk_list_remove(link);
-        if (read->io == NULL && read->partition->removed) {
+        if (read->io == NULL && eski_is_removed(read->partition)) {
             eski_read_finish(read, ESK_ERR_NOT_FOUND);
         } else if (read->io == NULL || eski_read_copy(read)) {
             read_on(read);
@@ -135,7 +135,7 @@ void esk_partition_read(struct esk_partition *partition, struct esk_read *read) 
     read->next_offset = read->offset;
     esk_list_init(&read->link);
     eski_partition_retain(partition);
-    if (!partition->serving || partition->machine != NULL ||
+    if (!eski_is_serving(partition) || partition->machine != NULL ||
         esk_raft_group_is_lost(partition->group) || eski_awaits_snapshot(partition)) {
         eski_read_finish(read, ESK_ERR_UNAVAILABLE);
         return;

@@ -18,7 +18,7 @@
 /* Keeps the file and index that the helper loaded, if the segment still exists. */
 static void keep_opened(struct eski_segment_read *io) {
     struct esk_partition *partition = io->read->partition;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         return;
     }
     struct eski_segment *segment = eski_segment_at(partition, io->base_offset);
@@ -30,7 +30,7 @@ static void keep_opened(struct eski_segment_read *io) {
     }
     /* The index of an active segment is complete only if nothing was written in the meantime. */
     if (io->indexed && !segment->index_ready && segment->written == io->bytes_end &&
-        !partition->flushing) {
+        !partition->flush.is_running) {
         esk_index_fini(&segment->index);
         segment->index = io->index;
         esk_index_init(&io->index);
@@ -41,7 +41,7 @@ static void keep_opened(struct eski_segment_read *io) {
 
 static bool is_gone(const struct eski_segment_read *io) {
     const struct esk_partition *partition = io->read->partition;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         return true;
     }
     const struct eski_segment *segment = eski_segment_at(partition, io->base_offset);
@@ -96,7 +96,7 @@ static bool take_result(struct eski_segment_read *io) {
         }
         return false;
     }
-    if (read->partition->removed) {
+    if (eski_is_removed(read->partition)) {
         eski_read_finish(read, ESK_ERR_NOT_FOUND);
         return false;
     }

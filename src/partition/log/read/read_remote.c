@@ -31,7 +31,7 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
 bool esk_partition_watch_remote(struct esk_partition *partition, uint64_t offset,
                                 struct esk_watch *watch) {
     struct esk_tier_cache_lookup lookup = {.offset = offset};
-    if (!partition->serving || !eski_is_remote(partition, offset) ||
+    if (!eski_is_serving(partition) || !eski_is_remote(partition, offset) ||
         look_up(partition, &lookup, NULL) != ESK_ERR_AGAIN) {
         return false;
     }

@@ -147,7 +147,7 @@ static void wait_for_room(struct esk_shard *shard) {
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     const struct esk_partition *partition = pending->partition;
     bool may_free_room =
-        pending->batch_bytes == 0 && (partition->machine == NULL || partition->never_goes_back);
+        pending->batch_bytes == 0 && (partition->machine == NULL || partition->applies_durably);
     enum esk_err err = pending->entry.entry.kind == ESK_ENTRY_TERM
                            ? ESK_OK
                            : try_to_admit(partition->shard, pending->batch_bytes, may_free_room);
@@ -201,9 +201,9 @@ void eski_waiting_drop_refused(struct esk_shard *shard) {
          link = next) {
         struct esk_submit *submit = ESK_CONTAINER(link, struct esk_submit, link);
         next = link->next;
-        if (submit->partition->removed) {
+        if (eski_is_removed(submit->partition)) {
             take_out(submit, ESK_ERR_NOT_FOUND);
-        } else if (!submit->partition->leadership.leads) {
+        } else if (!eski_is_leading(submit->partition)) {
             take_out(submit, eski_leadership_refusal(submit->partition));
         }
     }
@@ -255,10 +255,10 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     ESK_ASSERT(esk_entry_has_batch(submit->kind) || partition->machine != NULL);
     ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != NULL));
     struct eski_replica *replica = partition->replica;
-    if (partition->leadership.leads) {
+    if (eski_is_leading(partition)) {
         eski_downtime_prepare_write(partition);
     }
-    if (!partition->leadership.leads || shard->stopping ||
+    if (!eski_is_leading(partition) || shard->stopping ||
         (submit->sequences != NULL && eski_sequences_are_stale(submit->sequences))) {
         eski_submit_fail(submit, eski_leadership_refusal(partition));
     } else if (replica == NULL ||

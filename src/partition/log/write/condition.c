@@ -52,13 +52,13 @@ void eski_condition_refuse(struct esk_submit *submit) {
                                   .read_barrier.done = on_confirmed,
                                   .waiting = 1,
                                   .err = ESK_ERR_OFFSET_MISMATCH};
-    submit->base_offset = partition->submit_offset;
+    submit->base_offset = partition->submit.offset;
     eski_tail_bytes_release(partition->shard, submit->block->size);
     esk_block_release(submit->block);
     submit->block = NULL;
-    if (partition->next_offset < partition->submit_offset) {
+    if (partition->next_offset < partition->submit.offset) {
         mismatch->waiting++;
-        mismatch->last_record.base_offset = partition->submit_offset - 1;
+        mismatch->last_record.base_offset = partition->submit.offset - 1;
         eski_await_original(&mismatch->last_record);
     }
     esk_partition_read_barrier(partition, &mismatch->read_barrier);

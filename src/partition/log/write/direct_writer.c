@@ -143,7 +143,7 @@ static void range_done(struct esk_mail *mail) {
     partition->direct_write.out = false;
     partition->direct_write.ended_ns = esk_loop_now_ns(shard->loop);
     shard->direct_writer.out--;
-    shard->direct_writer.out_removed -= partition->removed;
+    shard->direct_writer.out_removed -= eski_is_removed(partition);
     while (shard->direct_writer.out_removed == 0 && shard->direct_writer.removals != NULL) {
         struct esk_mail *removal = shard->direct_writer.removals;
         shard->direct_writer.removals = removal->next;
@@ -231,7 +231,7 @@ static void write_held_entries(struct esk_partition *partition) {
         direct_write->streaming =
             bytes >= least && !partition->shard->segment_writer.stuck && !partition->is_repairing;
         if (direct_write->streaming && eski_partition_is_indexed(partition) &&
-            (!partition->flushing || ESK_MUTATED(RANGE_BESIDE_MOVE))) {
+            (!partition->flush.is_running || ESK_MUTATED(RANGE_BESIDE_MOVE))) {
             if (is_caught_up(partition)) {
                 start_range(partition, last);
             }
@@ -264,10 +264,10 @@ static bool may_begin_range(const struct eski_pending_entry *pending) {
     const struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    return least > 0 && partition->serving && bytes * RANGE_BATCHES_MAX >= least &&
+    return least > 0 && eski_is_serving(partition) && bytes * RANGE_BATCHES_MAX >= least &&
            (direct_write->streaming || direct_write->journal_bytes + bytes >= least) &&
            eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least &&
-           !partition->shard->stopping && !partition->removed;
+           !partition->shard->stopping && !eski_is_removed(partition);
 }
 
 void eski_direct_writer_take(struct eski_pending_entry *pending) {
@@ -294,7 +294,7 @@ void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
 }
 
 void eski_direct_writer_cut(struct esk_partition *partition, uint64_t index) {
-    ESK_ASSERT(!partition->direct_write.out || partition->removed);
+    ESK_ASSERT(!partition->direct_write.out || eski_is_removed(partition));
     const struct eski_pending_entry *pending = pending_at(partition, partition->unapplied);
     eski_direct_writer_drain(partition);
     while (pending != NULL && pending->batch_bytes > 0 && pending->entry.entry.index < index) {

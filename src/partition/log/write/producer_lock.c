@@ -14,8 +14,8 @@ static void taken_run(struct esk_mail *mail) {
     struct esk_sequences *sequences = ESK_CONTAINER(mail, struct esk_sequences, mail);
     struct esk_partition *partition = sequences->partition;
     enum esk_err err = sequences->err;
-    if (err == ESK_OK && (partition->removed || eski_sequences_are_stale(sequences))) {
-        err = partition->removed ? ESK_ERR_NOT_FOUND : eski_leadership_refusal(partition);
+    if (err == ESK_OK && (eski_is_removed(partition) || eski_sequences_are_stale(sequences))) {
+        err = eski_is_removed(partition) ? ESK_ERR_NOT_FOUND : eski_leadership_refusal(partition);
         esk_sequences_unlock(sequences);
     }
     sequences->taken(sequences, err);
@@ -31,7 +31,7 @@ bool esk_sequences_lock(struct esk_partition *partition, struct esk_sequences *s
     eski_assert_in_loop(partition->shard);
     sequences->partition = partition;
     sequences->resignations = partition->producers.resignations;
-    if (partition->replica != NULL && !partition->leadership.leads) {
+    if (partition->replica != NULL && !eski_is_leading(partition)) {
         notify(sequences, eski_leadership_refusal(partition));
         return false;
     }
@@ -65,7 +65,7 @@ void esk_sequences_unlock(struct esk_sequences *sequences) {
 }
 
 bool esk_sequences_are_void(const struct esk_sequences *sequences) {
-    return sequences->partition->removed;
+    return eski_is_removed(sequences->partition);
 }
 
 void eski_sequences_submitted(struct esk_sequences *sequences, uint64_t base_offset) {
@@ -81,7 +81,7 @@ void esk_sequences_await(struct esk_sequences *sequences, struct esk_submit *sub
     submit->partition = partition;
     submit->sequences = sequences;
     submit->base_offset = 0;
-    if (partition->removed) {
+    if (eski_is_removed(partition)) {
         eski_submit_end(submit, ESK_ERR_NOT_FOUND);
     } else if (eski_sequences_are_stale(sequences)) {
         eski_submit_end(submit, eski_leadership_refusal(partition));

@@ -69,19 +69,19 @@ struct esk_block *eski_offset_payload(uint64_t offset) {
 
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit) {
     eski_submit_internal(partition, ESK_ENTRY_SEGMENT_ROLL,
-                         eski_offset_payload(partition->submit_offset), submit);
+                         eski_offset_payload(partition->submit.offset), submit);
     if (!eski_partition_takes_entries(partition)) {
         return;
     }
-    partition->submit_segment_offset = partition->submit_offset;
-    partition->submit_segment_bytes = 0;
-    partition->submit_segment_limit = partition->settings.segment_bytes;
+    partition->submit.segment_offset = partition->submit.offset;
+    partition->submit.segment_bytes = 0;
+    partition->submit.segment_limit = partition->settings.segment_bytes;
 }
 
 /* Rolls the segment if a batch of `size` bytes would exceed the active segment's limit. */
 static void roll_if_full(struct esk_partition *partition, uint32_t size) {
-    if (partition->submit_segment_bytes > 0 &&
-        partition->submit_segment_bytes + size > partition->submit_segment_limit) {
+    if (partition->submit.segment_bytes > 0 &&
+        partition->submit.segment_bytes + size > partition->submit.segment_limit) {
         eski_submit_roll(partition, NULL);
     }
 }
@@ -98,7 +98,7 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
     if (header.producer_id < 0) {
         return true;
     }
-    submit->base_offset = partition->submit_offset;
+    submit->base_offset = partition->submit.offset;
     enum eski_batch_verdict verdict =
         eski_producer_state_admit(&partition->producers, &header, submit->verification_guard,
                                   submit->owner, &submit->base_offset);
@@ -127,11 +127,12 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
 
 /* Records the offset from which empty values are not tombstones. This happens once for a
  * partition. */
-static void mark_empty_stays(struct esk_partition *partition) {
-    if (partition->producers.empty_stays_from == UINT64_MAX && !partition->submitted_empty_stays) {
-        partition->submitted_empty_stays = true;
+static void submit_keep_empty_values(struct esk_partition *partition) {
+    if (partition->producers.empty_stays_from == UINT64_MAX &&
+        !partition->submit.keeps_empty_values) {
+        partition->submit.keeps_empty_values = true;
         eski_submit_internal(partition, ESK_ENTRY_KEEP_EMPTY_VALUES,
-                             eski_offset_payload(partition->submit_offset), NULL);
+                             eski_offset_payload(partition->submit.offset), NULL);
     }
 }
 
@@ -139,7 +140,7 @@ void eski_submit_now(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
     bool batch = esk_entry_has_batch(submit->kind);
     size_t trailer_bytes = 0;
-    if (submit->is_conditional && submit->expected_offset != partition->submit_offset) {
+    if (submit->is_conditional && submit->expected_offset != partition->submit.offset) {
         eski_condition_refuse(submit);
         return;
     }
@@ -147,7 +148,7 @@ void eski_submit_now(struct esk_submit *submit) {
         return;
     }
     if (submit->keeps_empty_values) {
-        mark_empty_stays(partition);
+        submit_keep_empty_values(partition);
     }
     if (batch) {
         roll_if_full(partition, submit->block->size);
@@ -159,13 +160,13 @@ void eski_submit_now(struct esk_submit *submit) {
     pending->submit = submit;
     pending->entry.timestamp_ms = esk_partition_time_ms(partition);
     pending->entry.record_count = submit->record_count;
-    pending->entry.base_offset = partition->submit_offset;
+    pending->entry.base_offset = partition->submit.offset;
     if (batch) {
-        esk_batch_patch(pending->entry.block->data, (int64_t)partition->submit_offset,
+        esk_batch_patch(pending->entry.block->data, (int64_t)partition->submit.offset,
                         (int32_t)esk_raft_group_term(partition->group));
-        partition->submit_offset += submit->record_count;
+        partition->submit.offset += submit->record_count;
         pending->batch_bytes = pending->entry.block->size;
-        partition->submit_segment_bytes += pending->batch_bytes;
+        partition->submit.segment_bytes += pending->batch_bytes;
     }
     if (submit->sequences != NULL) {
         const struct esk_sequences *sequences = submit->sequences;
@@ -198,7 +199,7 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         return;
     }
     ESK_REACHED(TRIM);
-    if (offset == partition->submit_offset && partition->submit_segment_bytes > 0) {
+    if (offset == partition->submit.offset && partition->submit.segment_bytes > 0) {
         eski_submit_roll(partition, NULL); /* Retention never deletes the active segment. */
     }
     if (ESK_MUTATED(TRIM_BEFORE_DURABLE)) {

@@ -40,7 +40,7 @@ bool eski_partition_takes_entries(const struct esk_partition *partition);
 
 /* --- condition.c: conditional appends --- */
 
-/* Fails an admitted submit whose expected offset is not partition->submit_offset. Releases the
+/* Fails an admitted submit whose expected offset is not partition->submit.offset. Releases the
  * submit's block and producer lock, and calls `done` once that end of the log is confirmed. */
 void eski_condition_refuse(struct esk_submit *submit);
 
