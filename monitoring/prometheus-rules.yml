@@ -51,6 +51,13 @@ groups:
       severity: warning
     annotations:
       summary: "The cluster serves requests, but is degraded. Run esk status for the reasons."
+  - alert: EskerNodeImpaired
+    expr: "esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The node in the label node_id makes little or no progress, and the label reason gives the cause. Check its disk and its network."
   - alert: EskerLeaderless
     expr: "esker_cluster_partitions_leaderless > 0"
     for: 1m

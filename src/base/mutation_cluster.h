@@ -99,6 +99,14 @@
     X(WITNESS_KEEPS_REPLICAS, "a witness ignores that a node has voted from an older copy")        \
     X(VOTE_FROM_COPY_UNTOLD, "a node that has voted from an older copy does not say so")
 
+/* The scenario with half-broken nodes detects these mutations. */
+#define ESK_IMPAIRED_MUTATION_TABLE(X)                                                             \
+    X(LINKS_UNTESTED, "a link that passes only small packets counts as working")                   \
+    X(SLOW_LEADER_STAYS, "a node that is far slower than its peers keeps its leaderships")         \
+    X(SUCCESSOR_IGNORED, "a stalled leader keeps its clients although it has a successor")         \
+    X(PROBATION_IGNORED, "leaderships return to a node that is still slow")                        \
+    X(PEERS_NOT_COMPARED, "a node counts as impaired although all nodes are equally slow")
+
 /* The scenario with wrong clocks detects these mutations. */
 #define ESK_CLOCK_MUTATION_TABLE(X)                                                                \
     X(DOWNTIME_BY_OWN_CLOCK, "a node trusts its wall clock after a reboot")                        \

@@ -58,10 +58,15 @@ struct esk_node_health {
     bool can_lead; /* The node accepts leadership transfers. */
     /* A number that changes each time the node restarts. */
     uint64_t start;
+    bool is_on_probation; /* The node is the last choice for a leadership transfer. */
 };
 /* Records a change in another node's health. A node that was never reported counts as dead. */
 void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
                                struct esk_node_health health);
+
+/* Records whether this node is far slower than its peers. A slow node transfers its leaderships to
+ * in-sync voters that are not on probation, campaigns last, and serves no reads as a follower. */
+void esk_shard_set_slow(struct esk_shard *shard, bool is_slow);
 
 /* Sets the time that a majority of the nodes confirms, as offsets in milliseconds from this node's
  * monotonic clock. Must be called whenever the offsets change. Downtime counts towards expiry only

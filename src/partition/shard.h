@@ -149,6 +149,8 @@ struct esk_shard_metrics {
     struct esk_counter is_full; /* 1 while produces are refused because the disk is full. */
     struct esk_counter lost_replicas;
     struct esk_counter contradicted_replicas;
+    struct esk_counter replicas_awaiting_disk; /* Their next entry is not stored after 1 s. */
+    struct esk_counter stuck_leaders;          /* Their next entry is not committed after 5 s. */
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;

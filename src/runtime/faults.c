@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #define STALL_NS ESK_NS_PER_MS /* The interval between checks for the end of a stall. */
+#define SLOW_NS (700 * ESK_NS_PER_MS)
 
 struct faults {
     struct esk_platform platform;
@@ -35,13 +36,24 @@ static struct faulty_file *faulty(const struct esk_file *file) {
     return ESK_CONTAINER(file, struct faulty_file, file);
 }
 
+/* Waits as long as the rules delay a call, and returns what else happens to it. */
+static int decide_after_delay(struct faults *faults, enum eski_fault_operation operation,
+                              const char *path) {
+    int what;
+    while ((what = eski_fault_decide(&faults->rules, operation, path)) == ESKI_FAULT_STALL) {
+        esk_pause(faults->inner, STALL_NS);
+    }
+    if (what == ESKI_FAULT_SLOW) {
+        esk_pause(faults->inner, SLOW_NS);
+        return 0;
+    }
+    return what;
+}
+
 /* Returns the injected error for a call, or ESK_OK if the call should proceed. */
 static enum esk_err inject(struct faults *faults, enum eski_fault_operation operation,
                            const char *what, const char *path, struct esk_error *error) {
-    int number;
-    while ((number = eski_fault_decide(&faults->rules, operation, path)) == ESKI_FAULT_STALL) {
-        esk_pause(faults->inner, STALL_NS);
-    }
+    int number = decide_after_delay(faults, operation, path);
     if (number <= 0) {
         return ESK_OK;
     }
@@ -78,11 +90,7 @@ static enum esk_err write_half(struct faulty_file *f, const struct esk_slice *sl
 static enum esk_err file_write(struct esk_file *file, const struct esk_slice *slices, size_t count,
                                uint64_t position, size_t *written, struct esk_error *error) {
     struct faulty_file *f = faulty(file);
-    int what;
-    while ((what = eski_fault_decide(&f->faults->rules, ESKI_FAULT_WRITE, f->path)) ==
-           ESKI_FAULT_STALL) {
-        esk_pause(f->faults->inner, STALL_NS);
-    }
+    int what = decide_after_delay(f->faults, ESKI_FAULT_WRITE, f->path);
     if (what == ESKI_FAULT_SHORT) {
         return write_half(f, slices, count, position, written, error);
     }
@@ -98,7 +106,7 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
     return f->inner->ops->write(f->inner, slices, count, position, written, error);
 }
 
-/* Injects only errno faults into an asynchronous write. For a short, lost or stalled write it
+/* Injects only errno faults into an asynchronous write. For a short, lost or delayed write it
  * returns false, so that a worker repeats the write, which counts as a new call. */
 static bool file_write_begin(struct esk_file *file, struct esk_write *write) {
     struct faulty_file *f = faulty(file);

@@ -19,6 +19,7 @@
  *              short   a write: half of it is written (whole 4 KiB blocks of a direct file)
  *              lost    a write, then EIO: half of it is written, and the call fails
  *              stall   the call begins when the rule no longer hits, as @FILE does once it is gone
+ *              slow    the call begins after 700 ms
  *   PATTERN    the file's path, as fnmatch(3) without flags takes it; all files when there is none
  *
  *   ESKER_FAULTS='sync:3:EIO:*.segment;write:@/tmp/full:ENOSPC'

@@ -16,7 +16,7 @@
 /* The highest value to which the time without a heartbeat ack that makes a node dead, normally
  * ESK_SILENCE_MS, rises while nodes are short of CPU. */
 #define ESK_SILENCE_MS_MAX 6000
-#define ESK_STALL_MS 1000 /* A node is stalled if one disk write takes longer than this. */
+#define ESK_STALL_MS 1000 /* The least wait for its disk that makes a node stalled. */
 /* A node that acknowledges this node's heartbeats but sends none of its own for this long is dead
  * too. */
 #define ESK_ONE_WAY_MS 2500
@@ -28,11 +28,17 @@
 struct esk_heartbeat_stats {
     uint64_t revision;   /* The revision of the node's catalogue. */
     uint64_t free_bytes; /* The free space on the node's disk. */
-    uint32_t write_ms;   /* The longest time for which any shard has been waiting for the disk. */
+    uint32_t write_ms;   /* The longest wait for the disk; above ESK_STALL_MS only if stalled. */
     bool can_lead, is_full;
     /* These two fields exist from ESK_LEVEL_REPAIR on, and are sent only if wall_ms is not 0. */
     int64_t wall_ms;     /* The node's wall clock, in milliseconds since 1970. */
     uint32_t conditions; /* Bits of enum esk_node_condition. */
+    /* The remaining fields exist from ESK_LEVEL_3 on, and are sent only if has_delays is set. */
+    bool has_delays;
+    uint32_t disk_ms; /* How long the node's disk takes for a flush; 0 if it had none lately. */
+    uint32_t link_ms; /* How long the node's messages take to half of its peers and back. */
+    uint32_t data_ms; /* The same for the ack's receiver alone. The transport fills it in. */
+    bool is_slow;     /* The node's disk or link is far slower than those of its peers. */
 };
 
 /* Each callback runs in a shard's loop, and never inside a call into this folder. `shard` is the
@@ -69,6 +75,7 @@ struct esk_cluster_options {
     size_t queue_bytes_max;
     const struct esk_cluster_events *events;
     const struct esk_log *log;
+    const atomic_uint *feature_level; /* The cluster's feature level. Borrowed. */
 };
 
 struct esk_cluster;
@@ -97,6 +104,10 @@ void esk_cluster_set_members(struct esk_cluster *cluster, const struct esk_clust
  * loop. */
 struct esk_heartbeat_stats esk_cluster_heartbeat_stats(const struct esk_cluster *cluster,
                                                        uint32_t node);
+
+/* Returns the longest current round trip on any shard's data channel to the node, including the
+ * time in queues, or 0 if nothing was sent lately. Called in shard 0's loop. */
+uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t node);
 
 /* Returns whether any node was reached through a relay at the last heartbeat. Any thread may call
  * it. */

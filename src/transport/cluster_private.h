@@ -40,6 +40,10 @@ struct eski_peer_info {
 struct eski_outbound_channel {
     struct eski_endpoint endpoint;
     struct eski_peer_info peer_info;
+    /* The channel's shard writes these times, and shard 0 reads them. */
+    atomic_uint_fast64_t ping_ns;       /* When the unanswered ping was sent; 0 if there is none. */
+    atomic_uint_fast64_t pong_ns;       /* When the last ping was answered. */
+    atomic_uint_fast64_t round_trip_ns; /* How long that took. */
 };
 
 struct eski_inbound_channel {
@@ -66,6 +70,14 @@ struct eski_probe {
     uint32_t acks;
 };
 
+/* The delay before a node that has recovered from a fault gets its leaderships back. */
+struct eski_probation {
+    uint32_t beats_left;
+    uint32_t doublings;   /* How many times the next delay is doubled. */
+    uint32_t sound_beats; /* Heartbeat intervals since a delay ended or a doubling was dropped. */
+    bool has_fault;
+};
+
 struct eski_monitored_node {
     struct eski_endpoint endpoint;
     struct eski_peer_info peer_info;
@@ -84,8 +96,12 @@ struct eski_monitored_node {
     /* The start numbers of the runs that a later run has replaced, newest first. */
     uint64_t former_runs[ESKI_FORMER_RUNS_MAX];
     struct eski_probe probe;
-    bool has_acked;     /* An ack has arrived on the current channel. */
-    bool has_connected; /* The address came from the node's own hello. */
+    struct eski_probation probation;
+    /* Heartbeats are padded until this many more were acknowledged on the direct route. */
+    uint32_t padded_acks_left;
+    uint32_t plain_beats_left; /* The heartbeats before the next padded one. */
+    bool has_acked;            /* An ack has arrived on the current channel. */
+    bool has_connected;        /* The address came from the node's own hello. */
 };
 
 struct esk_transport {
@@ -113,6 +129,7 @@ struct esk_cluster {
     /* The failure detector's state. Shard 0 owns this and the next members. */
     struct eski_monitored_node monitored[ESKI_PEERS_MAX];
     uint32_t next_node;
+    uint32_t link_test_beats; /* For this many more intervals, peers are asked to pad heartbeats. */
     uint64_t foreign_node_ns; /* The earliest time to log another hello from a different cluster. */
     uint64_t duplicate_ns;    /* The earliest time to log another refusal of a duplicate. */
     struct esk_timer beat;
@@ -154,13 +171,31 @@ enum eski_admission {
 enum eski_admission eski_liveness_on_hello(struct esk_cluster *cluster,
                                            const struct eski_hello *hello);
 /* Records that a heartbeat from the node has arrived. */
-void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node);
+void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node, bool wants_padding);
 /* Replaces the node's heartbeat channel by a new one. */
 void eski_liveness_reconnect(struct esk_cluster *cluster, struct eski_monitored_node *monitored);
 void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                             const struct eski_node_frame *frame);
 void eski_liveness_ended(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                          enum esk_channel_end why, const char *detail);
+
+/* --- The progress of data channels, and links that drop large packets (links.c) --- */
+/* Called after each message on an outbound channel. */
+void eski_ping_if_due(struct esk_transport *transport, struct eski_outbound_channel *peer);
+void eski_pong_received(struct esk_transport *transport, struct eski_outbound_channel *peer);
+/* The following functions run in shard 0. This one tests the links to all responding nodes. */
+void eski_link_tests_begin(struct esk_cluster *cluster);
+void eski_link_test_begin(struct eski_monitored_node *monitored);
+/* Begins the tests if a data channel is stuck. Called in each heartbeat interval. */
+void eski_link_tests_beat(struct esk_cluster *cluster);
+/* Sends a heartbeat on the node's heartbeat channel or probe. is_first: the channel is new. */
+void eski_link_heartbeat(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
+                         const struct eski_endpoint *endpoint, bool is_first);
+
+/* --- Delaying the return of leaderships (probation.c) --- */
+/* Records whether the node has a fault now, and returns whether it is on probation. */
+bool eski_probation_update(struct eski_probation *probation, bool has_fault);
+void eski_probation_beat(struct eski_probation *probation);
 
 /* --- Choosing between a direct and a relayed route (routes.c) --- */
 void eski_route_beat(struct esk_cluster *cluster, struct eski_monitored_node *monitored);

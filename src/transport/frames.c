@@ -34,6 +34,12 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         esk_write_u8(&writer, (uint8_t)frame->refusal);
         break;
     case ESKI_FRAME_HEARTBEAT:
+        if (frame->wants_padding) {
+            esk_write_u8(&writer, 1);
+        }
+        break;
+    case ESKI_FRAME_PING:
+    case ESKI_FRAME_PONG:
         break;
     case ESKI_FRAME_HEARTBEAT_ACK:
         esk_write_u64(&writer, frame->ack.start);
@@ -45,6 +51,12 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
         if (frame->ack.stats.wall_ms != 0) {
             esk_write_u64(&writer, (uint64_t)frame->ack.stats.wall_ms);
             esk_write_u32(&writer, frame->ack.stats.conditions);
+        }
+        if (frame->ack.stats.wall_ms != 0 && frame->ack.stats.has_delays) {
+            esk_write_u32(&writer, frame->ack.stats.disk_ms);
+            esk_write_u32(&writer, frame->ack.stats.link_ms);
+            esk_write_u32(&writer, frame->ack.stats.data_ms);
+            esk_write_u8(&writer, frame->ack.stats.is_slow);
         }
         break;
     case ESKI_FRAME_MESSAGE:
@@ -75,6 +87,14 @@ static void read_relay_request(struct esk_reader *reader, struct eski_relay_requ
     request->port = esk_read_u32(reader);
 }
 
+static void read_delays(struct esk_reader *reader, struct esk_heartbeat_stats *stats) {
+    stats->has_delays = stats->wall_ms != 0 && esk_reader_left(reader) >= 13;
+    stats->disk_ms = stats->has_delays ? esk_read_u32(reader) : 0;
+    stats->link_ms = stats->has_delays ? esk_read_u32(reader) : 0;
+    stats->data_ms = stats->has_delays ? esk_read_u32(reader) : 0;
+    stats->is_slow = stats->has_delays && esk_read_u8(reader) != 0;
+}
+
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {
     struct esk_reader reader = esk_reader(bytes);
     frame->type = (enum eski_frame_type)esk_read_u8(&reader);
@@ -92,6 +112,10 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         frame->refusal = (enum eski_refusal)esk_read_u8(&reader);
         break;
     case ESKI_FRAME_HEARTBEAT:
+        frame->wants_padding = esk_reader_left(&reader) > 0 && esk_read_u8(&reader) == 1;
+        break;
+    case ESKI_FRAME_PING:
+    case ESKI_FRAME_PONG:
         break;
     case ESKI_FRAME_HEARTBEAT_ACK:
         frame->ack.start = esk_read_u64(&reader);
@@ -102,6 +126,7 @@ bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *fram
         frame->ack.stats.is_full = esk_read_u8(&reader) != 0;
         frame->ack.stats.wall_ms = esk_reader_left(&reader) >= 12 ? esk_read_i64(&reader) : 0;
         frame->ack.stats.conditions = frame->ack.stats.wall_ms != 0 ? esk_read_u32(&reader) : 0;
+        read_delays(&reader, &frame->ack.stats);
         break;
     case ESKI_FRAME_MESSAGE:
         frame->message.kind = (enum esk_delivery_kind)esk_read_u8(&reader);
@@ -123,7 +148,8 @@ size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_c
         whole.heads[1] = body->head;
         whole.parts = body->parts;
         whole.part_count = body->part_count;
-        whole.tolerates_loss = frame->message.kind == ESK_DELIVERY_REPLICA;
+        whole.tolerates_loss =
+            frame->type == ESKI_FRAME_MESSAGE && frame->message.kind == ESK_DELIVERY_REPLICA;
     }
     network->ops->send(channel, &whole);
     return esk_frame_size(&whole);

@@ -17,6 +17,8 @@ enum eski_frame_type {
     ESKI_FRAME_HEARTBEAT_ACK = 4,
     ESKI_FRAME_MESSAGE = 5,
     ESKI_FRAME_RELAY = 8, /* Precedes the hello; all later frames are for another node. */
+    ESKI_FRAME_PING = 9,  /* Follows messages on a data channel, to measure their progress. */
+    ESKI_FRAME_PONG = 10,
 };
 
 enum eski_refusal {
@@ -52,6 +54,7 @@ struct eski_node_frame {
         struct eski_hello hello;
         struct eski_relay_request relay;
         enum eski_refusal refusal;
+        bool wants_padding; /* In a heartbeat: the receiver should pad its own heartbeats. */
         struct {
             uint64_t start;
             struct esk_heartbeat_stats stats;
@@ -70,7 +73,8 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
 /* Decodes a frame, which borrows from `bytes`. Returns false if the frame is damaged or has an
  * unknown version or type. */
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame);
-/* Sends a frame and returns its size. `body` is NULL unless the frame is a message. */
+/* Sends a frame and returns its size. `body` is a message's body, a heartbeat's padding, or NULL.
+ */
 size_t eski_node_frame_send(const struct esk_network *network, struct esk_peer_channel *channel,
                             const struct eski_node_frame *frame,
                             const struct esk_message_body *body);

@@ -41,14 +41,25 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
     struct eski_peer_info *peer_info = &monitored->peer_info;
     const struct esk_node_status before = peer_info->status;
     bool is_news = before.liveness != status.liveness || before.start != status.start;
-    if (is_news) {
+    if (before.start != status.start) {
+        monitored->probation = (struct eski_probation){0};
+    }
+    /* If this node has no majority, the fault is probably its own. */
+    bool has_fault =
+        status.liveness == ESK_NODE_DEAD
+            ? monitored->probation.has_fault || monitored->absent_beats > DEAD_RETRY_BEATS
+            : status.liveness == ESK_NODE_STALLED || monitored->stats.is_slow;
+    status.is_on_probation = eski_probation_update(&monitored->probation, has_fault);
+    if (is_news || (status.drops_large_packets && !before.drops_large_packets)) {
         ESK_LOG(cluster->options.log,
                 status.liveness == ESK_NODE_ALIVE ? ESK_LOG_INFO : ESK_LOG_WARN,
                 events[status.liveness], why, esk_field_u64("node", peer_info->node),
                 esk_field_text("address", peer_info->address));
     }
     if (is_news || before.can_lead != status.can_lead || before.is_full != status.is_full ||
-        before.conditions != status.conditions || before.is_absent != status.is_absent) {
+        before.conditions != status.conditions || before.is_absent != status.is_absent ||
+        before.is_on_probation != status.is_on_probation ||
+        before.drops_large_packets != status.drops_large_packets) {
         peer_info->status = status;
         eski_peer_info_broadcast(cluster, monitored);
     }
@@ -59,18 +70,27 @@ static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node
     monitored->grace_ms = 0;
     const struct esk_node_status dead = {.liveness = ESK_NODE_DEAD,
                                          .start = monitored->peer_info.status.start,
-                                         .is_absent = monitored->absent_beats > ABSENT_BEATS};
-    set_status(cluster, monitored, dead, why);
+                                         .is_absent = monitored->absent_beats > ABSENT_BEATS,
+                                         .drops_large_packets =
+                                             monitored->padded_acks_left > 0 &&
+                                             monitored->silent_beats > SILENT_BEATS};
+    if (dead.drops_large_packets && !monitored->peer_info.status.drops_large_packets) {
+        eski_link_tests_begin(cluster); /* The fault may be at this node's end. */
+    }
+    set_status(cluster, monitored, dead,
+               dead.drops_large_packets ? "a node answered small packets, but does not answer "
+                                          "large ones; check the MTU of the network"
+                                        : why);
 }
 
 static void send_heartbeat(struct esk_cluster *cluster, struct eski_monitored_node *monitored) {
-    static const struct eski_node_frame heartbeat = {.type = ESKI_FRAME_HEARTBEAT};
-    if (monitored->endpoint.channel == NULL) {
+    bool is_first = monitored->endpoint.channel == NULL;
+    if (is_first) {
         monitored->has_acked = false;
         monitored->channel_beats = 0;
         eski_endpoint_connect(&cluster->transports[0], &monitored->endpoint, &monitored->peer_info);
     }
-    eski_node_frame_send(cluster->options.network, monitored->endpoint.channel, &heartbeat, NULL);
+    eski_link_heartbeat(cluster, monitored, &monitored->endpoint, is_first);
 }
 
 void eski_liveness_reconnect(struct esk_cluster *cluster, struct eski_monitored_node *monitored) {
@@ -112,6 +132,7 @@ static void beat_for(struct esk_cluster *cluster, struct eski_monitored_node *mo
         send_heartbeat(cluster, monitored);
     }
     eski_route_beat(cluster, monitored);
+    eski_probation_beat(&monitored->probation);
 }
 
 static void beat_for_all(struct esk_timer *timer) {
@@ -120,6 +141,7 @@ static void beat_for_all(struct esk_timer *timer) {
     bool uses_relay = false;
     uint64_t late_ms =
         now_ns > cluster->beat_due_ns ? (now_ns - cluster->beat_due_ns) / ESK_NS_PER_MS : 0;
+    eski_link_tests_beat(cluster);
     for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
         if (cluster->monitored[i].peer_info.node != 0) {
             note_delay(&cluster->monitored[i], late_ms);
@@ -164,12 +186,14 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
                                            frame->ack.start);
         }
         bool is_stalled = frame->ack.stats.write_ms > ESK_STALL_MS && !ESK_MUTATED(STALL_UNNOTICED);
-        const struct esk_node_status status = {is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE,
-                                               frame->ack.start,
-                                               frame->ack.stats.can_lead && !is_stalled,
-                                               frame->ack.stats.is_full,
-                                               frame->ack.stats.conditions,
-                                               false};
+        const struct esk_node_status status = {.liveness =
+                                                   is_stalled ? ESK_NODE_STALLED : ESK_NODE_ALIVE,
+                                               .start = frame->ack.start,
+                                               .can_lead = frame->ack.stats.can_lead && !is_stalled,
+                                               .is_full = frame->ack.stats.is_full,
+                                               .conditions = frame->ack.stats.conditions};
+        monitored->padded_acks_left -=
+            monitored->padded_acks_left > 0 && monitored->peer_info.route.relay == 0;
         monitored->stats = frame->ack.stats;
         if (monitored->has_acked) {
             note_delay(monitored, (uint64_t)monitored->silent_beats * ESK_HEARTBEAT_MS);
@@ -182,6 +206,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
         }
         if (monitored->one_way_beats > ONE_WAY_BEATS + monitored->grace_ms / ESK_HEARTBEAT_MS &&
             !ESK_MUTATED(ONE_WAY_UNNOTICED)) {
+            eski_link_tests_begin(cluster);
             declare_dead(cluster, monitored, "a node answers, but cannot connect to this node");
             return;
         }
@@ -208,6 +233,7 @@ void eski_liveness_ended(struct esk_cluster *cluster, struct eski_monitored_node
         /* The node or its relay is gone, so return to the direct route. */
         eski_route_set(cluster, monitored, &(struct eski_node_route){0});
     } else if (why != ESK_CHANNEL_BROKEN && !ESK_MUTATED(REFUSAL_UNNOTICED)) {
+        monitored->padded_acks_left = 0;
         declare_dead(cluster, monitored, why == ESK_CHANNEL_DENIED ? ESKI_DENIED_TEXT : detail);
     } else if (monitored->has_acked) {
         send_heartbeat(cluster, monitored);
@@ -224,10 +250,13 @@ static size_t slot_of(const struct esk_cluster *cluster, uint32_t node) {
     return slot;
 }
 
-void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node) {
+void eski_liveness_on_heartbeat(struct esk_cluster *cluster, uint32_t node, bool wants_padding) {
     size_t slot = slot_of(cluster, node);
     if (slot < ESKI_PEERS_MAX) {
         cluster->monitored[slot].one_way_beats = 0;
+        if (wants_padding) {
+            eski_link_test_begin(&cluster->monitored[slot]);
+        }
     }
 }
 

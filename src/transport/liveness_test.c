@@ -16,6 +16,7 @@ struct fake_channel {
     struct esk_peer_channel channel;
     struct eski_node_frame last; /* The last frame that node 1 sent. */
     size_t queued;
+    size_t largest; /* The size of the largest frame. */
     bool is_closed;
 };
 
@@ -28,6 +29,7 @@ static struct {
     unsigned channel_count, received, disconnections, expulsions;
     bool has_majority;
     uint64_t now_ns;
+    atomic_uint level;
 } world;
 
 static void post_mail(struct esk_executor *to, struct esk_mail *mail) {
@@ -77,6 +79,7 @@ static struct esk_peer_channel *dial(struct esk_network *network, struct esk_por
 static void note_frame(struct esk_peer_channel *channel, const struct esk_frame *frame) {
     struct fake_channel *fake = (struct fake_channel *)channel;
     assert_false(fake->is_closed);
+    fake->largest = esk_frame_size(frame) > fake->largest ? esk_frame_size(frame) : fake->largest;
     assert_true(eski_node_frame_decode(frame->heads[0], &fake->last));
     if (fake->last.type == ESKI_FRAME_HELLO) {
         *(fake->last.hello.stream == 0 ? &world.data : &world.heartbeats) = fake;
@@ -178,8 +181,9 @@ static int setup(void **state) {
     static struct esk_loop loop = {{&executor}, &timers}, *loops = &loop;
     static struct esk_network network = {&ops};
     memset(&world, 0, sizeof(world));
-    *state = world.cluster = esk_cluster_create(&(struct esk_cluster_options){
-        &network, &loops, 1, esk_uuid(7, 7), 1, 1, "one:1", QUEUE_BYTES, &events, NULL});
+    *state = world.cluster = esk_cluster_create(
+        &(struct esk_cluster_options){&network, &loops, 1, esk_uuid(7, 7), 1, 1, "one:1",
+                                      QUEUE_BYTES, &events, NULL, &world.level});
     world.transport = esk_cluster_transport(world.cluster, 0);
     esk_transport_open(world.transport, NULL);
     esk_cluster_set_members(world.cluster, &(struct esk_cluster_member){2, "two:1"}, 1, 4);
@@ -345,7 +349,7 @@ static void a_late_ack_raises_the_silence_limit_for_a_while(void **state) {
     after_ack(5, 0);
     assert_int_equal(after_ms(3900), ESK_NODE_ALIVE);
     for (unsigned ms = 0; ms < 20000; ms += ESK_HEARTBEAT_MS) {
-        eski_liveness_on_heartbeat(world.cluster, 2);
+        eski_liveness_on_heartbeat(world.cluster, 2, false);
         after_ack(5, 0);
         after_ms(ESK_HEARTBEAT_MS);
     }
@@ -374,8 +378,78 @@ static void only_time_with_a_majority_makes_a_dead_node_absent(void **state) {
     assert_false(is_absent_after_ms(ESK_HEARTBEAT_MS));
 }
 
+/* Runs one heartbeat interval, in which node 2 responds unless a frame has exceeded the MTU. */
+static struct esk_node_status after_beat(size_t mtu) {
+    world.now_ns += ESK_HEARTBEAT_MS * ESK_NS_PER_MS;
+    eski_liveness_on_heartbeat(world.cluster, 2, false);
+    after_ms(ESK_HEARTBEAT_MS);
+    if (world.heartbeats->largest <= mtu && !world.heartbeats->is_closed) {
+        after_ack(5, 0);
+    }
+    return esk_transport_status(world.transport, 2);
+}
+
+static unsigned probation_ms_after_a_stall(void) {
+    unsigned ms = ESK_HEARTBEAT_MS;
+    after_ack(5, 2000);
+    after_ack(5, 0);
+    for (; after_beat(SIZE_MAX).is_on_probation; ms += ESK_HEARTBEAT_MS) {
+        assert_true(ms < 100000);
+    }
+    return ms;
+}
+
+static void probation_grows_with_faults_and_shrinks_without(void **state) {
+    (void)state;
+    for (unsigned fault = 0; fault < 8; fault++) {
+        assert_int_equal(probation_ms_after_a_stall(), fault < 5 ? 1000u << fault : 32000);
+    }
+    for (unsigned ms = 0; ms < 120000; ms += ESK_HEARTBEAT_MS) {
+        after_beat(SIZE_MAX);
+    }
+    assert_int_equal(probation_ms_after_a_stall(), 8000);
+}
+
+static void send_unanswered_message(unsigned level, size_t mtu) {
+    world.level = level;
+    for (unsigned beat = 0; beat < 40; beat++) {
+        after_beat(mtu);
+        assert_true(beat != 5 || can_send());
+    }
+}
+
+static void a_link_that_drops_large_packets_is_dead_until_they_pass(void **state) {
+    (void)state;
+    send_unanswered_message(ESK_LEVEL_3, 9000);
+    for (unsigned beat = 0; beat < 100; beat++) {
+        assert_true(after_beat(9000).drops_large_packets);
+        assert_int_equal(verdict(), ESK_NODE_DEAD);
+    }
+    assert_int_equal(after_beat(SIZE_MAX).liveness, ESK_NODE_ALIVE);
+}
+
+static void a_busy_data_channel_is_measured_and_kept(void **state) {
+    (void)state;
+    send_unanswered_message(ESK_LEVEL_3, SIZE_MAX);
+    bring(world.data, (struct eski_node_frame){.type = ESKI_FRAME_PONG});
+    assert_int_equal(esk_cluster_data_delay_ms(world.cluster, 2), 3400);
+    assert_int_equal(world.disconnections, 0);
+}
+
+static void an_older_cluster_gets_no_pings(void **state) {
+    (void)state;
+    send_unanswered_message(ESK_LEVEL_REPAIR, SIZE_MAX);
+    assert_int_equal(world.data->last.type, ESKI_FRAME_MESSAGE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(probation_grows_with_faults_and_shrinks_without, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_link_that_drops_large_packets_is_dead_until_they_pass,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_busy_data_channel_is_measured_and_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_older_cluster_gets_no_pings, setup, teardown),
         cmocka_unit_test_setup_teardown(silence_takes_one_and_a_half_seconds, setup, teardown),
         cmocka_unit_test_setup_teardown(a_closed_channel_and_a_refusal_take_no_time, setup,
                                         teardown),

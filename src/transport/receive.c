@@ -222,11 +222,17 @@ static bool serve_inbound(struct esk_transport *transport,
         return true;
     }
     if (frame->type == ESKI_FRAME_HEARTBEAT && transport->port.index == 0) {
-        const struct eski_node_frame ack = {
+        struct eski_node_frame ack = {
             .type = ESKI_FRAME_HEARTBEAT_ACK,
             .ack = {options->start, options->events->stats(transport->shard)}};
+        ack.ack.stats.data_ms = esk_cluster_data_delay_ms(transport->cluster, inbound->node);
         eski_node_frame_send(options->network, inbound->endpoint.channel, &ack, NULL);
-        eski_liveness_on_heartbeat(transport->cluster, inbound->node);
+        eski_liveness_on_heartbeat(transport->cluster, inbound->node, frame->wants_padding);
+        return true;
+    }
+    if (frame->type == ESKI_FRAME_PING) {
+        static const struct eski_node_frame pong = {.type = ESKI_FRAME_PONG};
+        eski_node_frame_send(options->network, inbound->endpoint.channel, &pong, NULL);
         return true;
     }
     if (frame->type != ESKI_FRAME_MESSAGE ||
@@ -269,8 +275,13 @@ static bool dispatch_frame(struct esk_transport *transport, struct esk_peer_chan
                             frame);
         return true;
     }
-    const struct eski_peer_info *peer_info =
-        &ESK_CONTAINER(endpoint, struct eski_outbound_channel, endpoint)->peer_info;
+    struct eski_outbound_channel *peer =
+        ESK_CONTAINER(endpoint, struct eski_outbound_channel, endpoint);
+    const struct eski_peer_info *peer_info = &peer->peer_info;
+    if (frame->type == ESKI_FRAME_PONG) {
+        eski_pong_received(transport, peer);
+        return true;
+    }
     if (frame->type == ESKI_FRAME_MESSAGE) {
         deliver(transport, frame,
                 (struct esk_delivery){.node = peer_info->node, .start = peer_info->status.start});

@@ -64,19 +64,19 @@ static bool needs_probe(const struct esk_cluster *cluster,
 }
 
 void eski_route_beat(struct esk_cluster *cluster, struct eski_monitored_node *monitored) {
-    static const struct eski_node_frame heartbeat = {.type = ESKI_FRAME_HEARTBEAT};
     struct eski_probe *probe = &monitored->probe;
+    bool is_first = probe->beats_left == 0;
     if (!needs_probe(cluster, monitored)) {
         eski_endpoint_close(cluster, &probe->endpoint);
         probe->beats_left = 0;
-    } else if (probe->beats_left == 0) {
+    } else if (is_first) {
         eski_endpoint_close(cluster, &probe->endpoint);
         begin_probe(cluster, monitored);
     } else {
         probe->beats_left--;
     }
     if (probe->endpoint.channel != NULL) {
-        eski_node_frame_send(cluster->options.network, probe->endpoint.channel, &heartbeat, NULL);
+        eski_link_heartbeat(cluster, monitored, &probe->endpoint, is_first);
     }
 }
 

@@ -69,6 +69,7 @@ static void reconnect_all(struct esk_timer *timer) {
 }
 
 void eski_outbound_ended(struct esk_transport *transport, struct eski_outbound_channel *peer) {
+    atomic_store(&peer->ping_ns, 0);
     if (transport->reconnect.run == NULL) {
         transport->reconnect.run = reconnect_all;
         esk_timer_start(transport->loop, &transport->reconnect,
@@ -101,6 +102,7 @@ static void update_peer(struct esk_transport *transport, struct eski_outbound_ch
     }
     if ((is_dead || is_another) && peer->endpoint.channel != NULL) {
         eski_endpoint_close(transport->cluster, &peer->endpoint);
+        atomic_store(&peer->ping_ns, 0);
         events->disconnected(transport->shard, node);
     }
     connect_if_due(transport, peer);
@@ -174,7 +176,8 @@ static void send_message(struct esk_transport *transport, struct esk_peer_channe
 bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk_delivery_kind kind,
                         uint64_t group_id, const struct esk_message_body *body) {
     const struct esk_cluster_options *options = &transport->cluster->options;
-    struct esk_peer_channel *channel = find_peer(transport, node)->endpoint.channel;
+    const struct eski_outbound_channel *peer = find_peer(transport, node);
+    struct esk_peer_channel *channel = peer->endpoint.channel;
     if (channel == NULL) {
         return false;
     }
@@ -183,6 +186,7 @@ bool esk_transport_send(struct esk_transport *transport, uint32_t node, enum esk
         return false;
     }
     send_message(transport, channel, kind, group_id, body);
+    eski_ping_if_due(transport, &transport->peers[peer - transport->peers]);
     return true;
 }
 

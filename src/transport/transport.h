@@ -44,6 +44,11 @@ struct esk_node_status {
     uint32_t conditions; /* The bits of enum esk_node_condition that the node reports. */
     /* The node has been dead for ESK_ABSENCE_MS, during all of which this node had a majority. */
     bool is_absent;
+    /* The node is slow, or has recovered from a fault only recently. It is given leaderships only
+     * if no other node can take them, but votes and can be elected. */
+    bool is_on_probation;
+    /* The node counts as dead because small heartbeats reached it and large ones do not. */
+    bool drops_large_packets;
 };
 /* Returns the status of another node. */
 struct esk_node_status esk_transport_status(const struct esk_transport *transport, uint32_t node);

@@ -34,6 +34,9 @@ class Machine:
         self.run(f"iptables -w -A INPUT -s {other.host} "
                  f"-m statistic --mode random --probability {share} -j DROP")
 
+    def drop_large_from(self, other):
+        self.run(f"iptables -w -A INPUT -s {other.host} -m length --length 500: -j DROP")
+
     def slow_down(self, kilobits):
         self.run(f"tc qdisc replace dev wire root tbf rate {kilobits}kbit burst 4k latency 500ms")
 

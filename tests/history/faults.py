@@ -87,6 +87,22 @@ def cannot_dial(victim: Any, others: list[Any], _advance: Advance) -> Iterator[N
         other.machine.heal()
 
 
+def small_mtu(victim: Any, others: list[Any], _advance: Advance) -> Iterator[None]:
+    """Heartbeats pass between the node and its peers, and larger packets do not."""
+    for other in others:
+        victim.machine.drop_large_from(other.machine)
+        other.machine.drop_large_from(victim.machine)
+    yield
+    for broker in victim, *others:
+        broker.machine.heal()
+
+
+def narrow_link(victim: Any, _others: list[Any], _advance: Advance) -> Iterator[None]:
+    victim.machine.slow_down(1000)
+    yield
+    victim.machine.heal()
+
+
 def await_address(observers: list[Any], node: int, address: str) -> None:
     for client in [broker.client() for broker in observers]:
         def is_stored(client: Any = client) -> bool:
@@ -121,6 +137,25 @@ def slow_name(victim: Any, others: list[Any], _advance: Advance) -> Iterator[Non
 
 
 # Disks
+
+def delayed_disk(how: str) -> Fault:
+    """Needs test hooks. `how` is "stall" or "slow"."""
+    def fault(victim: Any, _others: list[Any], advance: Advance) -> Iterator[None]:
+        switch = victim.data_dir.with_suffix(".delay")
+        victim.environment = {"ESKER_FAULTS": f"write:@{switch}:{how};sync:@{switch}:{how}"}
+        victim.restart()
+        victim.environment = {}
+        until(lambda: victim.client().get("/cluster").json["partitions"]["displaced_leaders"] == 0)
+        advance()
+        switch.touch()
+        try:
+            yield
+            victim.wait_for_event("node-impaired")
+            yield
+        finally:
+            switch.unlink()
+    return fault
+
 
 def journal_lost(damage: Callable[[pathlib.Path], None]) -> Fault:
     """The victim loses records that only it and one other node have. It then starts together with
@@ -224,7 +259,11 @@ FAULTS: dict[str, Fault] = {
     "cut_off": cut_off,
     "bridged": bridged,
     "cannot_dial": cannot_dial,
+    "small_mtu": small_mtu,
+    "narrow_link": narrow_link,
     "slow_name": slow_name,
+    "hung_disk": delayed_disk("stall"),
+    "slow_disk": delayed_disk("slow"),
     "journal_truncated": journal_lost(lambda file: os.truncate(file, 8192)),
     "journal_zeroed": journal_lost(zero_the_tail),
     "journal_deleted": journal_lost(pathlib.Path.unlink),

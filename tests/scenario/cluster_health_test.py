@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The cluster's verdict is the same in the route, in /status, in esk status and in the metrics."""
+import concurrent.futures
 import re
+
+from harness.waiting import attempts
 
 
 def reasons_of(health):
@@ -59,10 +62,30 @@ def test_the_verdict_follows_the_nodes_that_die_and_return(cluster):
 def test_the_verdict_counts_more_partitions_than_one_step_examines(cluster):
     first = cluster[1]
     first.client().create_topic("t", 520)
+    cluster.settle()
     await_verdict(cluster, first, "healthy", {})
     cluster[3].kill9()
     await_verdict(cluster, first, "degraded", {"node_down": 1, "under_replicated": 17 + 520})
     check_everywhere(first, "degraded")
+
+
+def test_creating_a_topic_leaves_the_cluster_healthy(cluster):
+    clients = [broker.client() for broker in cluster]
+    seen = set()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        creation = pool.submit(cluster[1].client().create_topic, "t", 200)
+        for _ in attempts():
+            for client in clients:
+                seen.update(reasons_of(client.get("/cluster/health").json))
+            if creation.done():
+                break
+    creation.result()
+    # An overloaded machine can cause real faults, and elections that follow them.
+    terms = {row["term"] for row in cluster.get(cluster[1], "/raft")["partitions"]
+             if row["topic"] == "t"}
+    had_fault = any(broker.events(event) for broker in cluster
+                    for event in ("node-dead", "node-impaired", "node-relayed"))
+    assert not seen or had_fault or max(terms) > 1
 
 
 def test_a_single_broker_answers_monitors_that_have_no_key(make_broker):

@@ -135,6 +135,10 @@ void cluster_break_network(struct cluster *cluster);
 /* Waits until no route uses a relay. Call it after the network has healed. */
 void cluster_await_direct_routes(struct cluster *cluster);
 
+/* Makes one node half work, or all disks slow (cluster_impairments.c). Needs a converged cluster.
+ */
+void cluster_impair(struct cluster *cluster);
+
 /* cluster_losses.c. Both functions need a converged cluster in which every log is replicated. */
 void cluster_lose_data(struct cluster *cluster);
 /* Also needs three members and paused clients. */

@@ -264,12 +264,13 @@ static void begin_step(struct cluster_actor *actor, struct cluster_node *node, u
     sim_host_post(node->host, shard, &actor->mail);
 }
 
-/* Chooses the node for an actor's step. A preferred node with a full disk is used even if it is
- * avoided, because it remains leader until a write reaches it. */
+/* Chooses the node for an actor's step. A preferred node with a full disk or a narrow link is used
+ * even if it is avoided, because it remains leader until enough writes reach it. */
 static struct cluster_node *choose_node(struct cluster_actor *actor) {
     struct cluster_node *node = actor->preferred_node;
     bool is_open = node != NULL && node->serves &&
-                   (!node->is_avoided || node->host->world.disk.pages_foreign > 0);
+                   (!node->is_avoided || node->host->world.disk.pages_foreign > 0 ||
+                    node->host->bytes_per_s > 0);
     return is_open ? node : cluster_any_node(actor->cluster);
 }
 

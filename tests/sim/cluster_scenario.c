@@ -122,7 +122,7 @@ static void heal_all(struct cluster *cluster) {
     for (size_t i = 0; i < SIM_HOSTS; i++) {
         struct sim_host *host = &cluster->network.hosts[i];
         host->is_frozen = cluster->nodes[i].is_avoided = cluster->nodes[i].stays_down = false;
-        host->world.disk_held_ns = host->world.disk.pages_foreign = 0;
+        host->world.flush_ns = host->world.disk_held_ns = host->world.disk.pages_foreign = 0;
     }
 }
 
@@ -459,6 +459,27 @@ void sim_witness_scenario(struct sim_run *run) {
     stop_faults(cluster);
     if (!run->failed) {
         cluster_vote_without_witness(cluster);
+        stop_faults(cluster);
+    }
+    end_run(cluster);
+}
+
+void sim_impaired_scenario(struct sim_run *run) {
+    struct cluster *cluster = begin_run(run);
+    cluster->log_count = CLUSTER_SINGLE_LOG;
+    cluster->network.distance_ns = sim_below(cluster->random, 15 * ESK_NS_PER_MS);
+    for (int i = 0; i < 3; i++) {
+        await_node(add_node(cluster));
+    }
+    cluster_create_topics(cluster);
+    cluster->random_admin->is_client = false; /* It would move leaderships too. */
+    cluster_add_writers(cluster);
+    cluster_add_readers(cluster);
+    cluster_add_members(cluster);
+    stop_faults(cluster);
+    if (!run->failed) {
+        pause_clients(cluster, false);
+        cluster_impair(cluster);
         stop_faults(cluster);
     }
     end_run(cluster);

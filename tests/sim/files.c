@@ -42,6 +42,12 @@ void simi_take_time(struct sim_world *world) {
     }
 }
 
+static void delay_flush(struct sim_world *world) {
+    if (world->flush_ns > 0) {
+        simi_sleep(world, world->flush_ns);
+    }
+}
+
 void simi_begin(struct sim_world *world, const char *what, const char *path, uint64_t a,
                 uint64_t b) {
     simi_point(world);
@@ -148,6 +154,9 @@ static enum esk_err file_write(struct esk_file *base, const struct esk_slice *sl
     } else if (file->flags & ESK_FILE_DIRECT) {
         struct sim_direct_write *flight = sim_direct_write_begin(
             &world->disk, file->inode, bytes.data, position, size, file->flags & ESK_FILE_DSYNC);
+        if (file->flags & ESK_FILE_DSYNC) {
+            delay_flush(world);
+        }
         simi_take_time(world);
         sim_direct_write_end(&world->disk, flight);
     } else {
@@ -241,6 +250,7 @@ static enum esk_err file_sync(struct esk_file *base, struct esk_error *error) {
     struct sim_file *file = of(base);
     struct sim_inode *inode = file->inode;
     simi_begin(file->world, "sync", file->path, 0, 0);
+    delay_flush(file->world);
     enum esk_err failure = simi_sync_fault(file->world);
     uint64_t size = inode->size;
     simi_sync_begin(file->world, inode, failure);

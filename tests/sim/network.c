@@ -46,7 +46,7 @@ static bool is_cut_off(const struct end *end) {
 
 static uint64_t draw_due_ns(struct sim_network *all) {
     bool is_late = sim_one_in(&all->random, all->late_one_in);
-    return all->now_ns + DELAY_NS_MIN +
+    return all->now_ns + DELAY_NS_MIN + all->distance_ns +
            (is_late ? sim_scaled(&all->random, 500) * ESK_NS_PER_MS
                     : sim_below(&all->random, all->delay_ns));
 }
@@ -58,11 +58,21 @@ static void wake_at(struct end *end, uint64_t due_ns) {
     host->due_ns = due_ns < host->due_ns ? due_ns : host->due_ns;
 }
 
+static bool is_too_large(const struct sim_host *host, const struct packet *packet) {
+    return host->frame_bytes_max != 0 && packet->size > host->frame_bytes_max;
+}
+
+static uint64_t transmission_ns(const struct sim_host *host, size_t size) {
+    return host->bytes_per_s == 0 ? 0 : size * ESK_NS_PER_S / host->bytes_per_s;
+}
+
 static struct packet *next_packet(const struct end *end) {
     if (end->state != OPEN || esk_list_empty(&end->packets) || is_cut_off(end)) {
         return NULL;
     }
-    return ESK_CONTAINER(end->packets.next, struct packet, link);
+    struct packet *packet = ESK_CONTAINER(end->packets.next, struct packet, link);
+    return is_too_large(end->host, packet) || is_too_large(end->other->host, packet) ? NULL
+                                                                                     : packet;
 }
 
 static void await_packet(struct end *end) {
@@ -79,7 +89,8 @@ static struct packet *queue_packet(struct end *to, size_t size, bool strays) {
     struct packet *packet = esk_alloc(sizeof(*packet) + size);
     *packet = (struct packet){.due_ns = draw_due_ns(all), .size = size};
     packet->due_ns = to->ordered_ns =
-        packet->due_ns > to->ordered_ns ? packet->due_ns : to->ordered_ns;
+        (packet->due_ns > to->ordered_ns ? packet->due_ns : to->ordered_ns) +
+        transmission_ns(to->host, size) + transmission_ns(to->other->host, size);
     packet->due_ns += strays ? sim_scaled(&all->random, 20000) * 100 * ESK_NS_PER_US : 0;
     struct esk_link *behind = &to->packets;
     while (behind->previous != &to->packets &&
@@ -301,6 +312,9 @@ struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns) 
 void sim_network_heal(struct sim_network *network) {
     memset(network->is_cut, 0, sizeof(network->is_cut));
     memset(network->is_blocked, 0, sizeof(network->is_blocked));
+    for (size_t i = 0; i < SIM_HOSTS; i++) {
+        network->hosts[i].frame_bytes_max = network->hosts[i].bytes_per_s = 0;
+    }
     for (struct sim_host *host = network->hosts; host < network->hosts + SIM_HOSTS; host++) {
         for (struct esk_link *link = host->ends.next; link != &host->ends; link = link->next) {
             await_packet(ESK_CONTAINER(link, struct end, link));

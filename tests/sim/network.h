@@ -25,6 +25,10 @@ struct sim_host {
     uint64_t due_ns; /* When the host runs next, by the network's clock. */
     bool has_power;
     bool is_frozen; /* The process does not run, as after SIGSTOP. */
+    /* Unless 0, a larger frame to or from this host is lost again and again, and so blocks its
+     * channel. */
+    size_t frame_bytes_max;
+    uint64_t bytes_per_s; /* Unless 0, the bandwidth of each channel to or from this host. */
     struct esk_loop *loops[SIM_HOST_LOOPS];
     uint32_t loop_count; /* 0 if no process is running. */
     struct esk_port *ports[SIM_HOST_LOOPS];
@@ -38,7 +42,8 @@ struct sim_network {
     bool is_cut[SIM_HOSTS][SIM_HOSTS]; /* Indexed by sender, then receiver. */
     /* Cuts only the channels that the first host opens to the second, in both directions. */
     bool is_blocked[SIM_HOSTS][SIM_HOSTS];
-    uint64_t delay_ns; /* The longest delay, except for late frames. */
+    uint64_t distance_ns; /* Half of the round trip, which is added to every delay. */
+    uint64_t delay_ns;    /* The longest delay, except for late frames. */
     /* One in this many frames is late, is lost, duplicated or reordered, or breaks its channel. 0
      * means never. */
     uint64_t late_one_in, stray_one_in, break_one_in;
@@ -48,7 +53,7 @@ void sim_network_init(struct sim_network *network, uint64_t seed, bool trace);
 /* Runs the host that is due first, and returns it. If none is due before end_ns, advances the clock
  * to end_ns and returns NULL. */
 struct sim_host *sim_network_step(struct sim_network *network, uint64_t end_ns);
-void sim_network_heal(struct sim_network *network); /* Removes all cuts and blocks. */
+void sim_network_heal(struct sim_network *network); /* Removes all cuts, blocks and limits. */
 
 void sim_host_begin(struct sim_host *host, uint32_t loop_count); /* Starts a process. */
 void sim_host_end(struct sim_host *host, bool power_loss);

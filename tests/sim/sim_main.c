@@ -11,7 +11,7 @@
 #define SEEDS_DEFAULT 2000
 
 static const char *const usage =
-    "esk_sim [--scenario broker|journal|transactions|tier|group|cluster|clocks|witness]\n"
+    "esk_sim [--scenario broker|journal|transactions|tier|group|cluster|clocks|witness|impaired]\n"
     "        [--first S] [--jobs J] and one of\n"
     "  --seeds N       runs N seeds (2000); from 2000 on every state must be reached\n"
     "  --seed S        runs one seed; --trace prints what happens\n"
@@ -76,6 +76,9 @@ static const enum esk_reached tier_states[] = {ESK_TIER_REACHED_TABLE(ESK_REACHE
 static const enum esk_mutation tier_mutations[] = {ESK_TIER_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached witness_reaches[] = {ESK_REACHED_OLDER_COPY};
 static const enum esk_mutation witness_notices[] = {ESK_WITNESS_MUTATION_TABLE(ESK_MUTATION_NAME)};
+static const enum esk_reached impaired_reaches[] = {ESK_REACHED_HAND_OVER};
+static const enum esk_mutation impaired_notices[] = {
+    ESK_IMPAIRED_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached clock_reaches[] = {ESK_REACHED_RETENTION};
 static const enum esk_mutation clock_notices[] = {ESK_CLOCK_MUTATION_TABLE(ESK_MUTATION_NAME)};
 static const enum esk_reached group_reaches[] = {
@@ -118,6 +121,7 @@ static const struct scenario scenarios[] = {
     {"broker", sim_broker_scenario, LIST(broker_reaches), LIST(broker_notices), true},
     {"cluster", sim_cluster_scenario, LIST(cluster_reaches), LIST(cluster_notices), false},
     {"witness", sim_witness_scenario, LIST(witness_reaches), LIST(witness_notices), false},
+    {"impaired", sim_impaired_scenario, LIST(impaired_reaches), LIST(impaired_notices), false},
 };
 #define SCENARIO_COUNT (sizeof(scenarios) / sizeof(*scenarios))
 

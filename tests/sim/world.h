@@ -71,6 +71,7 @@ struct sim_world {
     struct sim_thread *current;
     uint64_t loops_held_ns; /* The loops do not run until this time, as on an overloaded machine. */
     uint64_t disk_held_ns;  /* The device completes nothing until this time. */
+    uint64_t flush_ns;      /* Added to each sync and each write to a file with ESK_FILE_DSYNC. */
     unsigned stalls;        /* The number of calls now delayed by SIM_FAULT_STALL. */
     struct sim_file *files; /* The open files. */
     uint64_t next_id;

@@ -3,11 +3,14 @@
 #include "broker/cluster/conditions.h"
 
 #include "broker/cluster/clocks.h"
+#include "broker/cluster/registration_private.h"
 #include "broker/core/broker_private.h"
 #include "transport/cluster.h"
 
 uint32_t esk_broker_conditions(const struct esk_broker *broker) {
-    uint32_t conditions = 0;
+    uint32_t conditions = broker->registration != NULL
+                              ? atomic_load(&broker->registration->stall_detector.conditions)
+                              : 0;
     if (esk_broker_clock_is_off(broker)) {
         conditions |= ESK_CONDITION_CLOCK_OFF;
     }
@@ -18,6 +21,9 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
         }
         if (esk_counter_get(&metrics->contradicted_replicas) > 0) {
             conditions |= ESK_CONDITION_REPLICAS_CONTRADICTED;
+        }
+        if (esk_counter_get(&metrics->stuck_leaders) > 0) {
+            conditions |= ESK_CONDITION_COMMITS_STUCK;
         }
         if (esk_counter_get(&metrics->damaged_files) > 0) {
             conditions |= ESK_CONDITION_DAMAGED_FILES;

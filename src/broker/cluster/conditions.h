@@ -19,8 +19,15 @@ enum esk_node_condition {
     ESK_CONDITION_RELAYED = 1 << 6,
     ESK_CONDITION_REPLICAS_LOST = 1 << 8,
     ESK_CONDITION_REPLICAS_CONTRADICTED = 1 << 9,
+    ESK_CONDITION_DISK_STALLED = 1 << 16,
+    ESK_CONDITION_DISK_SLOW = 1 << 17,
+    ESK_CONDITION_LINK_SLOW = 1 << 18,
+    ESK_CONDITION_COMMITS_STUCK = 1 << 19,
     ESK_CONDITION_SECURITY_DIFFERS = 1 << 20, /* Not sent: each node reads it from the catalogue. */
 };
+
+#define ESK_CONDITIONS_SLOW (ESK_CONDITION_DISK_SLOW | ESK_CONDITION_LINK_SLOW)
+#define ESK_CONDITIONS_IMPAIRED (ESK_CONDITION_DISK_STALLED | ESK_CONDITIONS_SLOW)
 
 /* Returns the conditions that hold for this node now. Any thread may call it; it does not block. */
 uint32_t esk_broker_conditions(const struct esk_broker *broker);

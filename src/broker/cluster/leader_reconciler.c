@@ -6,12 +6,14 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "broker/cluster/conditions.h"
 #include "broker/cluster/integrity_private.h"
 #include "broker/cluster/majority_check.h"
 #include "broker/cluster/replica_reconciler_private.h"
 #include "broker/cluster/throttle_private.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/metadata/leaders_private.h"
+#include "partition/salvage.h"
 
 #include <stdlib.h>
 
@@ -37,6 +39,7 @@ struct report {
 struct eski_leader_reconciler {
     struct esk_broker_shard *shard;
     bool is_stopped;
+    uint32_t impairments; /* This node's bits of ESK_CONDITIONS_IMPAIRED at the last tick. */
     struct esk_timer timer;
     uint64_t tick_ns, calm_ns;
     struct esk_u64_map open; /* The Raft groups with pending work, which the next tick checks. */
@@ -205,7 +208,9 @@ static bool needs_announcement(const struct eski_leader_info *known,
 static bool transfer_to_preferred_leader(struct eski_leader_reconciler *leader_reconciler,
                                          struct esk_partition *partition, uint32_t preferred) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
-    if (preferred == shard->broker->node || !esk_broker_status(shard, preferred).can_lead) {
+    const struct esk_node_status status = esk_broker_status(shard, preferred);
+    if (preferred == shard->broker->node || !status.can_lead ||
+        (status.is_on_probation && !ESK_MUTATED(PROBATION_IGNORED))) {
         return false;
     }
     if (leader_reconciler->transfers < TRANSFERS_PER_TICK &&
@@ -247,13 +252,29 @@ static void announce_end(struct esk_broker_shard *shard, uint64_t group_id) {
     }
 }
 
+/* Returns true if a live node has announced that it leads the group in a later epoch. A stalled
+ * leader gets no Raft messages, so it learns of its successor only in this way. */
+static bool has_successor(const struct esk_broker_shard *shard,
+                          const struct esk_partition *partition) {
+    uint64_t group_id = esk_partition_group_id(partition);
+    uint32_t leader = esk_broker_leader(shard, group_id);
+    return leader != 0 && leader != shard->broker->node &&
+           eski_leader_info_of(shard, group_id)->epoch > esk_partition_leader_epoch(partition) &&
+           !ESK_MUTATED(SUCCESSOR_IGNORED);
+}
+
 static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uint64_t group_id) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
     struct esk_partition *partition = esk_shard_find(shard->log, group_id);
     if (partition != NULL && placement.count > 0 &&
         esk_partition_leader(partition) == shard->broker->node) {
-        return reconcile_as_leader(leader_reconciler, partition, &placement);
+        bool is_impaired = leader_reconciler->impairments != 0;
+        if (is_impaired && has_successor(shard, partition)) {
+            esk_partition_step_down(partition);
+            return true;
+        }
+        return reconcile_as_leader(leader_reconciler, partition, &placement) || is_impaired;
     }
     if (partition != NULL) {
         esk_partition_change_membership(partition, NULL);
@@ -290,6 +311,12 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
     struct esk_broker_shard *shard = leader_reconciler->shard;
     leader_reconciler->tick_ns = now_ns + TICK_MS * ESK_NS_PER_MS;
     leader_reconciler->transfers = 0;
+    uint32_t impairments = esk_broker_conditions(shard->broker) & ESK_CONDITIONS_IMPAIRED;
+    if (impairments != leader_reconciler->impairments) {
+        leader_reconciler->impairments = impairments;
+        esk_shard_set_slow(shard->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
+        eski_leader_reconciler_mark_all(shard);
+    }
     for (unsigned i = 0; i < ROUTINE_CHECKS; i++) {
         struct esk_partition *partition =
             esk_shard_next_partition(shard->log, &leader_reconciler->routine_position);

@@ -4,6 +4,7 @@
 
 #include "broker/cluster/conditions.h"
 #include "broker/cluster/dead_nodes.h"
+#include "broker/cluster/registration_private.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/leaders_private.h"
 #include "catalogue/node_security.h"
@@ -34,6 +35,9 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         if (node->member->id == shard->broker->node) {
             node->status.is_full = !has_room;
             node->status.conditions = esk_broker_conditions(shard->broker);
+            if (node->status.conditions & ESK_CONDITION_DISK_STALLED) {
+                node->liveness = node->status.liveness = ESK_NODE_STALLED;
+            }
         }
         if (esk_node_security_differs(nodes, node->member)) {
             node->status.conditions |= ESK_CONDITION_SECURITY_DIFFERS;
@@ -60,16 +64,32 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
     return group;
 }
 
-static bool majority_has_room(const struct esk_broker_shard *shard, uint64_t group_id,
-                              const struct esk_cluster_overview *overview) {
+static bool has_free_space(const struct esk_node_status *status) {
+    return !status->is_full;
+}
+
+static bool has_working_disk(const struct esk_node_status *status) {
+    return status->liveness != ESK_NODE_STALLED;
+}
+
+/* Returns whether a majority of the group's voters is on live nodes that pass the test. */
+static bool majority_passes(const struct esk_broker_shard *shard, uint64_t group_id,
+                            const struct esk_cluster_overview *overview,
+                            bool (*test)(const struct esk_node_status *status)) {
     const struct esk_node_set voters = esk_broker_voters(shard, group_id);
-    uint32_t with_room = 0;
+    uint32_t count = 0;
     for (uint32_t i = 0; i < overview->node_count; i++) {
         const struct esk_node_overview *node = &overview->nodes[i];
-        with_room += esk_node_set_has(&voters, node->member->id) &&
-                     node->liveness != ESK_NODE_DEAD && !node->status.is_full;
+        count += esk_node_set_has(&voters, node->member->id) && node->liveness != ESK_NODE_DEAD &&
+                 test(&node->status);
     }
-    return 2 * with_room > voters.count;
+    return 2 * count > voters.count;
+}
+
+static bool awaits_first_leader(const struct esk_broker_shard *shard, uint64_t group_id) {
+    const struct eski_registration *registration = shard->broker->registration;
+    return registration != NULL && group_id >= atomic_load(&registration->first_new_group) &&
+           eski_leader_info_of(shard, group_id) == NULL;
 }
 
 static bool is_below_min_in_sync(const struct esk_broker_shard *shard, uint64_t group_id,
@@ -116,12 +136,16 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
         overview->moves[overview->moving - 1] = esk_broker_raft_group_overview(shard, group_id);
     }
     bool has_majority = esk_broker_has_majority(shard, group_id);
-    bool lacks_room = has_majority && !majority_has_room(shard, group_id, overview);
+    bool lacks_room = has_majority && !majority_passes(shard, group_id, overview, has_free_space);
+    bool is_new = awaits_first_leader(shard, group_id);
+    overview->lacking_replica += lacks_one && !is_new;
+    overview->stalled +=
+        has_majority && !majority_passes(shard, group_id, overview, has_working_disk);
     overview->without_majority += !has_majority;
     overview->without_room += lacks_room;
     overview->below_min_in_sync += lacks_one && has_majority && replica_set.leader != 0 &&
                                    is_below_min_in_sync(shard, group_id, &replica_set);
-    overview->electing += has_majority && !lacks_room && replica_set.leader == 0;
+    overview->electing += has_majority && !lacks_room && replica_set.leader == 0 && !is_new;
     if ((replica_set.leader == 0 || !has_majority) &&
         overview->unavailable++ < ESK_OVERVIEW_ROWS_MAX) {
         overview->outages[overview->unavailable - 1] =

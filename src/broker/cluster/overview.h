@@ -39,7 +39,11 @@ struct esk_cluster_overview {
     /* Groups with an out-of-sync replica, other than one that a move is adding. */
     uint32_t under_replicated;
     uint32_t displaced; /* Groups whose leader is not the preferred leader. */
+    /* The under-replicated groups, except new ones that are electing their first leader. These do
+     * not count in `electing` either. */
+    uint32_t lacking_replica;
     uint32_t without_majority;
+    uint32_t stalled;           /* Groups with a live majority, but too many stalled disks. */
     uint32_t without_room;      /* Groups with a live majority, but too many full disks. */
     uint32_t electing;          /* Groups with a live majority and disk space, but no leader. */
     uint32_t below_min_in_sync; /* Groups that have a leader and a majority, but refuse acks=all. */

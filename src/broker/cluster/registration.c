@@ -20,6 +20,7 @@
 #define PLAN_MS 5000
 #define PLAN_SOON_MS 250 /* The balancer's interval while moves are postponed. */
 #define SPACE_MS 2000
+#define NEW_GROUP_MS 15000 /* A Raft group counts as new for one to two times this long. */
 /* After this long without a leader of the catalogue, a starting node stops waiting to catch up, and
  * continues with its local catalogue. */
 #define ELECTION_MS 3000
@@ -28,7 +29,7 @@
 
 struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shard *shard0) {
     const struct esk_broker *broker = shard0->broker;
-    return (struct esk_heartbeat_stats){
+    struct esk_heartbeat_stats stats = {
         .revision = shard0->revision,
         .wall_ms = esk_broker_has_level(broker, ESK_LEVEL_REPAIR)
                        ? esk_broker_clock_reading_ms(broker)
@@ -36,10 +37,12 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .conditions = esk_broker_conditions(broker),
         .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->registration->free_bytes),
-        .write_ms = eski_stall_detector_wait_ms(shard0, broker->registration->disk_waits),
+        .has_delays = esk_broker_has_level(broker, ESK_LEVEL_3),
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),
     };
+    eski_stall_detector_report(&broker->registration->stall_detector, &stats);
+    return stats;
 }
 
 static void space_measured(struct esk_mail *mail) {
@@ -216,6 +219,18 @@ static void check_catching_up(struct eski_registration *registration, uint64_t n
     }
 }
 
+/* The groups that a starting node finds in the catalogue are not new. */
+static void age_new_groups(struct eski_registration *registration, uint64_t now_ns) {
+    bool is_starting = !atomic_load(&registration->has_caught_up);
+    uint64_t next_group = registration->shard0->catalogue.next_group;
+    if (is_starting || now_ns >= registration->new_groups_ns) {
+        atomic_store(&registration->first_new_group,
+                     is_starting ? next_group : registration->next_new_group);
+        registration->next_new_group = next_group;
+        registration->new_groups_ns = now_ns + NEW_GROUP_MS * ESK_NS_PER_MS;
+    }
+}
+
 static void registration_tick(struct esk_timer *timer) {
     struct eski_registration *registration = ESK_CONTAINER(timer, struct eski_registration, timer);
     struct esk_broker_shard *shard0 = registration->shard0;
@@ -229,7 +244,8 @@ static void registration_tick(struct esk_timer *timer) {
     }
     atomic_store(&shard0->broker->can_lead, serves && esk_broker_has_room(shard0->broker));
     esk_broker_compare_clocks(shard0);
-    eski_stall_detector_tick(shard0, registration->disk_waits);
+    eski_stall_detector_tick(shard0, &registration->stall_detector);
+    age_new_groups(registration, now_ns);
     registration->leader_seen_ns = leader != 0 ? now_ns : registration->leader_seen_ns;
     if (!atomic_load(&registration->has_caught_up) &&
         (leader != 0 || !ESK_MUTATED(START_AWAITS_LEADER))) {
@@ -269,8 +285,8 @@ static void first_tick(struct esk_mail *mail) {
 void eski_registration_start(struct esk_broker_shard *shard0) {
     struct eski_registration *registration = shard0->broker->registration;
     registration->shard0 = shard0;
-    registration->disk_waits =
-        esk_alloc_zeroed(shard0->broker->shard_count, sizeof(*registration->disk_waits));
+    registration->stall_detector.waits =
+        esk_alloc_zeroed(shard0->broker->shard_count, sizeof(*registration->stall_detector.waits));
     registration->leader_seen_ns = esk_loop_now_ns(shard0->loop);
     registration->timer.run = registration_tick;
     if (shard0->broker->options.join != NULL && shard0->broker->node == ESK_FIRST_NODE &&
@@ -291,7 +307,7 @@ void eski_registration_stop(struct esk_broker_shard *shard0) {
 
 void eski_registration_destroy(struct eski_registration *registration) {
     if (registration != NULL) {
-        free(registration->disk_waits);
+        free(registration->stall_detector.waits);
         free(registration->http);
         free(registration->binary);
         free(registration->kafka);

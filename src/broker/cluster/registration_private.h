@@ -25,7 +25,11 @@ struct eski_registration {
     /* The newest catalogue revision that other nodes had when this node started. */
     uint64_t wanted_revision;
     struct esk_change change; /* A catalogue change, in flight while change.done is not NULL. */
-    struct eski_disk_wait *disk_waits; /* Indexed by shard. */
+    struct eski_stall_detector stall_detector;
+    /* The Raft groups from this id on were created recently. Any thread may read it. At
+     * new_groups_ns it advances to next_new_group. */
+    atomic_uint_fast64_t first_new_group;
+    uint64_t next_new_group, new_groups_ns;
     struct esk_mail space_mail;
     atomic_uint_fast64_t free_bytes, total_bytes; /* Of the data folder's file system. */
     struct eski_dead_nodes dead_nodes;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Measures how long this node has been waiting for its disk, in shard 0's loop.
+/* Measures this node's disk and links in shard 0's loop, and publishes the verdict of impairment.h.
  *
  * The age of a journal write is not a reliable measure: the write counts as unfinished until its
  * shard's loop has processed the completion, which takes seconds on a node that is short of CPU.
@@ -9,7 +9,9 @@
 #ifndef ESK_BROKER_CLUSTER_STALL_DETECTOR_H
 #define ESK_BROKER_CLUSTER_STALL_DETECTOR_H
 
+#include "broker/cluster/impairment.h"
 #include "broker/core/shards.h"
+#include "transport/cluster.h"
 
 /* The measurement for one shard. */
 struct eski_disk_wait {
@@ -22,12 +24,20 @@ struct eski_disk_wait {
     uint64_t counted_ns; /* The part of the write's age that counts against the disk. */
 };
 
-/* Pings by mail the shards whose journal write has been unfinished for a while. Must be called at
- * least every 50 ms. `waits` has one element for each shard, initially zeroed. */
-void eski_stall_detector_tick(struct esk_broker_shard *shard0, struct eski_disk_wait *waits);
-/* Returns the longest time for which any shard has been waiting for the disk. */
-uint32_t eski_stall_detector_wait_ms(const struct esk_broker_shard *shard0,
-                                     const struct eski_disk_wait *waits);
+struct eski_stall_detector {
+    struct eski_disk_wait *waits; /* One for each shard, initially zeroed. */
+    uint64_t ticked_ms;
+    struct eski_node_delays delays; /* The last measurement. */
+    struct eski_impairment impairment;
+    atomic_uint conditions; /* Bits of ESK_CONDITIONS_IMPAIRED. Any thread may read them. */
+};
+
+/* Takes a measurement. Must be called at least every 50 ms. */
+void eski_stall_detector_tick(struct esk_broker_shard *shard0,
+                              struct eski_stall_detector *detector);
+/* Fills in the delays that this node reports to its peers. */
+void eski_stall_detector_report(const struct eski_stall_detector *detector,
+                                struct esk_heartbeat_stats *stats);
 
 /* Accounts for a ping that returned at now_ns. This function and the next need no event loop. */
 void eski_disk_wait_count(struct eski_disk_wait *wait, uint64_t now_ns);

@@ -84,6 +84,7 @@ struct esk_broker {
     struct eski_changes *changes; /* Owned by shard 0. */
     struct eski_registration *registration; /* Owned by shard 0. */
     struct eski_integrity *integrity;       /* NULL in a standalone broker. */
+    struct esk_platform *disk_timer;        /* NULL in a standalone broker. */
     atomic_bool can_lead;                   /* This node currently accepts leaderships. */
 
     /* Set only in the first start after a restore or data loss (lifecycle/reconcile_private.h). */

@@ -60,6 +60,7 @@ static void node_changed(void *context, uint32_t node) {
         shard->log, node,
         (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
                                  .can_lead = status.can_lead,
+                                 .is_on_probation = status.is_on_probation,
                                  .start = status.start});
     eski_leader_reconciler_mark_all(shard);
     eski_leader_watches_call(shard);
@@ -119,6 +120,7 @@ void eski_node_create(struct esk_broker *broker) {
         .address = broker->options.cluster_address,
         .queue_bytes_max = queue_bytes > QUEUE_BYTES_MIN ? queue_bytes : QUEUE_BYTES_MIN,
         .events = &events,
+        .feature_level = &broker->feature_level,
         .log = broker->options.log,
     });
     for (uint32_t i = 0; i < broker->shard_count; i++) {

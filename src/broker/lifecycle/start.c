@@ -32,6 +32,7 @@
 #include "base/time_units.h"
 #include "broker/tier/tier.h"
 #include "platform/descriptors.h"
+#include "platform/disk_timer.h"
 #include "security/budget_table.h"
 #include "storage/space/pool.h"
 
@@ -166,6 +167,7 @@ static void destroy(struct esk_broker *broker) {
     }
     esk_file_close(broker->lock);
     esk_descriptors_guard_destroy(broker->guard);
+    esk_disk_timer_destroy(broker->disk_timer);
     free(broker->groups_folder);
     free(broker->data_folder);
     free(broker);
@@ -219,7 +221,10 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->options = *options;
     esk_random_bytes(options->platform, &broker->start, sizeof(broker->start));
     broker->start |= 1;
-    broker->guard = esk_descriptors_guard_create(options->platform, relieve, broker);
+    if (options->network != NULL) {
+        broker->options.platform = broker->disk_timer = esk_disk_timer_create(options->platform);
+    }
+    broker->guard = esk_descriptors_guard_create(broker->options.platform, relieve, broker);
     broker->options.platform = broker->guard;
     broker->data_folder = esk_text_copy(options->data_folder);
     broker->memory_share = options->memory_bytes / REQUEST_SHARE / options->shard_count;

@@ -8,6 +8,8 @@
 #include "broker/report/scrape_private.h"
 #include "observe/exposition.h"
 
+#include <stdio.h>
+
 static void write_series(struct esk_buffer *out, enum esk_metric metric, uint64_t value) {
     esk_metrics_family(out, metric);
     esk_metrics_sample(out, metric, esk_slice("", 0), value);
@@ -27,6 +29,23 @@ static void write_traffic(const struct esk_broker *broker, struct esk_buffer *ou
     write_series(out, ESK_METRIC_CLUSTER_DROPPED_MESSAGES_TOTAL, dropped);
 }
 
+static void write_node_reasons(const struct esk_health *health, struct esk_buffer *out) {
+    struct esk_buffer labels = {0};
+    esk_metrics_family(out, ESK_METRIC_CLUSTER_NODE_FAULT);
+    for (uint32_t i = 0; i < health->reason_count; i++) {
+        const struct esk_health_reason *reason = &health->reasons[i];
+        for (uint32_t n = 0; n < reason->nodes.count; n++) {
+            char node[sizeof("4294967295")];
+            snprintf(node, sizeof(node), "%u", reason->nodes.nodes[n]);
+            const struct esk_slice values[] = {esk_slice_text(node), esk_slice_text(reason->name)};
+            labels.size = 0;
+            esk_metrics_labels(&labels, ESK_METRIC_CLUSTER_NODE_FAULT, values);
+            esk_metrics_sample(out, ESK_METRIC_CLUSTER_NODE_FAULT, esk_buffer_slice(&labels), 1);
+        }
+    }
+    esk_buffer_fini(&labels);
+}
+
 static void write_health(const struct esk_broker_shard *shard,
                          const struct esk_cluster_overview *overview, struct esk_buffer *out) {
     struct esk_health health;
@@ -43,6 +62,7 @@ static void write_health(const struct esk_broker_shard *shard,
                            health.reasons[i].count);
     }
     esk_buffer_fini(&labels);
+    write_node_reasons(&health, out);
     uint64_t skew_ns;
     if (__builtin_mul_overflow(esk_broker_clock_skew_ms(shard->broker), ESK_NS_PER_MS, &skew_ns)) {
         skew_ns = UINT64_MAX;

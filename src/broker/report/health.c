@@ -33,6 +33,10 @@ static bool is_full(const struct esk_node_status *status) {
     return status->is_full;
 }
 
+static bool drops_large_packets(const struct esk_node_status *status) {
+    return status->drops_large_packets;
+}
+
 #define COUNTED(field) .partitions = offsetof(struct esk_cluster_overview, field)
 
 static const struct rule rules[] = {
@@ -40,13 +44,23 @@ static const struct rule rules[] = {
      .text = "without a majority of live replicas"},
     {"no_room", ESK_HEALTH_UNAVAILABLE, COUNTED(without_room),
      .text = "without a majority of replicas that have room on disk"},
+    {"majority_stalled", ESK_HEALTH_UNAVAILABLE, COUNTED(stalled),
+     .text = "without a majority of replicas whose disks respond"},
     {"no_leader", ESK_HEALTH_UNAVAILABLE, COUNTED(electing), .text = "waiting for a leader"},
     {"below_min_insync", ESK_HEALTH_UNAVAILABLE, COUNTED(below_min_in_sync),
      .text = "refusing acks=all, with fewer replicas in sync than min.insync.replicas"},
+    {"commits_stuck", ESK_HEALTH_UNAVAILABLE, .condition = ESK_CONDITION_COMMITS_STUCK,
+     .text = "leading a partition whose writes have waited for over 5 s"},
     {"node_down", ESK_HEALTH_DEGRADED, .test = is_down, .text = "not answering"},
+    {"large_packets_lost", ESK_HEALTH_DEGRADED, .test = drops_large_packets,
+     .text = "behind a link that drops large packets (check the MTU)"},
+    {"link_slow", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_LINK_SLOW,
+     .text = "with far slower links than the other nodes"},
     {"disk_stalled", ESK_HEALTH_DEGRADED, .test = is_stalled, .text = "with a stalled disk"},
+    {"disk_slow", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_DISK_SLOW,
+     .text = "with a far slower disk than the other nodes"},
     {"disk_full", ESK_HEALTH_DEGRADED, .test = is_full, .text = "with a full disk"},
-    {"under_replicated", ESK_HEALTH_DEGRADED, COUNTED(under_replicated),
+    {"under_replicated", ESK_HEALTH_DEGRADED, COUNTED(lacking_replica),
      .text = "with a replica that is down or behind"},
     {"replicas_lost", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_REPLICAS_LOST,
      .text = "with replicas that have lost data and wait to be rebuilt",
@@ -88,6 +102,7 @@ static void check_nodes(const struct rule *rule, const struct esk_cluster_overvi
         const struct esk_node_overview *node = &overview->nodes[i];
         if (rule->test != NULL ? rule->test(&node->status)
                                : (node->status.conditions & rule->condition) != 0) {
+            esk_node_set_add(&reason->nodes, node->member->id);
             size += (size_t)snprintf(list + size, sizeof(list) - size, "%s%u",
                                      reason->count++ > 0 ? ", " : "", node->member->id);
         }

@@ -44,6 +44,7 @@ static uint64_t voters_ahead(const struct esk_partition *partition, uint64_t las
 static void plan_campaign(struct esk_partition *partition, uint64_t wait_ns, uint64_t last,
                           enum eski_campaign_cause cause) {
     uint64_t ahead = voters_ahead(partition, last);
+    ahead += partition->shard->replicas.is_slow ? partition->replica->peer_count : 0;
     partition->replica->election_term = esk_raft_group_term(partition->group);
     partition->replica->campaign_ns = eski_now_ns(partition) + wait_ns + ahead * RANK_DELAY_NS;
     eski_pacing_plan(partition, cause, ahead);

@@ -28,7 +28,7 @@ static bool is_being_rebuilt(const struct esk_partition *partition) {
 static bool keeps_up(const struct esk_partition *partition) {
     const struct esk_shard *shard = partition->shard;
     uint64_t stuck_since_ns = partition->replica->stuck_since_ns;
-    return !shard->failed && !shard->replicas.is_leaving &&
+    return !shard->failed && !shard->replicas.is_leaving && !shard->replicas.is_slow &&
            esk_counter_get(&shard->metrics.is_full) == 0 &&
            (stuck_since_ns == 0 || eski_now_ns(partition) < stuck_since_ns + STUCK_NS);
 }
@@ -79,9 +79,10 @@ bool esk_partition_delegate_read(struct esk_partition *partition, uint32_t node)
     for (size_t i = 0; i < members.count; i++) {
         const struct esk_raft_member *member = &members.all[i];
         struct eski_replica_peer *peer = eski_replica_peer_find(replica, member->id);
+        const struct esk_node_health health = eski_replica_health(partition->shard, member->id);
         if (member->node != node || member->id == replica->id || !member->voter ||
             !eski_member_is_in_sync(partition, member) || peer->is_full || peer->reminders > 0 ||
-            !eski_replica_health(partition->shard, member->id).can_lead) {
+            !health.can_lead || health.is_on_probation) {
             continue;
         }
         eski_follower_subscribe(partition, peer);

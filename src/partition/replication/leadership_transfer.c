@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Leadership transfer (Raft thesis, 3.10). Before a transfer, the leader stops admitting submits
  * and applies the entries in flight, so that every submit has a known outcome. Only a leader whose
- * own journal is stalled by a full disk skips that wait. */
+ * own journal is stalled by a full disk skips that wait, and a slow leader limits it. */
 #include "partition/replication/replication_private.h"
 
 #include "base/mutation.h"
@@ -11,13 +11,28 @@
  * again. */
 #define TRANSFER_TIMEOUT_NS (2000 * ESK_NS_PER_MS)
 
+/* How long a slow leader waits for its entries in flight, before TRANSFER_TIMEOUT_NS begins. Those
+ * that remain have an unknown outcome. */
+#define SLOW_DRAIN_NS (3000 * ESK_NS_PER_MS)
+
+static bool is_on_probation(const struct esk_partition *partition, uint64_t replica) {
+    return eski_replica_health(partition->shard, replica).is_on_probation;
+}
+
+static bool is_better(const struct esk_partition *partition, const struct esk_raft_member *one,
+                      const struct esk_raft_member *other) {
+    bool is_sound = !is_on_probation(partition, one->id);
+    bool is_other_sound = !is_on_probation(partition, other->id);
+    return is_sound != is_other_sound ? is_sound : one->match_index > other->match_index;
+}
+
 static bool can_be_transferee(const struct esk_partition *partition,
                               const struct eski_replica_peer *peer) {
     struct esk_node_health health = eski_replica_health(partition->shard, peer->replica);
     return peer->votes && health.is_alive && health.can_lead;
 }
 
-/* Returns the eligible in-sync voter with the highest match index, on `node` unless that is 0. Ties
+/* Returns the best eligible in-sync voter, on `node` unless that is 0. Ties
  * are broken by group id, to spread leaderships. Returns 0 if there is no such voter. */
 static uint64_t choose_transferee(const struct esk_partition *partition, uint32_t node) {
     const struct esk_configuration *wanted = partition->leadership.wanted;
@@ -31,7 +46,7 @@ static uint64_t choose_transferee(const struct esk_partition *partition, uint32_
         if ((node == 0 ? stays || partition->shard->replicas.is_leaving : member->node == node) &&
             can_be_transferee(partition, eski_replica_peer_find(partition->replica, member->id)) &&
             eski_member_is_in_sync(partition, member) &&
-            (best == NULL || member->match_index > best->match_index)) {
+            (best == NULL || is_better(partition, member, best))) {
             best = member;
         }
     }
@@ -53,7 +68,8 @@ bool esk_partition_transfer_leadership(struct esk_partition *partition, uint32_t
     }
     if (replica->transferee == 0 &&
         (replica->transferee = choose_transferee(partition, node)) != 0) {
-        replica->transfer_deadline_ns = eski_now_ns(partition) + TRANSFER_TIMEOUT_NS;
+        replica->transfer_deadline_ns = eski_now_ns(partition) + TRANSFER_TIMEOUT_NS +
+                                        (partition->shard->replicas.is_slow ? SLOW_DRAIN_NS : 0);
         eski_partition_mark_ready(partition);
     }
     return replica->transferee != 0 && (node == 0 || esk_replica_node(replica->transferee) == node);
@@ -69,6 +85,16 @@ bool eski_leadership_transfer_is_pending(const struct esk_partition *partition) 
            (has_transferees && eski_is_elected(partition) && eski_majority_lives(partition));
 }
 
+static bool has_sound_successor(const struct esk_partition *partition) {
+    uint64_t successor = choose_transferee(partition, 0);
+    return successor != 0 && !is_on_probation(partition, successor);
+}
+
+static bool has_drained_too_long(const struct esk_partition *partition) {
+    return partition->shard->replicas.is_slow && eski_is_elected(partition) &&
+           eski_now_ns(partition) + TRANSFER_TIMEOUT_NS >= partition->replica->transfer_deadline_ns;
+}
+
 void eski_leadership_transfer_advance(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
@@ -81,7 +107,13 @@ void eski_leadership_transfer_advance(struct esk_partition *partition) {
         replica->transferee = 0;
         esk_raft_group_transfer_leadership(partition->group, replica->id);
         eski_partition_mark_ready(partition);
-    } else if (is_stalled(partition)) {
+        /* Over a slow link, the acknowledgements that a transfer waits for may never arrive in
+         * time. An election needs none, and this replica campaigns last. */
+        if (has_drained_too_long(partition) && has_sound_successor(partition) &&
+            eski_majority_lives(partition)) {
+            eski_election_drop_leader(partition);
+        }
+    } else if (is_stalled(partition) || has_drained_too_long(partition)) {
         esk_raft_group_transfer_leadership(partition->group, replica->transferee);
     } else if (partition->unapplied == NULL && partition->leadership.waiting_bytes == 0 &&
                esk_raft_group_can_submit(partition->group)) {
@@ -114,5 +146,7 @@ bool eski_leadership_transfer_is_needed(const struct esk_partition *partition) {
         return is_stalled(partition);
     }
     return shard->replicas.is_leaving || is_replaced(partition) || is_stalled(partition) ||
+           (shard->replicas.is_slow && has_sound_successor(partition) &&
+            !ESK_MUTATED(SLOW_LEADER_STAYS)) ||
            (esk_counter_get(&shard->metrics.is_full) != 0 && !ESK_MUTATED(FULL_LEADER_STAYS));
 }

@@ -64,6 +64,11 @@ void eski_leader_process_ready(struct esk_partition *partition);
 void eski_leader_on_node_up(struct esk_partition *partition, uint32_t node);
 bool eski_leader_tick(struct esk_partition *partition);
 
+/* --- waits.c: counting the replicas that make no progress --- */
+
+void eski_waits_tick(struct esk_partition *partition);
+void eski_waits_end(struct esk_partition *partition);
+
 /* --- follower_reads.c: followers that serve consumers --- */
 
 /* Makes the leader tell `peer` the commit index now, and after each commit for some time. */
@@ -80,7 +85,8 @@ bool eski_member_is_in_sync(const struct esk_partition *partition,
 
 /* --- leadership_transfer.c: transferring leadership --- */
 
-/* Returns true if this leader is shutting down, is being removed, or has a full disk. */
+/* Returns true if this leader is shutting down, is being removed, has a full disk, or is slow and
+ * has a sound successor. */
 bool eski_leadership_transfer_is_needed(const struct esk_partition *partition);
 /* Continues or cancels the transfer in progress. */
 void eski_leadership_transfer_advance(struct esk_partition *partition);

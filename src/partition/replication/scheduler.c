@@ -178,6 +178,7 @@ static bool tick_replica(struct esk_partition *partition) {
     } else if (eski_now_ns(partition) >= replica->stuck_since_ns + RELOCATE_AFTER_NS) {
         relocate_open_entries(partition);
     }
+    eski_waits_tick(partition);
     if (eski_partition_is_sending_snapshot(partition)) {
         is_awake = true;
         eski_snapshot_senders_sweep(partition, !eski_is_elected(partition));
@@ -271,7 +272,8 @@ void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
     health.can_lead &= health.is_alive;
     bool is_gone = !health.is_alive || (known->start != 0 && health.start != known->start);
     bool has_changed = health.is_alive != known->is_alive || health.start != known->start ||
-                       health.can_lead != known->can_lead;
+                       health.can_lead != known->can_lead ||
+                       health.is_on_probation != known->is_on_probation;
     struct esk_partition *partition;
     size_t position = 0;
     *known = health;
@@ -284,6 +286,18 @@ void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
         if (leader == node && is_gone && !ESK_MUTATED(DEAD_LEADER_TRUSTED)) {
             eski_election_drop_leader(partition);
         } else if (leader == 0 || eski_is_elected(partition)) {
+            eski_partition_mark_ready(partition);
+        }
+    }
+}
+
+void esk_shard_set_slow(struct esk_shard *shard, bool is_slow) {
+    eski_assert_in_loop(shard);
+    struct esk_partition *partition;
+    size_t position = 0;
+    shard->replicas.is_slow = is_slow;
+    while (is_slow && (partition = next_replicated(shard, &position)) != NULL) {
+        if (eski_is_elected(partition)) {
             eski_partition_mark_ready(partition);
         }
     }
@@ -336,6 +350,7 @@ void eski_replication_end(struct esk_partition *partition) {
     esk_list_remove(&replica->awake);
     esk_list_remove(&replica->offered);
     eski_pacing_end(partition);
+    eski_waits_end(partition);
     eski_leadership_end(partition, ESK_ERR_NOT_LEADER);
     eski_snapshot_senders_sweep(partition, true);
     eski_install_snapshot_abort_if_stale(partition);

@@ -59,6 +59,63 @@ static void a_leader_with_a_stalled_journal_transfers_leadership(void **state) {
     expect_everywhere(0, 8);
 }
 
+static void a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up(void **state) {
+    (void)state;
+    net.is_on_probation[2] = net.is_mute[3] = true;
+    notify_health();
+    write_numbers(0, 200);
+    esk_shard_set_slow(on_node(1)->shard, true);
+    pass_ms(10000);
+    write_numbers(200, 201);
+    assert_int_equal(leader_of(RECORDS), 1);
+    net.is_mute[3] = false;
+    pass_ms(10000);
+    assert_int_equal(leader_of(RECORDS), 3);
+    expect_everywhere(0, 201);
+}
+
+static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **state) {
+    (void)state;
+    struct write write;
+    net.is_mute[2] = net.is_mute[3] = true;
+    write_begin(on_node(1), RECORDS, &write, 0, 400);
+    esk_shard_set_slow(on_node(1)->shard, true);
+    pass_ms(5100);
+    assert_int_equal(write.err, ESK_ERR_OUTCOME_UNKNOWN);
+    net.is_mute[2] = net.is_mute[3] = false;
+    expect_everywhere(0, 1);
+    assert_in_range(leader_of(RECORDS), 2, 3);
+}
+
+static void slow_nodes_on_probation_still_elect_a_leader(void **state) {
+    (void)state;
+    for (uint32_t node = 2; node <= NODES; node++) {
+        net.is_on_probation[node] = true;
+        esk_shard_set_slow(on_node(node)->shard, true);
+    }
+    set_dead(1, true);
+    pass_ms(3000);
+    assert_in_range(leader_of(RECORDS), 2, 3);
+}
+
+static void a_leader_is_stuck_while_a_live_majority_commits_nothing(void **state) {
+    (void)state;
+    const struct esk_counter *stuck = &on_node(1)->shard->metrics.stuck_leaders;
+    struct write write;
+    net.is_mute[2] = net.is_mute[3] = true;
+    write_begin(on_node(1), RECORDS, &write, 0, 400);
+    pass_ms(4000);
+    assert_int_equal(esk_counter_get(stuck), 0);
+    pass_ms(2000);
+    assert_int_equal(esk_counter_get(stuck), 1);
+    pass_ms(10000);
+    assert_int_equal(write.err, ESK_ERR_OUTCOME_UNKNOWN);
+    assert_int_equal(esk_counter_get(stuck), 1);
+    net.is_mute[2] = false;
+    pass_ms(2000);
+    assert_int_equal(esk_counter_get(stuck), 0);
+}
+
 static void no_group_waits_behind_the_missing_majority_of_another(void **state) {
     (void)state;
     static struct write stuck[300];
@@ -189,6 +246,10 @@ int main(void) {
         ON_THREE(a_full_follower_makes_room_by_the_leaders_log_start),
         ON_THREE(a_leader_with_a_full_disk_transfers_leadership),
         ON_THREE(a_leader_with_a_stalled_journal_transfers_leadership),
+        ON_THREE(a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up),
+        ON_THREE(a_slow_leader_that_gets_no_acknowledgements_steps_down),
+        ON_THREE(slow_nodes_on_probation_still_elect_a_leader),
+        ON_THREE(a_leader_is_stuck_while_a_live_majority_commits_nothing),
         ON_THREE(no_group_waits_behind_the_missing_majority_of_another),
         ON_THREE(a_change_of_layout_keeps_what_a_follower_confirmed),
         ON_THREE(a_follower_that_missed_a_tombstone_loses_the_record_too),

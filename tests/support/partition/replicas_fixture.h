@@ -24,7 +24,8 @@ struct network {
     struct esk_link packets;
     bool is_dead[NODES + 1]; /* The node and the other nodes consider each other dead. */
     bool is_mute[NODES + 1]; /* The node's messages are dropped, but it is considered alive. */
-    uint64_t mute_group;     /* A group whose messages are dropped; 0 for none. */
+    bool is_on_probation[NODES + 1];
+    uint64_t mute_group; /* A group whose messages are dropped; 0 for none. */
     uint64_t starts[NODES + 1];
     unsigned messages, chunks, membership_changed, lost;
     uint64_t chunk_bytes;

@@ -71,6 +71,12 @@ struct eski_replica_peer {
     struct eski_cleaned_report cleaned;
 };
 
+/* For how many ticks the entry after applied_index has been waiting (replication/waits.c). */
+struct eski_entry_wait {
+    uint64_t applied_index;
+    uint32_t disk_ticks, commit_ticks;
+};
+
 struct eski_replica {
     struct esk_partition *partition;
     uint64_t id;
@@ -85,6 +91,7 @@ struct eski_replica {
     struct esk_link awake;
     /* Since when work has been waiting without any commit; 0 if none is waiting. */
     uint64_t stuck_since_ns;
+    struct eski_entry_wait wait;
     bool notified_lost;
     bool has_cleaned_news; /* A compaction pass ran here, or a follower reported one. */
     /* Every member has compacted the records below this offset; 0 after a start. */
@@ -155,6 +162,7 @@ struct eski_replication {
     size_t jobs_out; /* The running jobs of snapshot senders and snapshot writers. */
     bool has_synced_names; /* Recovery has synced the directory entries. */
 
+    bool is_slow;    /* See esk_shard_set_slow. */
     bool is_muted;   /* All other nodes count as dead. */
     bool is_leaving; /* The shard is transferring all of its leaderships. */
     uint64_t leave_ns;

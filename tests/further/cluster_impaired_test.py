@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node that answers heartbeats but makes little or no progress loses its leaderships and its
+clients, and the cluster's health names it."""
+import contextlib
+import subprocess
+
+import pytest
+from cluster_hostile_test import SpreadCluster
+
+from harness import namespaces
+from harness.broker import esker_binary
+from harness.kafka import batch
+from harness.kafka_errors import Errors
+from harness.waiting import attempts, until
+
+VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
+needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout, reason="needs test hooks")
+
+
+def cluster_with_rules(make_cluster, data_root, *rules):
+    """A rule's {} stands for the file that switches it on, which is the node's `switch`."""
+    cluster = make_cluster(0)
+    for node in 1, 2, 3:
+        switch = data_root / f"fault-{node}"
+        faults = ";".join(rule.format(switch) for rule in rules)
+        cluster.add(environment={"ESKER_FAULTS": faults}).switch = switch
+    return cluster
+
+
+def leader_and_followers(cluster):
+    cluster.settle()[1].client().create_topic("t")
+    leader = cluster.settle().leader("t")
+    return leader, [broker for broker in cluster if broker is not leader]
+
+
+@contextlib.contextmanager
+def faulty(*brokers):
+    with contextlib.ExitStack() as stack:
+        for broker in brokers:
+            broker.switch.touch()
+            stack.callback(broker.switch.unlink)
+        yield
+
+
+def write(client, size=10):
+    return client.post("/topics/t/produce", {"records": [{"value": "x" * size}]}).status
+
+
+def reasons(client):
+    return {row["reason"]: row["text"] for row in client.get("/cluster/health").json["reasons"]}
+
+
+def write_until_replaced(observer, victim, reason, size):
+    client = observer.client()
+    for _ in attempts(lambda: reasons(client)):
+        status = write(client, size)
+        leader = client.get("/cluster/topics/t").json["partitions"][0]["leader"]
+        sample = f'esker_cluster_node_fault{{node_id="{victim.node}",reason="{reason}"}} 1'
+        if (status == 200 and leader not in (None, victim.node)
+                and reasons(client).get(reason, "").startswith(f"node {victim.node} ")
+                and sample in client.get("/metrics").body.decode()):
+            return
+
+
+@needs_hooks
+@pytest.mark.parametrize(("files", "size"), [("*.segment", 100000), ("*", 100)])
+def test_a_leader_whose_disk_hangs_sends_its_producers_on(make_cluster, data_root, files, size):
+    cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:stall:" + files)
+    victim, others = leader_and_followers(cluster)
+    kafka, records = victim.kafka(), batch(b"x" * size)
+    with faulty(victim):
+        # The outcome of the write in flight is unknown.
+        assert until(lambda: kafka.produce("t", records)["ErrorCode"]) == Errors.REQUEST_TIMED_OUT
+        until(lambda: kafka.produce("t", records)["ErrorCode"] == Errors.NOT_LEADER_OR_FOLLOWER)
+        write_until_replaced(others[0], victim, "disk_stalled", size)
+        victim.wait_for_event("node-impaired", cause="disk_stalled")
+        assert "disk_stalled" in reasons(victim.client())
+    victim.wait_for_event("node-recovered")
+    cluster.settle()
+
+
+@needs_hooks
+def test_a_slow_disk_loses_its_leaderships_until_it_recovers(make_cluster, data_root):
+    cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:slow", "sync:@{}:slow")
+    victim, others = leader_and_followers(cluster)
+    with faulty(victim):
+        write_until_replaced(others[0], victim, "disk_slow", 10)
+    client = others[0].client()
+    until(lambda: write(client) == 200 and cluster.leader("t") is victim and not reasons(client))
+
+
+@needs_hooks
+def test_the_cluster_is_unavailable_while_writes_stand_still(make_cluster, data_root):
+    cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:stall")
+    leader, others = leader_and_followers(cluster)
+    client = leader.client()
+    with faulty(*others):
+        assert write(client) != 200
+        until(lambda: "majority_stalled" in reasons(client))
+        assert client.get("/cluster/health").json["verdict"] == "unavailable"
+    until(lambda: write(client) == 200 and not reasons(client))
+
+
+@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+def test_a_node_behind_a_small_mtu_is_replaced(make_broker, data_root):
+    with contextlib.closing(namespaces.Network(3)) as network:
+        cluster = SpreadCluster(network, make_broker, data_root)
+        victim, others = leader_and_followers(cluster)
+        for other in others:
+            victim.machine.drop_large_from(other.machine)
+            other.machine.drop_large_from(victim.machine)
+        write_until_replaced(others[0], victim, "large_packets_lost", 2000)
+        for machine in network.machines:
+            machine.heal()
+        cluster.settle()
