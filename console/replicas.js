@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T/replicas: the nodes that hold each partition, and which of them are in sync.
 import { path } from './api.js';
-import { size } from './format.js';
+import { duration, size } from './format.js';
 import { listPanel } from './list.js';
 import { topicHead } from './topics.js';
 import { badge } from './widgets.js';
@@ -9,11 +9,15 @@ import { badge } from './widgets.js';
 const nodes = ids => ids.toSorted((a, b) => a - b).join(', ') || 'none';
 
 /** [severity, tone, words]. A replica that a move is adding is not expected to be in sync. */
-function stateOf({ leader, replicas, in_sync, adding, leaving, remaining_bytes }) {
+function stateOf(row) {
+  const { leader, replicas, in_sync, adding, leaving, remaining_bytes, remaining_seconds } = row;
+  const copy = `${size(remaining_bytes)} to copy`;
+  const time = remaining_seconds ? `, about ${duration(1000 * remaining_seconds)}` : '';
+  const rest = remaining_bytes ? `, ${copy}${time}` : '';
   const behind = replicas.filter(node => !in_sync.includes(node) && !adding.includes(node));
   if (leader === null) return [0, 'bad', 'no leader'];
-  if (behind.length) return [1, 'warn', `out of sync: node ${nodes(behind)}`];
-  if (adding.length) return [2, 'plain', `${size(remaining_bytes)} to copy to ${nodes(adding)}`];
+  if (behind.length) return [1, 'warn', `out of sync: node ${nodes(behind)}${rest}`];
+  if (adding.length) return [2, 'plain', `${copy} to ${nodes(adding)}${time}`];
   return leaving.length ? [2, 'plain', `leaving node ${nodes(leaving)}`] : [3, 'good', 'in sync'];
 }
 

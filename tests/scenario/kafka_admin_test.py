@@ -2,6 +2,7 @@
 """What operators' tools ask of Kafka's protocol: replica assignments, changes of the replication
 factor, cluster-wide defaults, replication throttles and client quotas."""
 import random
+import re
 import time
 
 import faults_test
@@ -238,6 +239,25 @@ def test_a_throttle_limits_the_copying_of_the_listed_replicas(cluster, side, nod
     for partition in range(3):
         fetched = cluster.leader("t", partition).kafka().fetch("t", 0, partition)
         assert [record["value"] for record in records_of(fetched["Records"])] == [value]
+
+
+def test_a_replica_that_catches_up_shows_the_remaining_bytes_and_time(cluster):
+    kafka = cluster[1].kafka()
+    assert assigned(kafka, "t", [1, 2, 3]) == Errors.NONE
+    assert edit(kafka, "t", {"follower.replication.throttled.replicas": "*"}, TOPIC) == Errors.NONE
+    assert edit(kafka, "", {"follower.replication.throttled.rate": "1000"}) == Errors.NONE
+    cluster.settle()[3].kill9()
+    cluster[1].client().produce("t", "x" * 900_000, "y")
+    cluster.until(lambda: len({row["applied_index"]
+                               for row in cluster.replicas("t").values()}) == 1)
+    for node in 1, 2:  # After a restart, the records are only in files.
+        cluster[node].restart()
+    cluster[3].start()
+    row, = cluster.until(lambda: [row for row in cluster.get(cluster[2], "/cluster")["catching_up"]
+                                  if row["topic"] == "t" and row.get("remaining_seconds", 0) > 600])
+    assert 800_000 < row["remaining_bytes"] < 901_000
+    cluster.until(lambda: re.search(r"CATCHING UP.*SECONDS\nt +0 +\d+ +\d+ +\d+\n",
+                                    cluster[2].esk("cluster", "nodes", check=False).stdout))
 
 
 def set_quota(kafka, entity, **rates):

@@ -2,6 +2,7 @@
 /* Computes the cluster overview; see overview.h. */
 #include "broker/cluster/overview.h"
 
+#include "base/time_units.h"
 #include "broker/cluster/conditions.h"
 #include "broker/cluster/dead_nodes.h"
 #include "broker/cluster/registration_private.h"
@@ -45,6 +46,13 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
     }
 }
 
+static uint64_t remaining_s(const struct eski_leader_info *leadership, uint64_t now_ns) {
+    uint64_t elapsed_ms = (now_ns - leadership->copy_begun_ns) / ESK_NS_PER_MS + 1;
+    uint64_t bytes_per_s =
+        (leadership->copy_begun_bytes - leadership->behind_bytes) * 1000 / elapsed_ms;
+    return bytes_per_s == 0 ? 0 : (leadership->behind_bytes + bytes_per_s - 1) / bytes_per_s;
+}
+
 struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *shard,
                                                               uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, group_id);
@@ -60,6 +68,7 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
     if (leadership != NULL) {
         group.size_bytes = leadership->size_bytes;
         group.behind_bytes = leadership->behind_bytes;
+        group.remaining_s = remaining_s(leadership, esk_loop_now_ns(shard->loop));
     }
     return group;
 }
@@ -131,8 +140,14 @@ static void count_group(const struct esk_broker_shard *shard, uint64_t group_id,
     overview->displaced +=
         replica_set.leader != 0 && replica_set.leader != replica_set.replicas.nodes[0];
     overview->under_replicated += lacks_one;
-    if (esk_catalogue_placement(&shard->catalogue, group_id).is_moving &&
-        overview->moving++ < ESK_OVERVIEW_ROWS_MAX) {
+    bool is_moving = esk_catalogue_placement(&shard->catalogue, group_id).is_moving;
+    if (lacks_one && !is_moving && replica_set.leader != 0) {
+        const struct esk_raft_group_overview row = esk_broker_raft_group_overview(shard, group_id);
+        if (row.behind_bytes > 0 && overview->catching_up++ < ESK_OVERVIEW_ROWS_MAX) {
+            overview->copies[overview->catching_up - 1] = row;
+        }
+    }
+    if (is_moving && overview->moving++ < ESK_OVERVIEW_ROWS_MAX) {
         overview->moves[overview->moving - 1] = esk_broker_raft_group_overview(shard, group_id);
     }
     bool has_majority = esk_broker_has_majority(shard, group_id);

@@ -23,6 +23,7 @@ struct esk_raft_group_overview {
     struct esk_replica_set replica_set;
     /* The log's size and the bytes that replicas still have to copy; both are approximate. */
     uint64_t size_bytes, behind_bytes;
+    uint64_t remaining_s; /* How long that takes at the rate so far; 0 if this is unknown. */
 };
 
 /* The pointers are borrowed for this loop iteration. The fields from `groups` on count Raft
@@ -52,6 +53,10 @@ struct esk_cluster_overview {
     /* The first ESK_OVERVIEW_ROWS_MAX Raft groups that are counted in `moving` and in
      * `unavailable`, respectively. */
     struct esk_raft_group_overview moves[ESK_OVERVIEW_ROWS_MAX], outages[ESK_OVERVIEW_ROWS_MAX];
+    /* Groups that are not moving, and have a replica that is copying files; and the first of them.
+     */
+    uint32_t catching_up;
+    struct esk_raft_group_overview copies[ESK_OVERVIEW_ROWS_MAX];
 };
 
 struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_broker_shard *shard,
@@ -62,7 +67,7 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
 void esk_broker_overview(const struct esk_broker_shard *shard,
                          struct esk_cluster_overview *overview);
 /* Fills the overview in steps, one per event loop iteration. The overview and *next_group must
- * start zeroed. Returns false after the last step. The caller must not use `moves` and `outages`,
+ * start zeroed. Returns false after the last step. The caller must not use the rows of groups,
  * since their topics may have been deleted between two steps. */
 bool esk_broker_overview_step(struct esk_broker_shard *shard, bool has_room, uint64_t *next_group,
                               struct esk_cluster_overview *overview);

@@ -52,7 +52,11 @@ static void record_leadership(struct esk_broker_shard *shard, uint64_t group_id,
         esk_u64_map_put(&shard->leaders->by_group, group_id, known);
     }
     if (known != NULL && heard->epoch >= known->epoch) {
+        const struct eski_leader_info before = *known;
+        bool continues = heard->epoch == before.epoch && heard->behind_bytes <= before.behind_bytes;
         *known = *heard;
+        known->copy_begun_ns = continues ? before.copy_begun_ns : esk_loop_now_ns(shard->loop);
+        known->copy_begun_bytes = continues ? before.copy_begun_bytes : heard->behind_bytes;
     }
 }
 

@@ -13,6 +13,8 @@ struct eski_leader_info {
     uint64_t start;
     uint64_t size_bytes;   /* The approximate size of the group's log. */
     uint64_t behind_bytes; /* The bytes of files that still have to be copied to replicas. */
+    /* When this shard heard that behind_bytes had risen, and to what. These are not sent. */
+    uint64_t copy_begun_ns, copy_begun_bytes;
     uint32_t node;
     int32_t epoch;
     bool has_ended;

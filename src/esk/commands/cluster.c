@@ -150,7 +150,12 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
                                               {"FROM", "leaving", false},
                                               {">SIZE", "size_bytes", false},
                                               {">REMAINING", "remaining_bytes", false},
+                                              {">SECONDS", "remaining_seconds", false},
                                               {0}};
+    static const struct esk_column copies[] = {
+        {"CATCHING UP", "topic", false},          {">PARTITION", "partition", false},
+        {">SIZE", "size_bytes", false},           {">REMAINING", "remaining_bytes", false},
+        {">SECONDS", "remaining_seconds", false}, {0}};
     static const struct esk_column outages[] = {{"UNAVAILABLE", "topic", false},
                                                 {">PARTITION", "partition", false},
                                                 {"REPLICAS", "replicas", false},
@@ -171,6 +176,12 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     if (partitions_that_are(root, "moving") > 0) {
         esk_buffer_u8(out, '\n');
         esk_listing_table(out, root, "moves", moves);
+    }
+    struct esk_json_iterator catching_up = esk_json_field_elements(root, "catching_up");
+    struct esk_json_value first;
+    if (esk_json_next_element(&catching_up, &first)) {
+        esk_buffer_u8(out, '\n');
+        esk_listing_table(out, root, "catching_up", copies);
     }
 }
 

@@ -164,10 +164,26 @@ static void begin_compaction(struct eski_pass *pass) {
     esk_timer_start(loop, &pass->timer, esk_loop_now_ns(loop) + WATCH_NS);
 }
 
+/* Compaction would restart the snapshots that are being sent. It waits for them until the partition
+ * has grown by its own size and a segment, so that a slow follower cannot fill this disk. */
+static bool waits_for_senders(struct esk_partition *partition) {
+    uint64_t *paused_bytes = &partition->cleaned.paused_bytes;
+    if (eski_partition_is_sending_snapshot(partition)) {
+        struct esk_partition_stats stats;
+        esk_partition_stats(partition, &stats);
+        *paused_bytes = *paused_bytes != 0 ? *paused_bytes : stats.size_bytes;
+        if (stats.size_bytes <= 2 * *paused_bytes + partition->settings.segment_bytes) {
+            return true;
+        }
+    }
+    *paused_bytes = 0;
+    return false;
+}
+
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
-    if (partition->machine != NULL || !eski_is_serving(partition) ||
-        eski_partition_is_sending_snapshot(partition) || partition->is_repairing ||
-        (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0) {
+    if (partition->machine != NULL || !eski_is_serving(partition) || partition->is_repairing ||
+        (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0 ||
+        waits_for_senders(partition)) {
         return true;
     }
     if (eski_open_segment_is_due(partition)) {

@@ -153,6 +153,29 @@ static size_t droppable(const struct esk_partition *partition) {
     return count;
 }
 
+/* Returns how many of the first `expired` segments, counted from the last, are kept because a
+ * follower has yet to copy them. They may take a quarter of the size of the other segments, or be a
+ * single segment. Beyond that, the follower continues from the new log start. It copies in order of
+ * offsets, so all that it has copied by then has expired too. */
+static size_t held_for_senders(const struct esk_partition *partition, size_t expired) {
+    if (expired == 0 || !eski_partition_is_sending_snapshot(partition) ||
+        esk_counter_get(&partition->shard->metrics.is_full) != 0) {
+        return 0;
+    }
+    uint64_t held_bytes = 0, retained_bytes = 0;
+    size_t held = 0;
+    for (size_t i = 0; i < partition->segment_count; i++) {
+        const struct eski_segment *segment = partition->segments[i];
+        if (i >= expired) {
+            retained_bytes += segment->bytes;
+        } else if (segment->base_offset >= partition->replica->unsent_offset) {
+            held_bytes += segment->bytes;
+            held++;
+        }
+    }
+    return held == 1 || held_bytes <= retained_bytes / 4 ? held : 0;
+}
+
 /* Asserts that neither a journal replay nor a reader needs the segment's file. */
 static void check_deletable(const struct esk_partition *partition,
                             const struct eski_segment *segment) {
@@ -164,13 +187,10 @@ static void check_deletable(const struct esk_partition *partition,
 void eski_log_start_applied(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
     size_t count = droppable(partition);
+    count -= held_for_senders(partition, count);
     if (count == 0 || shard->journal == NULL || partition->is_repairing) {
         /* Recovery deletes leftover files itself, and a repair calls this function again when it
          * ends. */
-        return;
-    }
-    if (eski_partition_is_sending_snapshot(partition) &&
-        esk_counter_get(&shard->metrics.is_full) == 0) {
         return;
     }
     struct removal *removal = esk_alloc_zeroed(1, sizeof(*removal));

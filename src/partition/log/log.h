@@ -38,8 +38,8 @@ static inline void eski_assert_in_loop(const struct esk_shard *shard) {
     ESK_ASSERT(!shard->started || esk_executor_is_current(&shard->loop->executor));
 }
 
-/* Returns whether the partition's files are being sent to another replica. Cleaning must not change
- * them meanwhile. */
+/* Returns whether the partition's files are being sent to another replica. Cleaning then leaves
+ * them unchanged, up to a bound. */
 static inline bool eski_partition_is_sending_snapshot(const struct esk_partition *partition) {
     return partition->replica != NULL && !esk_list_empty(&partition->replica->snapshot_senders);
 }

@@ -72,6 +72,9 @@ struct eski_cleaned_state {
     /* The offset up to which some replica needs this log compacted, for a repair or to remove
      * tombstones. */
     uint64_t offset_wanted;
+    /* The partition's size when compaction began to wait for snapshot senders; 0 if it does not
+     * wait. */
+    uint64_t paused_bytes;
 };
 
 struct esk_partition {

@@ -3,11 +3,12 @@
  * that needs entries that its leader no longer has in memory.
  *
  * The follower stops applying, checkpoints, and waits until nothing else uses the partition. It
- * then pulls the snapshot in chunks, requesting each chunk after writing the previous one and
- * repeating unanswered requests. Once all data is durable, the Raft group decides whether the
- * snapshot is still needed, and a single journal record commits the installation. Before that
- * record, the replica votes based on its old log and the installation can be aborted at any time.
- * After it, the installation is always completed, if necessary by the next start. */
+ * then pulls the snapshot (snapshot_puller.c), and writes what has arrived while more is on its
+ * way. Once all data is durable, the Raft group decides whether the snapshot is still needed, and a
+ * single journal record commits the installation. Before that record, the replica votes based on
+ * its old log and the installation can be aborted at any time. After it, the installation is always
+ * completed, if necessary by the next start. */
+#include "partition/replication/snapshot_puller_private.h"
 #include "partition/replication/snapshot_writer_private.h"
 
 #include "base/assert.h"
@@ -18,23 +19,16 @@
 
 #include <stdlib.h>
 
-#define INSTALLS_MAX 4 /* Concurrent installations per shard, not counting state machines. */
-#define CHUNK_BYTES (512u << 10)
-#define URGENT_CHUNK_BYTES (4u << 20)
+/* The most bytes in one write, which the journal and tail flushes may have to wait for. */
+#define WRITE_BYTES_MAX (2u << 20)
 #define DESCRIPTION_BYTES_MAX (UINT64_C(1) << 32)
 /* An installation fails if other operations still use the partition's files after this long. On a
  * full disk they would never finish, and the waiting installation would keep old segments from
  * being deleted. */
 #define QUIESCE_NS (30000 * ESK_NS_PER_MS)
 #define QUIESCE_POLL_NS (2 * ESK_NS_PER_MS)
-/* How long to wait for a chunk before requesting it again; multiplied by the number of requests so
- * far. */
-#define PULL_AGAIN_NS (250 * ESK_NS_PER_MS)
-#define PULLS_MAX 8 /* The most requests for one chunk, which take 9 s in total. */
-#define PAUSE_NS_MAX (200 * ESK_NS_PER_MS)
 /* Needing another snapshot within this time of the last installation means that producers outran
- * it. The next installation is then urgent: it goes first, uses larger chunks and does not
- * pause. */
+ * it. The next installation is then urgent: it goes first, and is not paced. */
 #define ROUND_NS (5000 * ESK_NS_PER_MS)
 /* The delay before a new installation after a failure. */
 #define FAILURE_NS (5000 * ESK_NS_PER_MS)
@@ -49,7 +43,7 @@ enum stage { QUIESCING, PULLING, WRITING, DISCARDING, RECORDING, SWITCHING, STAG
  * to DISCARDING only if the record discarded old segments instead of committing the snapshot. */
 static const bool stage_may_follow[STAGES][STAGES] = {
     [QUIESCING] = {[PULLING] = true},
-    [PULLING] = {[PULLING] = true, [WRITING] = true, [DISCARDING] = true},
+    [PULLING] = {[WRITING] = true, [DISCARDING] = true},
     [WRITING] = {[PULLING] = true, [WRITING] = true, [DISCARDING] = true, [RECORDING] = true},
     [RECORDING] = {[DISCARDING] = true, [SWITCHING] = true},
 };
@@ -58,14 +52,15 @@ struct eski_install_snapshot {
     struct esk_partition *partition; /* The installation holds a reference. */
     enum stage stage;
     uint64_t leader, term;
-    uint64_t session, snapshot; /* The follower's and the leader's id for this transfer. */
-    bool is_urgent, is_leader_busy, has_relocated;
-    uint64_t position;
-    uint64_t begun_ns, pulled_ns;
-    unsigned pulls;         /* Requests sent for the current chunk. */
-    uint32_t granted_bytes; /* What is left of the replication throttle's last grant. */
-    struct esk_timer timer;
+    uint64_t snapshot; /* The leader's id for this transfer. */
+    bool has_relocated, cannot_relocate;
+    uint64_t begun_ns;
+    struct esk_timer timer; /* Runs while the stage is QUIESCING. */
+    struct eski_snapshot_puller puller;
     struct esk_buffer description;
+    /* The batches that were taken from the puller, and how many of their bytes are written. */
+    struct esk_buffer batches;
+    size_t written_bytes;
     struct eski_snapshot_writer writer;
 
     enum esk_err (*job)(struct eski_snapshot_writer *writer, struct esk_error *error);
@@ -98,6 +93,8 @@ void eski_install_snapshot_destroy(struct eski_install_snapshot *install) {
     install->partition->replica->install = NULL;
     eski_snapshot_writer_fini(&install->writer);
     esk_buffer_fini(&install->description);
+    esk_buffer_fini(&install->batches);
+    esk_buffer_fini(&install->puller.arrived);
     free(install);
 }
 
@@ -162,6 +159,7 @@ static bool is_outdated(const struct eski_install_snapshot *install) {
 
 static void abort_install(struct eski_install_snapshot *install) {
     ESK_REACHED(INSTALL_GIVEN_UP);
+    eski_puller_stop(&install->puller);
     esk_timer_stop(install->partition->shard->loop, &install->timer);
     if (install->writer.has_begun && !is_cut_short(install)) {
         start_job(install, DISCARDING, eski_snapshot_writer_discard, end_install_snapshot);
@@ -196,7 +194,8 @@ static void adopt_snapshot(struct eski_install_snapshot *install) {
     }
     ESK_LOG(shard->options.log, ESK_LOG_DEBUG, "replica-installed",
             "a replica has caught up from its leader's files",
-            esk_field_u64("group", partition->group_id), esk_field_u64("bytes", install->position));
+            esk_field_u64("group", partition->group_id),
+            esk_field_u64("bytes", install->puller.received));
     partition->replica->installed_ns = eski_now_ns(partition);
     partition->replica->refused_snapshots = 0;
     if (!eski_is_removed(partition)) {
@@ -345,73 +344,7 @@ static void discard_segments(struct eski_install_snapshot *install) {
     eski_partition_append(partition, &install->append);
 }
 
-/* --- Pulling the snapshot's chunks from the leader --- */
-
-/* Lowers *size to what the replication throttle grants. Returns false, and starts the timer for the
- * next attempt, if the installation must wait for the throttle. */
-static bool may_pull_now(struct eski_install_snapshot *install, uint64_t *size) {
-    struct esk_partition *partition = install->partition;
-    struct esk_copy_grant grant = {0};
-    if (install->granted_bytes == 0 &&
-        !eski_throttle_ask(partition, false, (uint32_t)*size, &grant)) {
-        return true;
-    }
-    install->granted_bytes += grant.bytes;
-    if (grant.wait_ns > 0) {
-        set_stage(install, PULLING);
-        esk_timer_start(partition->shard->loop, &install->timer,
-                        eski_now_ns(partition) + grant.wait_ns);
-        return false;
-    }
-    *size = install->granted_bytes < *size ? install->granted_bytes : *size;
-    return true;
-}
-
-static void pull_chunk(struct eski_install_snapshot *install) {
-    struct esk_partition *partition = install->partition;
-    uint64_t size = install->is_urgent ? URGENT_CHUNK_BYTES : CHUNK_BYTES;
-    uint64_t size_max = partition->shard->options.tail_bytes_max / INSTALLS_MAX;
-    size = size < size_max ? size : size_max;
-    if (install->writer.has_begun && !may_pull_now(install, &size)) {
-        return;
-    }
-    struct eski_replica_message pull = {
-        .kind = ESKI_REPLICA_SNAPSHOT_PULL,
-        .session = install->session,
-        .position = install->position,
-        .size = size,
-        .applied_index = partition->checkpoint.applied_index,
-        /* No leader has a segment at UINT64_MAX, which forces a snapshot that replaces all
-         * files. */
-        .segment_offset =
-            eski_awaits_snapshot(partition) ? UINT64_MAX : partition->checkpoint.segment_offset,
-        .segment_bytes = partition->checkpoint.segment_bytes,
-    };
-    set_stage(install, PULLING);
-    install->pulled_ns = eski_now_ns(partition);
-    esk_timer_start(partition->shard->loop, &install->timer,
-                    install->pulled_ns + ++install->pulls * PULL_AGAIN_NS);
-    eski_replica_message_send(partition, install->leader, &pull, NULL);
-}
-
-/* Schedules the next pull. While clients write to either node, the shard's installations share a
- * pause of four times as long as each chunk took. The slower the disks and network respond, the
- * more of their capacity is left to clients. */
-static void schedule_pull(struct eski_install_snapshot *install) {
-    struct esk_shard *shard = install->partition->shard;
-    if (install->is_urgent || install->partition->machine != NULL ||
-        !(install->is_leader_busy || eski_node_is_busy(shard))) {
-        pull_chunk(install);
-        return;
-    }
-    uint64_t now_ns = esk_loop_now_ns(shard->loop);
-    uint64_t pause_ns = 4 * (now_ns - install->pulled_ns);
-    uint64_t *next_ns = &shard->replicas.next_pull_ns;
-    *next_ns = (*next_ns > now_ns ? *next_ns : now_ns) +
-               (pause_ns < PAUSE_NS_MAX ? pause_ns : PAUSE_NS_MAX);
-    set_stage(install, PULLING);
-    esk_timer_start(shard->loop, &install->timer, *next_ns);
-}
+/* --- Writing the snapshot's chunks as they arrive --- */
 
 static void fail_install_snapshot(struct eski_install_snapshot *install, const char *detail) {
     struct esk_partition *partition = install->partition;
@@ -474,7 +407,25 @@ static void own_records_copied(struct eski_install_snapshot *install) {
     }
 }
 
+static void write_arrived(struct eski_install_snapshot *install);
+
+/* The first job only checks the free space, and no batch is requested before it has succeeded. */
+static void continue_copy(struct eski_install_snapshot *install) {
+    if (install->puller.bytes == 0) {
+        eski_puller_request_batches(&install->puller,
+                                    eski_snapshot_batch_bytes(&install->writer.snapshot));
+    } else {
+        install->written_bytes += install->writer.chunk.size;
+        eski_puller_advance(&install->puller, install->writer.chunk.size);
+    }
+    set_stage(install, PULLING);
+    write_arrived(install);
+}
+
 static void chunk_written(struct eski_install_snapshot *install) {
+    if (eski_snapshot_writer_is_whole(&install->writer)) {
+        eski_puller_stop(&install->puller);
+    }
     if (is_outdated(install)) {
         abort_install(install);
         return;
@@ -491,11 +442,12 @@ static void chunk_written(struct eski_install_snapshot *install) {
         refuse_snapshot(install, REFUSAL_NS);
     } else if (install->err == ESK_ERR_NO_SPACE && would_fit_in_place(install)) {
         install->writer.is_dry_run = true;
+        install->writer.chunk.size = 0;
         start_job(install, WRITING, eski_snapshot_writer_write, chunk_written);
     } else if (install->err != ESK_OK) {
         fail_install_snapshot(install, install->error.text);
     } else if (!eski_snapshot_writer_is_whole(&install->writer)) {
-        schedule_pull(install);
+        continue_copy(install);
     } else if (install->writer.is_dry_run) {
         discard_segments(install);
     } else if (eski_own_records_collect(&install->writer, install->partition)) {
@@ -518,32 +470,65 @@ static uint8_t *stage_for(struct esk_shard *shard, size_t chunk_bytes) {
     return shard->replicas.stage;
 }
 
-static void take_chunk(struct eski_install_snapshot *install,
-                       const struct eski_replica_message *chunk) {
-    struct esk_buffer *description = &install->description;
-    esk_timer_stop(install->partition->shard->loop, &install->timer);
-    install->snapshot = chunk->snapshot;
-    install->is_leader_busy = chunk->is_busy != 0;
-    install->position += chunk->bytes.size;
-    install->pulls = 0;
-    install->granted_bytes -= chunk->bytes.size < install->granted_bytes
-                                  ? (uint32_t)chunk->bytes.size
-                                  : install->granted_bytes;
-    if (install->writer.has_begun) {
-        install->writer.chunk = esk_block_copy(chunk->bytes);
-        install->writer.stage = stage_for(install->partition->shard, chunk->bytes.size);
+static void swap_buffers(struct esk_buffer *one, struct esk_buffer *other) {
+    const struct esk_buffer held = *one;
+    *one = *other;
+    *other = held;
+}
+
+/* Begins to write the bytes that have arrived, if there are any. Chunks that arrived during the
+ * previous write share a sync. */
+static void write_arrived(struct eski_install_snapshot *install) {
+    struct eski_snapshot_writer *writer = &install->writer;
+    if (install->written_bytes == install->batches.size) {
+        install->written_bytes = install->batches.size = 0;
+        swap_buffers(&install->batches, &install->puller.arrived);
+    }
+    size_t size = install->batches.size - install->written_bytes;
+    uint64_t room = writer->snapshot.segments[writer->segment].bytes - writer->segment_position;
+    size = size < room ? size : room;
+    size = size < WRITE_BYTES_MAX ? size : WRITE_BYTES_MAX;
+    if (size > 0) {
+        writer->chunk = esk_slice(install->batches.data + install->written_bytes, size);
+        writer->stage = stage_for(install->partition->shard, size);
         start_job(install, WRITING, eski_snapshot_writer_write, chunk_written);
+    }
+}
+
+static void take_description(struct eski_install_snapshot *install, uint64_t size) {
+    if (install->puller.received < size && size <= DESCRIPTION_BYTES_MAX) {
+        eski_puller_request_description(&install->puller);
         return;
     }
-    esk_buffer_append(description, chunk->bytes.data, chunk->bytes.size);
-    if (description->size < chunk->size && chunk->size <= DESCRIPTION_BYTES_MAX) {
-        pull_chunk(install);
-    } else if (description->size == chunk->size &&
-               eski_snapshot_writer_init(&install->writer, install->partition,
-                                         esk_buffer_slice(description))) {
+    swap_buffers(&install->description, &install->puller.arrived);
+    if (install->description.size == size &&
+        eski_snapshot_writer_init(&install->writer, install->partition,
+                                  esk_buffer_slice(&install->description))) {
         start_job(install, WRITING, eski_snapshot_writer_write, chunk_written);
     } else {
-        fail_install_snapshot(install, "their description is malformed");
+        fail_install_snapshot(install, "the leader's description of the snapshot is malformed");
+    }
+}
+
+static void take_chunk(struct eski_install_snapshot *install,
+                       const struct eski_replica_message *chunk) {
+    if (!eski_puller_receive(&install->puller, chunk) || install->stage != PULLING) {
+        return;
+    }
+    install->snapshot = chunk->snapshot;
+    if (install->writer.has_begun) {
+        write_arrived(install);
+    } else {
+        take_description(install, chunk->size);
+    }
+}
+
+/* A write in progress cannot be aborted. The puller then repeats its request, and fails again. */
+static void pull_failed(struct eski_snapshot_puller *puller) {
+    struct eski_install_snapshot *install =
+        ESK_CONTAINER(puller, struct eski_install_snapshot, puller);
+    if (install->stage == PULLING) {
+        abort_install(install);
     }
 }
 
@@ -568,7 +553,7 @@ static bool quiesce_partition(struct eski_install_snapshot *install) {
         return true;
     }
     install->has_relocated = eski_pending_relocate(partition);
-    install->pulls = install->has_relocated ? 0 : PULLS_MAX;
+    install->cannot_relocate = !install->has_relocated;
     eski_commit_store(partition, UINT64_MAX);
     return false;
 }
@@ -577,10 +562,11 @@ static void install_is_due(struct esk_timer *timer) {
     struct eski_install_snapshot *install =
         ESK_CONTAINER(timer, struct eski_install_snapshot, timer);
     struct esk_partition *partition = install->partition;
-    if (is_outdated(install) || install->pulls == PULLS_MAX) {
+    if (is_outdated(install) || install->cannot_relocate) {
         abort_install(install);
-    } else if (install->stage == PULLING || quiesce_partition(install)) {
-        pull_chunk(install);
+    } else if (quiesce_partition(install)) {
+        set_stage(install, PULLING);
+        eski_puller_request_description(&install->puller);
     } else if (eski_now_ns(partition) >= install->begun_ns + QUIESCE_NS) {
         fail_install_snapshot(install, "operations on its own files did not finish");
     } else {
@@ -602,8 +588,14 @@ static void begin_install_snapshot(struct esk_partition *partition) {
     install->partition = partition;
     install->leader = leader;
     install->term = esk_raft_group_term(partition->group);
-    install->session = install->begun_ns = now_ns;
-    install->is_urgent = replica->installed_ns != 0 && now_ns < replica->installed_ns + ROUND_NS;
+    install->begun_ns = now_ns;
+    install->puller = (struct eski_snapshot_puller){
+        .partition = partition,
+        .leader = leader,
+        .session = now_ns,
+        .is_urgent = replica->installed_ns != 0 && now_ns < replica->installed_ns + ROUND_NS,
+        .timed_out = pull_failed,
+    };
     install->timer.run = install_is_due;
     ESK_ASSERT(replica->install == NULL);
     replica->install = install;
@@ -617,7 +609,7 @@ static void begin_install_snapshot(struct esk_partition *partition) {
 
 static void begin_offered(struct esk_shard *shard) {
     struct esk_link *link;
-    while (shard->replicas.installs < INSTALLS_MAX && !shard->stopping &&
+    while (shard->replicas.installs < ESKI_INSTALLS_MAX && !shard->stopping &&
            (link = esk_list_first(&shard->replicas.offered)) != NULL) {
         esk_list_remove(link);
         begin_install_snapshot(ESK_CONTAINER(link, struct eski_replica, offered)->partition);
@@ -653,13 +645,13 @@ void eski_install_snapshot_receive(struct esk_partition *partition,
     }
     if (message->kind == ESKI_REPLICA_SNAPSHOT_OFFER) {
         take_offer(partition, message);
-    } else if (install == NULL || install->stage != PULLING ||
-               message->session != install->session) {
+    } else if (install == NULL || (install->stage != PULLING && install->stage != WRITING) ||
+               message->session != install->puller.session) {
         return;
     } else if (message->kind != ESKI_REPLICA_SNAPSHOT_CHUNK ||
-               (install->position > 0 && message->snapshot != install->snapshot)) {
-        abort_install(install);
-    } else if (message->position == install->position && message->bytes.size > 0) {
+               (install->puller.received > 0 && message->snapshot != install->snapshot)) {
+        pull_failed(&install->puller);
+    } else {
         take_chunk(install, message);
     }
 }

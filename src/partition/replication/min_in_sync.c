@@ -45,6 +45,13 @@ bool esk_partition_lacks_in_sync(const struct esk_partition *partition) {
            count_voters(partition, 0).in_sync < required;
 }
 
+bool eski_writes_await_catch_up(const struct esk_partition *partition) {
+    const struct esk_configuration configuration = esk_raft_group_configuration(partition->group);
+    uint32_t in_sync = count_voters(partition, 0).in_sync;
+    return 2 * in_sync <= esk_configuration_voter_count(&configuration) ||
+           in_sync < esk_partition_min_in_sync(partition);
+}
+
 void esk_partition_await_in_sync(struct esk_partition *partition, struct esk_in_sync_wait *wait) {
     eski_assert_in_loop(partition->shard);
     esk_list_init(&wait->call.link);

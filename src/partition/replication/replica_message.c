@@ -24,7 +24,7 @@ static const size_t fields[][FIELDS_MAX] = {
                                     FIELD(applied_index), FIELD(segment_offset),
                                     FIELD(segment_bytes)},
     [ESKI_REPLICA_SNAPSHOT_CHUNK] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
-                                     FIELD(snapshot), FIELD(is_busy)},
+                                     FIELD(snapshot), FIELD(load)},
     [ESKI_REPLICA_SNAPSHOT_GONE] = {ADDRESS, FIELD(session)},
     [ESKI_REPLICA_SNAPSHOT_DAMAGED] = {ADDRESS},
     [ESKI_REPLICA_CLEANED] = {ADDRESS, FIELD(applied_index), FIELD(cleaned_offset)},
@@ -35,6 +35,8 @@ static const size_t fields[][FIELDS_MAX] = {
     [ESKI_REPLICA_COMPACTED] = {ADDRESS, FIELD(applied_index), FIELD(cleaned_offset),
                                 FIELD(cleaned_offset_wanted), FIELD(has_remote_objects)},
     [ESKI_REPLICA_COMMIT_SUBSCRIPTION] = {ADDRESS},
+    [ESKI_REPLICA_SNAPSHOT_WINDOW] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
+                                      FIELD(end_position)},
 };
 
 void eski_replica_message_write(struct esk_buffer *buffer,

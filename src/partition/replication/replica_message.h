@@ -39,6 +39,16 @@ enum eski_replica_message_kind {
     ESKI_REPLICA_COMPACTED = 22,
     /* From a follower: it has consumers, and asks to be told of each commit at once. */
     ESKI_REPLICA_COMMIT_SUBSCRIPTION = 23,
+    /* From a follower, from ESK_LEVEL_3 on: it has written the snapshot up to `position`, and the
+     * leader may send chunks of `size` bytes up to end_position. */
+    ESKI_REPLICA_SNAPSHOT_WINDOW = 24,
+};
+
+/* What a leader says about its clients in each chunk. */
+enum eski_leader_load {
+    ESKI_LEADER_IDLE = 0,
+    ESKI_LEADER_BUSY = 1,    /* Clients are writing to the leader's node. */
+    ESKI_LEADER_BLOCKED = 2, /* Too few voters are in sync for writes. From ESK_LEVEL_3 on. */
 };
 
 struct eski_replica_message {
@@ -62,7 +72,8 @@ struct eski_replica_message {
     uint64_t size;
     uint64_t applied_index, segment_offset, segment_bytes; /* PULL: the follower's checkpoint. */
     uint64_t snapshot;      /* CHUNK: the leader's id for the snapshot. */
-    uint64_t is_busy;       /* CHUNK: 1 while clients are writing to the leader's node. */
+    uint64_t load;          /* CHUNK: an enum eski_leader_load. */
+    uint64_t end_position;  /* WINDOW: where the leader stops sending. */
     struct esk_slice bytes; /* CHUNK, READ_RESPONSE: the payload; set only by decoding. */
     /* READ_REQUEST: the first offset wanted; cleaned_offset is then the offset up to which the
      * receiver must have compacted. READ_RESPONSE: the offset after the returned batches, or 0 for

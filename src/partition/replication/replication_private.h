@@ -143,10 +143,10 @@ struct eski_snapshot_progress {
 };
 struct eski_snapshot_progress eski_snapshot_sender_progress(const struct eski_replica *replica,
                                                             uint64_t to);
+/* Handles a PULL or a WINDOW. */
 void eski_snapshot_sender_on_pull(struct esk_partition *partition,
                                   const struct eski_replica_message *pull);
-/* Handles replica `to` reporting damage in the last chunk, by submitting that segment for
- * repair. */
+/* Handles replica `to` reporting damage, by submitting the segments in flight for repair. */
 void eski_snapshot_sender_on_damage(struct esk_partition *partition, uint64_t to);
 /* Ends the snapshot transfers that are complete or abandoned, or every transfer if `all` is set. */
 void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all);
@@ -170,5 +170,8 @@ void eski_install_snapshot_destroy(struct eski_install_snapshot *install);
 /* Completes the min.insync.replicas waits whose outcome is known (min_in_sync.c). Returns true if
  * any wait remains. */
 bool eski_in_sync_waits_poll(struct esk_partition *partition);
+/* Returns true if writes wait for a voter to catch up, for a majority or for min.insync.replicas.
+ */
+bool eski_writes_await_catch_up(const struct esk_partition *partition);
 
 #endif

@@ -3,8 +3,8 @@
  * first pull, the leader describes its applied state within one event loop iteration, so the
  * producer state matches the snapshot's index exactly. Batches are read from files or the memory
  * tail as they are pulled. That works because applied data changes only through retention and
- * compaction, and both pause during the transfer. If a segment changes anyway, the session ends and
- * the follower starts a new one. */
+ * compaction, and both wait for the transfer, up to a bound. If a segment changes anyway, the
+ * session ends and the follower starts a new one. */
 #include "partition/replication/replication_private.h"
 
 #include "base/mutation.h"
@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-/* A snapshot transfer is ended if the follower has requested no chunk for this long. */
+/* A snapshot transfer is ended if no chunk was requested or sent for this long. */
 #define ABANDONED_NS (30000 * ESK_NS_PER_MS)
 /* A node counts as busy with client writes for this long after its last entry. Followers pull
  * snapshots more slowly meanwhile. */
@@ -40,9 +40,15 @@ struct eski_snapshot_sender {
     bool awaits_grant;      /* `timer` runs until the grant may be used. */
     struct esk_timer timer;
 
-    /* The following members describe the chunk that was pulled last. */
-    uint64_t position;
+    /* The follower has written the bytes below `written`, and has requested those from `position`
+     * to end_position in chunks of pulled_bytes. */
+    uint64_t written, position, end_position;
     uint32_t pulled_bytes;
+    bool sends_one;  /* The last request was a PULL, which gets one chunk even if that is short. */
+    bool has_window; /* The follower has sent a WINDOW. */
+
+    /* The following members describe the chunk that was begun last. */
+    uint64_t chunk_position;
     struct esk_block *chunk; /* Not NULL while the chunk is being read from its file. */
     const struct esk_segment_summary *segment;
     uint64_t segment_position;
@@ -106,8 +112,30 @@ static bool lacks_entry(const struct esk_partition *partition, uint64_t replica,
     return false;
 }
 
+/* Returns the segment with the byte at *position of the snapshot, and makes *position relative to
+ * that segment. A byte of the description counts as the first batch byte. */
+static const struct esk_segment_summary *locate(const struct eski_snapshot_sender *sender,
+                                                uint64_t *position) {
+    const struct esk_segment_summary *segment = sender->snapshot.segments;
+    const struct esk_segment_summary *last = segment + sender->snapshot.segment_count - 1;
+    *position = *position > sender->description.size ? *position - sender->description.size : 0;
+    *position += sender->snapshot.held_bytes;
+    while (segment < last && *position >= segment->bytes) {
+        *position -= segment++->bytes;
+    }
+    return segment;
+}
+
+static const struct esk_segment_summary *
+first_unwritten(const struct eski_snapshot_sender *sender) {
+    uint64_t position = sender->written;
+    return locate(sender, &position);
+}
+
 void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
     struct esk_link *snapshot_senders = &partition->replica->snapshot_senders;
+    uint64_t *unsent_offset = &partition->replica->unsent_offset;
+    *unsent_offset = UINT64_MAX;
     for (struct esk_link *link = snapshot_senders->next; link != snapshot_senders;) {
         struct eski_snapshot_sender *sender =
             ESK_CONTAINER(link, struct eski_snapshot_sender, link);
@@ -115,6 +143,9 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
         if (all || eski_now_ns(partition) >= sender->pulled_ns + ABANDONED_NS ||
             !lacks_entry(partition, sender->to, sender->snapshot.metadata.index)) {
             end_sender(sender);
+        } else if (partition->machine == NULL) {
+            uint64_t offset = first_unwritten(sender)->base_offset;
+            *unsent_offset = offset < *unsent_offset ? offset : *unsent_offset;
         }
     }
 }
@@ -129,8 +160,12 @@ struct eski_snapshot_progress eski_snapshot_sender_progress(const struct eski_re
 
 void eski_snapshot_sender_on_damage(struct esk_partition *partition, uint64_t to) {
     const struct eski_snapshot_sender *sender = find_sender(partition->replica, to);
-    if (sender != NULL && sender->segment != NULL) {
-        partition->shard->repairer->suspect(partition, sender->segment->base_offset);
+    if (sender == NULL || sender->segment == NULL) {
+        return;
+    }
+    for (const struct esk_segment_summary *segment = first_unwritten(sender);
+         segment <= sender->segment; segment++) {
+        partition->shard->repairer->suspect(partition, segment->base_offset);
     }
 }
 
@@ -194,6 +229,7 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
     }
     sender->bytes = sender->description.size + eski_snapshot_batch_bytes(&snapshot);
     esk_list_append(&partition->replica->snapshot_senders, &sender->link);
+    partition->replica->unsent_offset = 0; /* The next sweep raises it. */
     return sender;
 }
 
@@ -209,20 +245,37 @@ static void withdraw(struct eski_snapshot_sender *sender) {
     end_sender(sender);
 }
 
-/* Sends `block` as the chunk at sender->position, and releases the block. */
+static enum eski_leader_load load_of(const struct esk_partition *partition) {
+    if (esk_shard_has_level(partition->shard, ESK_LEVEL_3) &&
+        eski_writes_await_catch_up(partition)) {
+        return ESKI_LEADER_BLOCKED;
+    }
+    return eski_node_is_busy(partition->shard) ? ESKI_LEADER_BUSY : ESKI_LEADER_IDLE;
+}
+
+/* Takes the next `size` requested bytes for a chunk. */
+static void begin_chunk(struct eski_snapshot_sender *sender, uint32_t size) {
+    sender->pulled_ns = eski_now_ns(sender->partition);
+    sender->chunk_position = sender->position;
+    sender->position += size;
+    sender->end_position = sender->sends_one ? sender->position : sender->end_position;
+}
+
+/* Sends `block` as the chunk that was begun last, and releases the block. */
 static void send_chunk(struct eski_snapshot_sender *sender, struct esk_block *block) {
     struct eski_replica_message chunk = {
         .kind = ESKI_REPLICA_SNAPSHOT_CHUNK,
         .session = sender->session,
-        .position = sender->position,
+        .position = sender->chunk_position,
         .size = sender->description.size,
         .snapshot = sender->made_ns,
-        .is_busy = eski_node_is_busy(sender->partition->shard),
+        .load = load_of(sender->partition),
     };
     sender->granted_bytes -=
         block->size < sender->granted_bytes ? block->size : sender->granted_bytes;
     eski_replica_message_send(sender->partition, sender->to, &chunk,
-                              &(struct esk_frame_part){block, 0, block->size});
+                              block->size > 0 ? &(struct esk_frame_part){block, 0, block->size}
+                                              : NULL);
     esk_block_release(block);
 }
 
@@ -237,6 +290,8 @@ static const struct eski_segment *live_segment(const struct eski_snapshot_sender
                : NULL;
 }
 
+static void send_requested(struct eski_snapshot_sender *sender);
+
 static void chunk_was_read(struct esk_mail *mail) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
     struct esk_partition *partition = sender->partition;
@@ -245,9 +300,10 @@ static void chunk_was_read(struct esk_mail *mail) {
     sender->chunk = NULL;
     if (esk_list_empty(&sender->link)) {
         end_sender(sender);
-    } else if (live_segment(sender) == NULL) {
+    } else if (live_segment(sender) == NULL || !eski_is_elected(partition)) {
         withdraw(sender);
     } else if (sender->err != ESK_OK) { /* The follower repeats its pull. */
+        sender->position = sender->end_position = sender->chunk_position;
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "copy-unreadable",
                 "a segment can't be read for another replica",
                 esk_field_text("detail", sender->error.text));
@@ -257,6 +313,7 @@ static void chunk_was_read(struct esk_mail *mail) {
         }
     } else {
         send_chunk(sender, esk_block_retain(block));
+        send_requested(sender);
     }
     esk_block_release(block);
     eski_partition_release(partition);
@@ -307,41 +364,51 @@ static struct esk_block *copy_from_tail(const struct eski_snapshot_sender *sende
     return block;
 }
 
-/* Sends up to `size` bytes of batches from sender->position. A chunk never spans two segments. */
-static void send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
+/* Sends up to `size` bytes of batches from sender->position, or begins to read them. A chunk never
+ * spans two segments. Returns false if the segment has changed. */
+static bool send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
     struct esk_shard *shard = sender->partition->shard;
-    uint64_t position = sender->position - sender->description.size + sender->snapshot.held_bytes;
-    for (sender->segment = sender->snapshot.segments; position >= sender->segment->bytes;) {
-        position -= sender->segment++->bytes;
-    }
+    uint64_t position = sender->position;
+    sender->segment = locate(sender, &position);
     sender->segment_position = position;
     size = lesser(size, sender->segment->bytes - position);
     const struct eski_segment *segment = live_segment(sender);
     if (segment == NULL) {
-        withdraw(sender);
-    } else if (position >= segment->written) {
+        return false;
+    }
+    if (position >= segment->written) {
+        begin_chunk(sender, size);
         send_chunk(sender, copy_from_tail(sender, size));
+        return true;
+    }
+    size = lesser(size, segment->written - position);
+    begin_chunk(sender, size);
+    sender->chunk = esk_block_create(size);
+    sender->chunk->size = size;
+    sender->mail.run = read_chunk;
+    eski_partition_retain(sender->partition);
+    shard->replicas.jobs_out++;
+    esk_post(shard->options.helpers, &sender->mail);
+    return true;
+}
+
+static void grant_is_due(struct esk_timer *timer) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(timer, struct eski_snapshot_sender, timer);
+    sender->awaits_grant = false;
+    if (eski_is_elected(sender->partition)) {
+        send_requested(sender);
     } else {
-        size = lesser(size, segment->written - position);
-        sender->chunk = esk_block_create(size);
-        sender->chunk->size = size;
-        sender->mail.run = read_chunk;
-        eski_partition_retain(sender->partition);
-        shard->replicas.jobs_out++;
-        esk_post(shard->options.helpers, &sender->mail);
+        withdraw(sender);
     }
 }
 
-static void grant_is_due(struct esk_timer *timer);
-
-/* Sends the batches that were pulled last, as soon as the replication throttle allows. If the
- * throttle grants nothing, the pull is dropped, and the follower repeats it. */
-static void send_when_granted(struct eski_snapshot_sender *sender) {
+/* Returns how many of `size` bytes the replication throttle allows now. After a result of 0,
+ * sending continues when the grant is due or, without a grant, when the follower repeats its
+ * request. */
+static uint32_t allowed_bytes(struct eski_snapshot_sender *sender, uint32_t size) {
     struct esk_copy_grant grant = {0};
-    if (sender->granted_bytes == 0 &&
-        !eski_throttle_ask(sender->partition, true, sender->pulled_bytes, &grant)) {
-        send_batches(sender, sender->pulled_bytes);
-        return;
+    if (sender->granted_bytes == 0 && !eski_throttle_ask(sender->partition, true, size, &grant)) {
+        return size;
     }
     sender->granted_bytes += grant.bytes;
     if (grant.bytes > 0 && grant.wait_ns > 0) {
@@ -349,18 +416,52 @@ static void send_when_granted(struct eski_snapshot_sender *sender) {
         sender->timer.run = grant_is_due;
         esk_timer_start(sender->partition->shard->loop, &sender->timer,
                         eski_now_ns(sender->partition) + grant.wait_ns);
-    } else if (sender->granted_bytes > 0) {
-        send_batches(sender, lesser(sender->pulled_bytes, sender->granted_bytes));
+        return 0;
+    }
+    return lesser(size, sender->granted_bytes);
+}
+
+/* Sends chunks until one must wait for the disk or the throttle. May free the sender. */
+static void send_requested(struct eski_snapshot_sender *sender) {
+    while (sender->position < sender->end_position && sender->chunk == NULL &&
+           !sender->awaits_grant) {
+        uint32_t size = lesser(sender->pulled_bytes, sender->end_position - sender->position);
+        if (sender->position < sender->description.size) {
+            const uint8_t *bytes = sender->description.data + sender->position;
+            size = lesser(size, sender->description.size - sender->position);
+            begin_chunk(sender, size);
+            send_chunk(sender, esk_block_copy(esk_slice(bytes, size)));
+        } else if ((size = allowed_bytes(sender, size)) == 0) {
+            return;
+        } else if (!send_batches(sender, size)) {
+            withdraw(sender);
+            return;
+        }
     }
 }
 
-static void grant_is_due(struct esk_timer *timer) {
-    struct eski_snapshot_sender *sender = ESK_CONTAINER(timer, struct eski_snapshot_sender, timer);
-    sender->awaits_grant = false;
-    if (!eski_is_elected(sender->partition)) {
-        withdraw(sender);
-    } else if (sender->position >= sender->description.size) {
-        send_when_granted(sender);
+static void take_pull(struct eski_snapshot_sender *sender, uint64_t position) {
+    if (sender->chunk == NULL || sender->chunk_position != position) {
+        sender->sends_one = true;
+        sender->written = sender->has_window ? sender->written : position;
+        sender->position = position;
+        sender->end_position = position + lesser(sender->pulled_bytes, sender->bytes - position);
+    }
+}
+
+/* A window that asks for nothing new was repeated. An empty chunk then shows the follower whether
+ * earlier chunks were lost or are only late. */
+static void take_window(struct eski_snapshot_sender *sender,
+                        const struct eski_replica_message *window) {
+    sender->sends_one = false;
+    sender->has_window = true;
+    sender->written = window->position;
+    sender->position = sender->position > sender->written ? sender->position : sender->written;
+    if (window->end_position > sender->end_position) {
+        sender->end_position = window->end_position;
+    } else if (sender->chunk == NULL) {
+        begin_chunk(sender, 0);
+        send_chunk(sender, esk_block_create(0));
     }
 }
 
@@ -377,23 +478,20 @@ void eski_snapshot_sender_on_pull(struct esk_partition *partition,
         sender = create_sender(partition, pull);
     }
     if (!is_its_leader || sender == NULL || sender->session != pull->session ||
-        pull->position >= sender->bytes || pull->size == 0) {
+        pull->position >= sender->bytes || pull->size == 0 || pull->end_position > sender->bytes) {
         send_gone(partition, pull->raft.from, pull->session);
         return;
     }
-    if (sender->chunk != NULL) {
-        return;
+    if (pull->position < sender->written) {
+        return; /* A later request has overtaken this one. */
     }
-    uint32_t size = lesser(CHUNK_BYTES_MAX, pull->size);
     sender->pulled_ns = eski_now_ns(partition);
-    sender->position = pull->position;
-    sender->pulled_bytes = size;
+    sender->pulled_bytes = lesser(CHUNK_BYTES_MAX, pull->size);
     eski_backlog_favour(partition->replica);
-    if (pull->position < sender->description.size) {
-        size = lesser(size, sender->description.size - pull->position);
-        send_chunk(sender,
-                   esk_block_copy(esk_slice(sender->description.data + pull->position, size)));
-    } else if (!sender->awaits_grant) {
-        send_when_granted(sender);
+    if (pull->kind == ESKI_REPLICA_SNAPSHOT_WINDOW) {
+        take_window(sender, pull);
+    } else {
+        take_pull(sender, pull->position);
     }
+    send_requested(sender);
 }

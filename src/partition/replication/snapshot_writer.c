@@ -60,7 +60,6 @@ static void close_file(struct eski_snapshot_writer *writer) {
 
 void eski_snapshot_writer_fini(struct eski_snapshot_writer *writer) {
     close_file(writer);
-    esk_block_release(writer->chunk);
     free(writer->snapshot.segments);
     free(writer->damaged);
     eski_own_records_fini(writer);
@@ -129,10 +128,9 @@ static enum esk_err finish_segment(struct eski_snapshot_writer *writer, struct e
 }
 
 static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_error *error) {
-    const struct esk_slice bytes = esk_slice(writer->chunk->data, writer->chunk->size);
-    if (bytes.size > writer->snapshot.segments[writer->segment].bytes - writer->segment_position) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "a piece reaches beyond its segment");
-    }
+    const struct esk_slice bytes = writer->chunk;
+    ESK_ASSERT(bytes.size <=
+               writer->snapshot.segments[writer->segment].bytes - writer->segment_position);
     bool was_sound = writer->verifier.fault == NULL;
     eski_batch_verifier_feed(&writer->verifier, bytes);
     writer->damage = was_sound ? writer->verifier.fault : NULL;
@@ -192,12 +190,10 @@ enum esk_err eski_snapshot_writer_write(struct eski_snapshot_writer *writer,
     enum esk_err err = ESK_OK;
     if (!writer->has_begun) {
         err = prepare_disk(writer, error);
-    } else if (writer->chunk != NULL) {
+    } else if (writer->chunk.size > 0) {
         err = write_chunk(writer, error);
     }
     writer->has_begun = true;
-    esk_block_release(writer->chunk);
-    writer->chunk = NULL;
     while (err == ESK_OK && !eski_snapshot_writer_is_whole(writer) &&
            writer->segment_position == snapshot->segments[writer->segment].bytes) {
         err = finish_segment(writer, error);

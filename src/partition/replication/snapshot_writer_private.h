@@ -29,8 +29,8 @@ struct eski_snapshot_writer {
     size_t segment;  /* The index in snapshot.segments of the segment being written. */
     uint64_t segment_position;
     struct esk_segment *file;
-    struct esk_block *chunk; /* The chunk to write next, or NULL. */
-    uint8_t *stage;          /* A borrowed buffer for writes that bypass the page cache, or NULL. */
+    struct esk_slice chunk; /* The borrowed bytes to write next, all of the current segment. */
+    uint8_t *stage;         /* A borrowed buffer for writes that bypass the page cache, or NULL. */
     struct eski_batch_verifier verifier; /* Verifies the segment being written. */
     const char *damage; /* The fault that the last chunk revealed in the leader's files, or NULL. */
     uint64_t damage_offset;             /* The offset at which that damage starts. */

@@ -26,9 +26,15 @@ static bool net_send(void *context, uint32_t node, uint64_t group_id, struct esk
     }
     net.messages++;
     if (head.data[1] == ESKI_REPLICA_SNAPSHOT_CHUNK && group_id == FIRST_GROUP + RECORDS) {
-        net.chunks++;
-        net.chunk_bytes += parts[0].size;
+        struct eski_replica_message chunk;
+        static struct esk_entry entries[ESK_RAFT_ENTRIES_MAX];
+        assert_true(eski_replica_message_read(esk_buffer_slice(&packet->bytes), &chunk, entries));
+        net.chunk_bytes += chunk.bytes.size;
+        net.leader_load = chunk.load;
+        packet->due_ms = net.now_ms + net.chunk_delay_ms;
+        packet->bytes.size = ++net.chunks == net.lost_chunk ? 0 : packet->bytes.size;
     }
+    net.windows += head.data[1] == ESKI_REPLICA_SNAPSHOT_WINDOW;
     esk_list_append(&net.packets, &packet->link);
     return true;
 }
@@ -53,8 +59,11 @@ static const struct esk_peer_ops net_ops = {net_send, net_leadership, net_member
                                             net_lost, NULL};
 
 bool deliver_one(void) {
-    struct esk_link *link = esk_list_first(&net.packets);
-    if (link == NULL) {
+    struct esk_link *link = net.packets.next;
+    while (link != &net.packets && ESK_CONTAINER(link, struct packet, link)->due_ms > net.now_ms) {
+        link = link->next;
+    }
+    if (link == &net.packets) {
         return false;
     }
     struct packet *packet = ESK_CONTAINER(link, struct packet, link);
@@ -84,6 +93,7 @@ bool happen(void) {
 }
 
 void step_clocks(void) {
+    net.now_ms += STEP_MS;
     for (uint32_t node = 1; node <= NODES; node++) {
         advance(on_node(node), STEP_MS * ESK_NS_PER_MS);
     }
@@ -195,6 +205,7 @@ int stop_nodes(void **state) {
         world_destroy(on_node(node));
         net.is_mute[node] = true;
     }
+    net.now_ms = UINT64_MAX;
     while (deliver_one()) {
     }
     return 0;

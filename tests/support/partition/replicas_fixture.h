@@ -17,6 +17,7 @@ struct packet {
     uint32_t from, to;
     uint64_t group_id;
     struct esk_buffer bytes;
+    uint64_t due_ms;
 };
 
 struct network {
@@ -29,6 +30,11 @@ struct network {
     uint64_t starts[NODES + 1];
     unsigned messages, chunks, membership_changed, lost;
     uint64_t chunk_bytes;
+    uint64_t now_ms;
+    uint64_t chunk_delay_ms; /* How long a snapshot chunk of RECORDS travels. */
+    unsigned lost_chunk;     /* The chunk that is dropped, counted from 1. */
+    uint64_t leader_load;    /* As in the last chunk. */
+    unsigned windows;
 };
 
 extern struct network net;
@@ -40,7 +46,7 @@ struct world *on_node(uint32_t node);
 
 struct esk_partition *records_at(uint32_t node);
 
-/* Delivers or drops the oldest message. Returns false if there is none. */
+/* Delivers or drops the oldest message that is due. Returns false if there is none. */
 bool deliver_one(void);
 
 /* Runs one mail or delivers one message. Returns false if there is neither. */

@@ -4,6 +4,7 @@
 #ifndef ESK_PARTITION_LOG_RAFT_REPLICA_H
 #define ESK_PARTITION_LOG_RAFT_REPLICA_H
 
+#include "partition/log/raft/copy_window.h"
 #include "partition/log/raft/election_pacer.h"
 #include "partition/replicas.h"
 
@@ -102,7 +103,8 @@ struct eski_replica {
     struct esk_link read_barriers;
     struct esk_link in_sync_waits;    /* A list of struct esk_in_sync_wait. */
     struct esk_link snapshot_senders; /* The snapshots that are being sent to followers. */
-    uint64_t sent_snapshot_index;     /* The index of the last snapshot sent. */
+    uint64_t unsent_offset;       /* The senders need no segment that begins below this offset. */
+    uint64_t sent_snapshot_index; /* The index of the last snapshot sent. */
     /* The target of a leadership transfer (Raft thesis, 3.10), or 0, and the transfer's
      * deadline. */
     uint64_t transferee, transfer_deadline_ns;
@@ -132,6 +134,7 @@ struct eski_replica {
 struct eski_known_node {
     uint32_t node;
     struct esk_node_health health;
+    struct eski_copy_window window;
 };
 
 /* The replication state of a shard. */
@@ -157,7 +160,6 @@ struct eski_replication {
 
     struct esk_link offered; /* The replicas that were offered a snapshot and wait to install it. */
     unsigned installs;
-    uint64_t next_pull_ns;
     uint8_t *stage;  /* The staging buffer for large snapshot chunks, while installations run. */
     size_t jobs_out; /* The running jobs of snapshot senders and snapshot writers. */
     bool has_synced_names; /* Recovery has synced the directory entries. */

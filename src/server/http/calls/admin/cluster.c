@@ -90,6 +90,9 @@ static void write_group(struct esk_json_writer *writer,
     esk_json_write_bool(writer, group->replica_set.is_pinned);
     eski_write_number(writer, "size_bytes", group->size_bytes);
     eski_write_number(writer, "remaining_bytes", group->behind_bytes);
+    if (group->remaining_s > 0) {
+        eski_write_number(writer, "remaining_seconds", group->remaining_s);
+    }
     esk_json_close_object(writer);
 }
 
@@ -155,6 +158,7 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     esk_json_close_object(&writer);
     write_groups(&request->caller, &writer, "unavailable", overview.outages, overview.unavailable);
     write_groups(&request->caller, &writer, "moves", overview.moves, overview.moving);
+    write_groups(&request->caller, &writer, "catching_up", overview.copies, overview.catching_up);
     if (disks != NULL) {
         write_disks(&writer, disks);
     }

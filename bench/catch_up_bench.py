@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node that returns after it has missed 600 MB, while producers write.
+
+Each of three nodes is behind a proxy with 50 MB/s and a round trip of 2 or 30 ms. The rate of the
+catch-up is compared with a plain copy through such a proxy into a synced file, and the producers'
+p99 with that just before the node's return. A quick run copies 60 MB at 10 MB/s, at 30 ms only.
+"""
+import contextlib
+import os
+import socket
+import sys
+import time
+from typing import Any
+
+from lib import Run
+from lib.link import Link, in_background
+
+# isort: split
+from harness.cluster import Cluster
+from harness.waiting import until
+
+MB = 10**6
+RECORD_BYTES = 100_000
+
+
+def plain_copy_s(run: Any, megabytes: int, round_trip_s: float, bytes_per_s: int) -> float:
+    def send(address: tuple[str, int]) -> None:
+        with socket.create_connection(address) as connection:
+            for _ in range(megabytes):
+                connection.sendall(bytes(MB))
+
+    with (socket.create_server(("127.0.0.1", 0)) as server,
+          contextlib.closing(Link(server.getsockname()[1], round_trip_s, bytes_per_s)) as link,
+          (run.folder / "copy").open("wb", buffering=0) as file):
+        began = time.monotonic()
+        in_background(send, link.address)
+        with server.accept()[0] as connection:
+            while piece := connection.recv(4 * MB, socket.MSG_WAITALL):
+                file.write(piece)
+                os.fdatasync(file.fileno())
+        return time.monotonic() - began
+
+
+def add_linked_node(cluster: Any) -> Link:
+    address = cluster.reserve_address()
+    link = Link(int(address.rpartition(":")[2]))
+    cluster.add("--cluster-bind", address, "--cluster-advertise", f"127.0.0.1:{link.address[1]}")
+    return link
+
+
+def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
+    megabytes, bytes_per_s = (60, 10 * MB) if run.quick else (600, 50 * MB)
+    plain_s = plain_copy_s(run, megabytes, round_trip_ms / 1000, bytes_per_s)
+    shape = {"topic": "t", "partitions": partitions, "size": 1000, "rate": 200,
+             "seconds": int(plain_s), "warmup_seconds": 0}
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(run.broker, run.folder, "--memory", "256MiB")
+        stack.callback(cluster.close)
+        links = [stack.enter_context(contextlib.closing(add_linked_node(cluster)))
+                 for _ in range(3)]
+        cluster.settle()[1].client().create_topic("t", partitions)
+        cluster.settle()[3].stop()
+        url = cluster.settle()[1].url
+        run.load(url, "produce", topic="t", size=RECORD_BYTES,
+                 requests=megabytes * MB // RECORD_BYTES)
+        for link in links:
+            link.round_trip_s, link.bytes_per_s = round_trip_ms / 1000, bytes_per_s
+        before_ms = run.load(url, "produce", **shape)["latency_ms"]["p99"]
+        cluster[3].start(ready=False).wait_for_event("node-alive")
+        began = time.monotonic()
+        load = run.start_load(url, "produce", **shape)
+        until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["under_replicated"] == 0,
+              "the catch-up", 20 * plain_s)
+        taken_s = time.monotonic() - began
+        during_ms = run.end_load(load)["latency_ms"]["p99"]
+        for broker in cluster:
+            run.stop(broker)
+    title = f"{round_trip_ms} ms, {partitions} partitions"
+    run.note(f"{title}: {megabytes / taken_s:.1f} MB/s, a plain copy {megabytes / plain_s:.1f}; "
+             f"p99 {during_ms:.1f} ms, before {before_ms:.1f}")
+    run.goal(f"{title}, rate over that of a plain copy", plain_s / taken_s, 0.7, at_least=True)
+    run.goal(f"{title}, p99 over that before", during_ms / before_ms, 2)
+
+
+def main() -> int:
+    with Run("catching up over a distant link") as run:
+        for round_trip_ms in (30,) if run.quick else (2, 30):
+            for partitions in 1, 100:
+                catch_up(run, round_trip_ms, partitions)
+    return int(run.code)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* See snapshot_puller_private.h. A PULL asks for one chunk, and a WINDOW lets the leader send
+ * ahead. The description is pulled one chunk at a time, and so are the batches below ESK_LEVEL_3. A
+ * request that stays unanswered is repeated. A chunk from beyond the expected position shows a
+ * loss, and a PULL then makes the leader go back. */
+#include "partition/replication/snapshot_puller_private.h"
+
+#include "base/time_units.h"
+
+#define CHUNK_BYTES (256u << 10)
+/* The time before a request is repeated, multiplied by the number of times that it was sent. */
+#define REPEAT_NS (250 * ESK_NS_PER_MS)
+#define REPEATS_MAX 7 /* The eight waits take 9 s in total. */
+
+static uint64_t lesser(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+/* The leader's node is known, because the shard accepts no messages from other nodes. */
+static struct eski_copy_window *window_of(const struct eski_snapshot_puller *puller) {
+    const struct eski_replication *replicas = &puller->partition->shard->replicas;
+    for (size_t i = 0;; i++) {
+        ESK_ASSERT(i < replicas->node_count);
+        if (replicas->nodes[i].node == esk_replica_node(puller->leader)) {
+            return &replicas->nodes[i].window;
+        }
+    }
+}
+
+static uint64_t memory_bytes(const struct eski_snapshot_puller *puller) {
+    return puller->partition->shard->options.tail_bytes_max / ESKI_INSTALLS_MAX;
+}
+
+static uint64_t chunk_bytes(const struct eski_snapshot_puller *puller) {
+    return lesser(CHUNK_BYTES, memory_bytes(puller) / 4);
+}
+
+/* Returns this puller's share of the window, which is at least one chunk. */
+static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
+    const struct eski_copy_window *window = window_of(puller);
+    return lesser((window->chunks + window->users - 1) / window->users,
+                  memory_bytes(puller) / chunk_bytes(puller));
+}
+
+/* --- Sending and repeating requests --- */
+
+static void send_pull(const struct eski_snapshot_puller *puller, uint64_t size) {
+    struct esk_partition *partition = puller->partition;
+    struct eski_replica_message pull = {
+        .kind = ESKI_REPLICA_SNAPSHOT_PULL,
+        .session = puller->session,
+        .position = puller->received,
+        .size = size,
+        .applied_index = partition->checkpoint.applied_index,
+        /* No leader has a segment at UINT64_MAX, which forces a snapshot that replaces all
+         * files. */
+        .segment_offset =
+            eski_awaits_snapshot(partition) ? UINT64_MAX : partition->checkpoint.segment_offset,
+        .segment_bytes = partition->checkpoint.segment_bytes,
+    };
+    eski_replica_message_send(partition, puller->leader, &pull, NULL);
+}
+
+static void send_request(const struct eski_snapshot_puller *puller) {
+    if (!puller->is_pipelined) {
+        send_pull(puller, puller->requested - puller->received);
+        return;
+    }
+    struct eski_replica_message window = {
+        .kind = ESKI_REPLICA_SNAPSHOT_WINDOW,
+        .session = puller->session,
+        .position = puller->written,
+        .size = chunk_bytes(puller),
+        .end_position = puller->requested,
+    };
+    eski_replica_message_send(puller->partition, puller->leader, &window, NULL);
+}
+
+static void await_chunk(struct eski_snapshot_puller *puller) {
+    esk_timer_start(puller->partition->shard->loop, &puller->repeat_timer,
+                    eski_now_ns(puller->partition) + (puller->repeats + 1) * REPEAT_NS);
+}
+
+static void repeat_request(struct esk_timer *timer) {
+    struct eski_snapshot_puller *puller =
+        ESK_CONTAINER(timer, struct eski_snapshot_puller, repeat_timer);
+    puller->repeats++;
+    puller->has_rewound = false;
+    await_chunk(puller);
+    if (puller->repeats > REPEATS_MAX) {
+        puller->timed_out(puller);
+    } else {
+        send_request(puller);
+    }
+}
+
+void eski_puller_request_description(struct eski_snapshot_puller *puller) {
+    puller->repeat_timer.run = repeat_request;
+    puller->requested = puller->received + 2 * chunk_bytes(puller);
+    await_chunk(puller);
+    send_request(puller);
+}
+
+/* --- Deciding how much to request --- */
+
+static void pause_for(struct eski_snapshot_puller *puller, uint64_t ns) {
+    if (ns > 0 && !puller->is_paused) {
+        puller->is_paused = true;
+        esk_timer_start(puller->partition->shard->loop, &puller->pause_timer,
+                        eski_now_ns(puller->partition) + ns);
+    }
+}
+
+/* Returns how many of `size` bytes the replication throttle allows, after the pause that this may
+ * begin. */
+static uint64_t granted_bytes(struct eski_snapshot_puller *puller, uint64_t size) {
+    struct esk_copy_grant grant = {0};
+    if (puller->granted_bytes == 0 &&
+        !eski_throttle_ask(puller->partition, false, (uint32_t)size, &grant)) {
+        return size;
+    }
+    puller->granted_bytes += grant.bytes;
+    pause_for(puller, grant.wait_ns);
+    return lesser(size, puller->granted_bytes);
+}
+
+static void use_grant(struct eski_snapshot_puller *puller, uint64_t bytes) {
+    puller->granted_bytes -= (uint32_t)lesser(bytes, puller->granted_bytes);
+}
+
+/* Without pipelining, one request is as large as the window. It uses the grant only when its chunk
+ * arrives, which may be shorter. */
+static void request_more(struct eski_snapshot_puller *puller) {
+    uint64_t before = puller->requested;
+    uint64_t chunks = allowed_chunks(puller);
+    while (!puller->is_paused && puller->requested < puller->bytes &&
+           puller->request_count < (puller->is_pipelined ? chunks : 1)) {
+        uint64_t whole = chunk_bytes(puller) * (puller->is_pipelined ? 1 : chunks);
+        uint64_t size = granted_bytes(puller, lesser(whole, puller->bytes - puller->requested));
+        if (!puller->is_paused) {
+            use_grant(puller, puller->is_pipelined ? size : 0);
+            puller->requested += size;
+            puller->requests[puller->request_count++] = (struct eski_chunk_request){
+                puller->requested, eski_now_ns(puller->partition), size == whole};
+        }
+    }
+    if (puller->requested > before) {
+        if (before == puller->received) {
+            await_chunk(puller);
+        }
+        send_request(puller);
+    }
+}
+
+static void end_pause(struct esk_timer *timer) {
+    struct eski_snapshot_puller *puller =
+        ESK_CONTAINER(timer, struct eski_snapshot_puller, pause_timer);
+    puller->is_paused = false;
+    request_more(puller);
+}
+
+void eski_puller_request_batches(struct eski_snapshot_puller *puller, uint64_t batch_bytes) {
+    puller->written = puller->received;
+    puller->bytes = puller->received + batch_bytes;
+    puller->is_pipelined = esk_shard_has_level(puller->partition->shard, ESK_LEVEL_3);
+    puller->pause_timer.run = end_pause;
+    puller->uses_window = true;
+    eski_copy_window_join(window_of(puller), eski_now_ns(puller->partition));
+    request_more(puller);
+}
+
+static bool is_paced(const struct eski_snapshot_puller *puller) {
+    return !puller->is_urgent && puller->leader_load != ESKI_LEADER_BLOCKED &&
+           (puller->leader_load == ESKI_LEADER_BUSY || eski_node_is_busy(puller->partition->shard));
+}
+
+void eski_puller_advance(struct eski_snapshot_puller *puller, uint64_t bytes) {
+    struct eski_chunk_request *oldest = puller->requests;
+    puller->written += bytes;
+    ESK_ASSERT(puller->written <= puller->received);
+    while (puller->request_count > 0 && oldest->end_position <= puller->written) {
+        if (oldest->is_whole) {
+            pause_for(puller,
+                      eski_copy_window_record(window_of(puller), oldest->sent_ns,
+                                              eski_now_ns(puller->partition), is_paced(puller)));
+        }
+        memmove(oldest, oldest + 1, --puller->request_count * sizeof(*oldest));
+    }
+    request_more(puller);
+}
+
+/* --- Receiving chunks, and stopping --- */
+
+bool eski_puller_receive(struct eski_snapshot_puller *puller,
+                         const struct eski_replica_message *chunk) {
+    uint64_t missing = puller->requested - puller->received;
+    if (chunk->position > puller->received && missing > 0 && puller->is_pipelined &&
+        !puller->has_rewound) {
+        puller->has_rewound = true;
+        send_pull(puller, lesser(missing, chunk_bytes(puller)));
+        send_request(puller);
+    }
+    /* A chunk that was sent again may have other bounds, and overlap what has arrived. */
+    uint64_t known = puller->received - chunk->position;
+    if (chunk->position > puller->received || known >= chunk->bytes.size || missing == 0) {
+        return false;
+    }
+    uint64_t size = lesser(chunk->bytes.size - known, missing);
+    esk_buffer_append(&puller->arrived, chunk->bytes.data + known, size);
+    puller->received += size;
+    puller->leader_load = chunk->load;
+    puller->repeats = 0;
+    puller->has_rewound = false;
+    if (!puller->is_pipelined) {
+        use_grant(puller, size);
+        puller->requested = puller->requests[0].end_position = puller->received;
+        puller->requests[0].is_whole &= size >= chunk_bytes(puller);
+    }
+    esk_timer_stop(puller->partition->shard->loop, &puller->repeat_timer);
+    if (puller->received < puller->requested) {
+        await_chunk(puller);
+    }
+    return true;
+}
+
+void eski_puller_stop(struct eski_snapshot_puller *puller) {
+    esk_timer_stop(puller->partition->shard->loop, &puller->repeat_timer);
+    esk_timer_stop(puller->partition->shard->loop, &puller->pause_timer);
+    if (puller->uses_window) {
+        puller->uses_window = false;
+        window_of(puller)->users--;
+    }
+}

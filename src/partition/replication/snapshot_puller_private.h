@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Requests a snapshot's bytes from the leader, as fast as the copy window and the replication
+ * throttle allow, and collects them in order. All functions run in the shard's loop. */
+#ifndef ESK_PARTITION_REPLICATION_SNAPSHOT_PULLER_PRIVATE_H
+#define ESK_PARTITION_REPLICATION_SNAPSHOT_PULLER_PRIVATE_H
+
+#include "partition/replication/replication_private.h"
+
+/* Concurrent installations per shard, not counting state machines. */
+#define ESKI_INSTALLS_MAX 4
+
+struct eski_chunk_request {
+    uint64_t end_position;
+    uint64_t sent_ns;
+    bool is_whole; /* A shorter request would make the link seem faster than it is. */
+};
+
+struct eski_snapshot_puller {
+    /* The owner sets these members, and zeroes the others. */
+    struct esk_partition *partition;
+    uint64_t leader, session;
+    bool is_urgent; /* The copy is not paced. */
+    /* Called repeatedly once the leader has sent nothing for 9 s. May free the puller. */
+    void (*timed_out)(struct eski_snapshot_puller *puller);
+
+    struct esk_buffer arrived; /* The received bytes that the owner has not taken yet. */
+    uint64_t written, received, requested; /* Positions in the snapshot, in ascending order. */
+    uint64_t bytes;    /* The snapshot's size; 0 while its description is being pulled. */
+    bool uses_window;  /* The puller counts as a user of its leader's copy window. */
+    bool is_pipelined; /* Several requests may be in flight. */
+    struct eski_chunk_request requests[ESKI_WINDOW_CHUNKS_MAX]; /* Those not yet written. */
+    uint32_t request_count;
+    uint64_t leader_load; /* An enum eski_leader_load. */
+    unsigned repeats;     /* How often the request was repeated since the last chunk. */
+    bool has_rewound;     /* The leader was asked to send again from `received`. */
+    struct esk_timer repeat_timer;
+    uint32_t granted_bytes; /* What is left of the replication throttle's last grant. */
+    bool is_paused;         /* pause_timer runs. */
+    struct esk_timer pause_timer;
+};
+
+/* Requests the next part of the description. */
+void eski_puller_request_description(struct eski_snapshot_puller *puller);
+/* Begins to request the batch_bytes that follow the description. */
+void eski_puller_request_batches(struct eski_snapshot_puller *puller, uint64_t batch_bytes);
+/* Appends the chunk to `arrived` and returns true, if it is the next one. */
+bool eski_puller_receive(struct eski_snapshot_puller *puller,
+                         const struct eski_replica_message *chunk);
+/* Records that `bytes` more batch bytes are on disk, and requests further ones. */
+void eski_puller_advance(struct eski_snapshot_puller *puller, uint64_t bytes);
+/* Ends all requests. May be called repeatedly. The owner frees `arrived`. */
+void eski_puller_stop(struct eski_snapshot_puller *puller);
+
+#endif
