@@ -29,18 +29,20 @@ static void write_traffic(const struct esk_broker *broker, struct esk_buffer *ou
     write_series(out, ESK_METRIC_CLUSTER_DROPPED_MESSAGES_TOTAL, dropped);
 }
 
-static void write_node_reasons(const struct esk_health *health, struct esk_buffer *out) {
+static void write_node_reasons(const struct esk_cluster_overview *overview,
+                               const struct esk_health *health, struct esk_buffer *out) {
     struct esk_buffer labels = {0};
     esk_metrics_family(out, ESK_METRIC_CLUSTER_NODE_FAULT);
     for (uint32_t i = 0; i < health->reason_count; i++) {
         const struct esk_health_reason *reason = &health->reasons[i];
-        for (uint32_t n = 0; n < reason->nodes.count; n++) {
+        for (uint32_t n = 0; reason->is_about_nodes && n < overview->node_count; n++) {
             char node[sizeof("4294967295")];
-            snprintf(node, sizeof(node), "%u", reason->nodes.nodes[n]);
+            snprintf(node, sizeof(node), "%u", overview->nodes[n].id);
             const struct esk_slice values[] = {esk_slice_text(node), esk_slice_text(reason->name)};
             labels.size = 0;
             esk_metrics_labels(&labels, ESK_METRIC_CLUSTER_NODE_FAULT, values);
-            esk_metrics_sample(out, ESK_METRIC_CLUSTER_NODE_FAULT, esk_buffer_slice(&labels), 1);
+            esk_metrics_sample(out, ESK_METRIC_CLUSTER_NODE_FAULT, esk_buffer_slice(&labels),
+                               esk_node_set_has(&reason->nodes, overview->nodes[n].id));
         }
     }
     esk_buffer_fini(&labels);
@@ -62,7 +64,7 @@ static void write_health(const struct esk_broker_shard *shard,
                            health.reasons[i].count);
     }
     esk_buffer_fini(&labels);
-    write_node_reasons(&health, out);
+    write_node_reasons(overview, &health, out);
     uint64_t skew_ns;
     if (__builtin_mul_overflow(esk_broker_clock_skew_ms(shard->broker), ESK_NS_PER_MS, &skew_ns)) {
         skew_ns = UINT64_MAX;

@@ -98,6 +98,7 @@ static void check_nodes(const struct rule *rule, const struct esk_cluster_overvi
                         struct esk_health_reason *reason) {
     char list[ESK_NODES_MAX * sizeof(", 4294967295")] = "";
     size_t size = 0;
+    reason->is_about_nodes = true;
     for (uint32_t i = 0; i < overview->node_count; i++) {
         const struct esk_node_overview *node = &overview->nodes[i];
         if (rule->test != NULL ? rule->test(&node->status)

@@ -21,7 +21,8 @@ struct esk_health_reason {
     const char *name; /* A machine-readable name, such as "node_down". */
     enum esk_health_status status;
     uint32_t count; /* The affected nodes or partitions; 0 if the reason does not apply. */
-    struct esk_node_set nodes;        /* The affected nodes; empty in a reason about partitions. */
+    bool is_about_nodes;
+    struct esk_node_set nodes;        /* The affected nodes. */
     char text[ESK_HEALTH_TEXT_BYTES]; /* Readable text that names nodes, but never topics. */
 };
 
