@@ -41,6 +41,8 @@ sim_library(sim_partition "storage;tier;${partition}" sim_journal)
 sim_library(sim_broker
     "wire/backup;backup;transport;security;catalogue;transactions;queues;groups;broker"
     "sim_partition;sim_schema;gnutls")
+# The ACLs need this part of src/identity, whose other parts use the network.
+target_sources(sim_broker PRIVATE ${CMAKE_SOURCE_DIR}/src/identity/user_groups.c)
 file(GLOB scenarios RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM scenarios ${platform} replica_rules.c)
 list(FILTER scenarios EXCLUDE REGEX "_test\\.c$")
