@@ -65,7 +65,7 @@ struct startup {
     struct esk_tls tls;
     struct esk_counter certificate_expiry_ns;
     struct esk_oidc *oidc;     /* NULL without --oidc-jwks. */
-    struct esk_logins *logins; /* NULL with authentication off. */
+    struct esk_logins *logins; /* NULL for a standalone broker with authentication off. */
     struct esk_backups *backups;
     struct esk_tier_options tier; /* tier.store is NULL without --tier. */
     struct esk_network *network;  /* NULL for a standalone broker, as is the address below. */
@@ -439,7 +439,8 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     startup->server = esk_server_create(&options);
     startup->other_metrics =
         esk_alloc_zeroed(startup->shard_count, 2 * sizeof(struct esk_metrics *));
-    startup->logins = requires_auth(startup)
+    /* A node with authentication off still checks SCRAM proofs of passwords that others accept. */
+    startup->logins = requires_auth(startup) || startup->network != NULL
                           ? esk_logins_create(startup->platform, startup->oidc, startup->log)
                           : NULL;
     if (startup->logins != NULL && startup->network != NULL) {

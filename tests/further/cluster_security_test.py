@@ -57,9 +57,14 @@ def test_authentication_is_turned_on_and_off_node_by_node(make_cluster):
     assert result["ErrorCode"] == Errors.CLUSTER_AUTHORIZATION_FAILED
     with pytest.raises(AssertionError, match="node 1 requires"):
         set_password(kafka, "bootstrap", "mine")
+    guesser = cluster[3].kafka()
+    guesser.call("SaslHandshake", 1, Mechanism="SCRAM-SHA-256")
+    guesser.call("SaslAuthenticate", 2, AuthBytes=b"n,,n=eve,r=nonce")
+    cluster[3].wait_for_event("audit", operation="login", name="eve", status=401)
     anyone.create_topic("orders")
     assert cluster[3].client(key=cluster.admin_key).post("/admin/keys", ADMIN_KEY).status == 201
     assert create_acl(log_in(cluster[3].kafka(), cluster.admin_key)) == Errors.NONE
+    assert cluster[3].wait_for_event("audit", operation="CreateAcls", status=200)["key"] != "none"
 
     for node, auth, expected in [(2, "required", ["node 3"]), (3, "required", []),
                                  (1, "off", ["node 1"]), (2, "off", ["node 3"])]:
@@ -78,6 +83,8 @@ def test_the_cluster_key_replaces_an_expired_admin_while_a_node_is_dead(make_clu
     cluster = make_cluster(3, "--auth", "required")
     cluster[3].restart("--listener", "name=open,protocol=kafka,bind=127.0.0.1:0,auth=off")
     until(lambda: differing(cluster[1]) == ["node 3"])
+    cluster.settle()[2].restart("--strict-acls")
+    until(lambda: differing(cluster[1]) == ["nodes 2, 3"])
     admin = cluster.settle()[1].admin()
     user = admin.post("/admin/keys", {**ADMIN_KEY, "name": "app"}).json
     cluster[3].client(key=user["secret"]).get("/topics")
@@ -99,6 +106,7 @@ def test_the_cluster_key_replaces_an_expired_admin_while_a_node_is_dead(make_clu
     secret = rescue(cluster[2], file)
     until(lambda: cluster[1].client(key=secret).get("/admin/keys").status == 200)
     cluster[2].wait_for_event("admin-key-rescued")
+    cluster[2].wait_for_event("audit", operation="rescue", status=201)
 
     client = cluster[2].client()
     text = f"esker rescue {client.get('/admin/rescue').json['challenge']}"

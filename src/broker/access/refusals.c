@@ -96,8 +96,8 @@ static void write_audit_line(const struct esk_audit_line *line, const char *text
     char name[ESK_PRINCIPAL_NAME_BYTES_MAX + 1] = "";
     char target[ESK_ACL_FORMATTED_BYTES] = "";
     char address[ADDRESS_BYTES];
-    if (caller->key != NULL) {
-        esk_key_id_format(caller->key_id, key);
+    if (caller->key != NULL || caller->proved_key_id != 0) {
+        esk_key_id_format(caller->key != NULL ? caller->key_id : caller->proved_key_id, key);
     }
     if (caller->source != ESK_PRINCIPAL_ANONYMOUS || !caller->admin) {
         const struct esk_slice user = esk_caller_name(caller);
