@@ -118,7 +118,15 @@ bool eski_parse_time(struct esk_slice text, unsigned parts, struct eski_time *ti
     if ((parts & ESKI_TIME_ZONE) && !accept(&reader, "Zz")) {
         int sign = esk_reader_left(&reader) > 0 && *reader.at == '-' ? -1 : 1;
         time->seconds -= sign * read_number(&reader, "+-", 2, 0, 23) * 3600;
-        time->seconds -= sign * read_number(&reader, ":", 2, 0, 59) * 60;
+        if (accept(&reader, ":") || esk_reader_left(&reader) > 0) { /* +01:00, +0100 or +01 */
+            time->seconds -= sign * read_number(&reader, NULL, 2, 0, 59) * 60;
+        }
     }
     return !reader.failed && reader.at == reader.end && is_in_range(parts, time->seconds);
+}
+
+bool eski_parse_date(struct esk_slice text, struct eski_time *time) {
+    return eski_parse_time(text, ESKI_TIME_DATE | ESKI_TIME_CLOCK | ESKI_TIME_ZONE, time) ||
+           eski_parse_time(text, ESKI_TIME_DATE | ESKI_TIME_CLOCK, time) ||
+           eski_parse_time(text, ESKI_TIME_DATE, time);
 }

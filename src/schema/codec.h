@@ -40,7 +40,8 @@ void esk_schema_codec_destroy(struct esk_schema_codec *codec); /* Accepts NULL. 
  * One thread at a time may use it. */
 struct esk_schema_workspace {
     enum esk_schema_unions unions; /* esk_schema_workspace_fini keeps this. */
-    uint64_t steps; /* The work of all calls so far. A step takes tens of nanoseconds. */
+    bool shows_defaults; /* Decoding also writes the fields that Protobuf's JSON leaves out. */
+    uint64_t steps;      /* The work of all calls so far. A step takes tens of nanoseconds. */
     /* The Protobuf message of the last decoded payload; empty if it is the schema's first. */
     struct esk_slice message;
     /* Internal state: */
@@ -79,11 +80,5 @@ enum esk_err esk_schema_encode(const struct esk_schema_codec *codec,
                                struct esk_schema_workspace *workspace, struct esk_slice json,
                                struct esk_slice message, struct esk_buffer *out,
                                struct esk_error *error);
-
-/* Returns whether `json` is a JSON text whose field at `path`, such as "customer.country", equals
- * `wanted`. A string is compared without its quotes, and a number by its value. A step of the path
- * that meets an array is an index, or else applies to every element. */
-bool esk_schema_field_equals(struct esk_schema_workspace *workspace, struct esk_slice json,
-                             struct esk_slice path, struct esk_slice wanted);
 
 #endif

@@ -147,6 +147,8 @@ struct eski_time {
 bool eski_put_time(struct eski_conversion *conversion, unsigned parts, struct eski_time time);
 /* Parses exactly the given parts. Reports no failure. */
 bool eski_parse_time(struct esk_slice text, unsigned parts, struct eski_time *time);
+/* Parses a date that may have a time and a UTC offset. Reports no failure. */
+bool eski_parse_date(struct esk_slice text, struct eski_time *time);
 /* These write and read an optional fraction of a second, such as ".250". */
 void eski_put_fraction(struct eski_conversion *conversion, uint32_t nanos);
 uint32_t eski_read_fraction(struct esk_reader *reader);

@@ -21,7 +21,6 @@ static void check_record(const struct esk_schema_codec *codec, struct esk_slice 
     struct esk_buffer payload = {0};
     struct esk_error error;
     (void)esk_schema_validate(codec, &workspace, record, &error);
-    (void)esk_schema_field_equals(&workspace, record, esk_slice_text("a.0.b"), esk_slice_text("1"));
     if (esk_schema_decode(codec, &workspace, record, &json, &error) == ESK_OK) {
         check_is_json(&json);
         record = esk_buffer_slice(&json);

@@ -41,6 +41,16 @@ struct job {
     enum esk_err err;   /* The result of filtering the last read. */
 };
 
+static void list_unavailable(const struct job *job) {
+    struct esk_buffer *list = &job->browse->unavailable;
+    list->size = 0;
+    for (uint32_t i = 0; i < job->cursor_count; i++) {
+        if (job->cursors[i].is_unavailable) {
+            esk_buffer_append(list, &job->cursors[i].partition, sizeof(uint32_t));
+        }
+    }
+}
+
 static void finish_browse(struct job *job, enum esk_err err) {
     struct esk_browse *browse = job->browse;
     browse->remaining = 0;
@@ -50,6 +60,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
     }
     if (err == ESK_OK) {
         browse->scanned = job->unread_at_first - browse->remaining;
+        list_unavailable(job);
         browse->next.size = 0;
         eski_browse_cursor_write(job->query_hash, job->cursors, job->cursor_count, &browse->next);
         esk_quota_charge_consume(browse->caller, job->given_bytes,
@@ -113,6 +124,16 @@ static bool wants_more(const struct job *job) {
            browse->records.size < ESK_BROWSE_PART_BYTES;
 }
 
+/* Outputs the cached matches that come next, after the top cursor has changed. */
+static void emit_matches(struct job *job) {
+    reorder(job);
+    for (struct eski_match *match;
+         wants_more(job) && (match = eski_partition_cursor_first(job->heap[0]));) {
+        emit_match(job, job->heap[0], match);
+        reorder(job);
+    }
+}
+
 static void read_or_finish(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     bool is_work_spent = job->made_progress && job->work_bytes >= WORK_BYTES_MAX;
@@ -137,17 +158,19 @@ static void filter_and_emit(struct esk_mail *mail) {
     esk_consume_fini(&job->consume);
     job->made_progress = eski_partition_cursor_unread(cursor) < unread;
     job->held_bytes += cursor->match_bytes;
-    reorder(job);
-    for (struct eski_match *match;
-         wants_more(job) && (match = eski_partition_cursor_first(job->heap[0]));) {
-        emit_match(job, job->heap[0], match);
-        reorder(job);
-    }
+    emit_matches(job);
     eski_post(job->home, mail, read_or_finish);
 }
 
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct job *job = ESK_CONTAINER(consume, struct job, consume);
+    if (err == ESK_ERR_UNAVAILABLE && job->browse->is_partial) {
+        job->unread_at_first -= eski_partition_cursor_unread(job->heap[0]);
+        job->heap[0]->is_unavailable = true;
+        emit_matches(job);
+        eski_post(job->home, &job->mail, read_or_finish);
+        return;
+    }
     if (err) {
         job->browse->error = consume->error;
         finish_browse(job, err);
@@ -207,10 +230,12 @@ static enum esk_err make_cursors(struct job *job, const struct esk_topic_stats_e
     if (browse->partition >= count) {
         return eski_unknown_partition(browse->topic, (uint64_t)browse->partition, &browse->error);
     }
-    for (int32_t p = 0; p < count; p++) {
+    for (int32_t p = 0; p < count && !browse->is_partial; p++) {
         if (topic->partitions[p].is_unreached &&
             (browse->partition < 0 || browse->partition == p)) {
-            return eski_no_leader(&browse->error);
+            enum esk_err err = eski_no_leader(&browse->error);
+            esk_wrap(&browse->error, "partition %d", p);
+            return err;
         }
     }
     int32_t preferred = browse->key.data
@@ -230,6 +255,10 @@ static enum esk_err make_cursors(struct job *job, const struct esk_topic_stats_e
             .span = first_span(job, stats),
             .reached_ms = ESKI_TIME_UNKNOWN};
         esk_list_init(&job->cursors[i].matches);
+        if (topic->partitions[first + i].is_unreached) {
+            job->cursors[i].is_unavailable = true;
+            job->cursors[i].high = INT64_MAX; /* The end is unknown, so any position is kept. */
+        }
     }
     uint64_t place = topic->id * (ESK_TOPIC_PARTITIONS_MAX + 1) + (uint64_t)browse->partition + 1;
     job->query_hash = place << 1 | browse->newest_first;
@@ -255,6 +284,10 @@ static enum esk_err seek_cursors(struct job *job) {
 static void times_found(struct esk_offset_queries *times) {
     struct job *job = ESK_CONTAINER(times, struct job, times);
     for (uint32_t i = 0; i < job->cursor_count; i++) {
+        if (times->items[i].err == ESK_ERR_NOT_LEADER && job->browse->is_partial) {
+            job->cursors[i].is_unavailable = true; /* A later call filters its records by time. */
+            continue;
+        }
         if (times->items[i].err) {
             finish_browse(
                 job, esk_offset_query_explain(job->home, &times->items[i], &job->browse->error));
@@ -278,6 +311,7 @@ static void find_times(struct job *job) {
                                       .partition = job->cursors[i].partition,
                                       .kind = ESK_OFFSET_TIME,
                                       .value = browse->timestamp_ms + browse->newest_first};
+        job->times.items[i].err = job->cursors[i].is_unavailable ? ESK_ERR_NOT_LEADER : ESK_OK;
     }
     esk_broker_query_offsets(job->home, &job->times);
 }

@@ -22,6 +22,9 @@ struct esk_browse {
     const struct esk_caller *caller; /* The returned records are charged to this caller's quota. */
     int32_t partition;               /* -1 selects all partitions. */
     bool newest_first;
+    /* An unavailable partition is skipped, and does not fail the call. The cursor keeps the
+     * partition's position, so a later call reads on when the partition is back. */
+    bool is_partial;
     bool shows_uncommitted; /* See esk_consume.shows_uncommitted. */
     /* The starting point, inclusive, as an offset or a timestamp; -1 if not given. Records whose
      * timestamps precede timestamp_ms in the scan direction are omitted. An offset beyond a
@@ -37,7 +40,7 @@ struct esk_browse {
     struct esk_slice contains;
     /* These two are NULL, or else let the protocol server search in decoded records. `prepare` sees
      * each read, decompressed, in the loop. `accepts` then decides on a helper thread, and adds its
-     * work to *work_bytes. has_raw_match is true if `contains` is empty or matches the bytes. */
+     * work to *work_bytes. has_raw_match is true if `key` and `contains` match the stored bytes. */
     void (*prepare)(struct esk_browse *browse, const struct esk_consume *consume);
     bool (*accepts)(const struct esk_browse *browse, const struct esk_record *record,
                     bool has_raw_match, uint64_t *work_bytes);
@@ -59,6 +62,7 @@ struct esk_browse {
     struct esk_buffer records; /* The rendered records are appended here. */
     /* Overwritten with the URL-safe next cursor; `cursor` may point into it. */
     struct esk_buffer next;
+    struct esk_buffer unavailable; /* Overwritten with the skipped partitions, as uint32_t. */
     uint32_t record_count;
     uint64_t scanned;   /* The number of offsets that this call covered. */
     uint64_t remaining; /* The number of offsets left to scan; 0 if the scan is complete. */

@@ -104,10 +104,9 @@ static bool is_wanted(const struct esk_browse *browse, const struct esk_record *
         (browse->newest_first ? time_ms > browse->timestamp_ms : time_ms < browse->timestamp_ms)) {
         return false;
     }
-    if (browse->key.data && !(record->key.data && esk_slice_equal(record->key, browse->key))) {
-        return false;
-    }
-    bool is_match = browse->contains.size == 0 || record_holds(*record, browse->contains);
+    bool is_match =
+        (!browse->key.data || (record->key.data && esk_slice_equal(record->key, browse->key))) &&
+        (browse->contains.size == 0 || record_holds(*record, browse->contains));
     return browse->accepts ? browse->accepts(browse, record, is_match, work_bytes) : is_match;
 }
 

@@ -26,6 +26,7 @@ struct eski_partition_cursor {
     uint32_t partition;
     bool is_backward;
     bool is_preferred;       /* The searched key maps to this partition. */
+    bool is_unavailable;     /* This call cannot read the partition, and only keeps its position. */
     uint64_t low, high;      /* The unread offsets are [low, high). */
     uint64_t span;           /* The number of offsets that the next read covers; at least 1. */
     int64_t reached_ms;      /* The timestamp at the boundary between read and unread offsets. */
@@ -37,7 +38,7 @@ struct eski_partition_cursor {
 /* --- Operations on a partition cursor (partition_cursor.c) --- */
 
 static inline uint64_t eski_partition_cursor_unread(const struct eski_partition_cursor *cursor) {
-    return cursor->high - cursor->low;
+    return cursor->is_unavailable ? 0 : cursor->high - cursor->low;
 }
 static inline uint64_t eski_partition_cursor_position(const struct eski_partition_cursor *cursor) {
     return cursor->is_backward ? cursor->high : cursor->low;

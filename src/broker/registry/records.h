@@ -20,6 +20,11 @@ struct esk_topic_config;
 /* In the order of the choices in definitions/topic_settings.toml. */
 enum esk_schema_validation { ESK_VALIDATION_OFF, ESK_VALIDATION_ID, ESK_VALIDATION_FULL };
 
+/* Returns whether the topic has a subject for its keys or values, or settings that imply schemas.
+ * Call it in the loop. */
+bool esk_schema_is_expected(struct esk_broker_shard *shard, struct esk_slice topic,
+                            const struct esk_topic_config *config, bool is_key);
+
 /* A topic's settings, and the schemas that they allowed when the validator was acquired. */
 struct esk_schema_validator;
 

@@ -17,6 +17,14 @@ struct esk_schema_validator {
     struct rule rules[2]; /* Indexed by is_key. */
 };
 
+bool esk_schema_is_expected(struct esk_broker_shard *shard, struct esk_slice topic,
+                            const struct esk_topic_config *config, bool is_key) {
+    unsigned mode = is_key ? config->key_schema_validation : config->schema_validation;
+    unsigned strategy = is_key ? config->key_subject_name_strategy : config->subject_name_strategy;
+    return mode != ESK_VALIDATION_OFF || strategy != ESKI_BY_TOPIC ||
+           esk_subject_version(eski_topic_subject(shard, topic, is_key), 0, false) != NULL;
+}
+
 struct esk_schema_validator *esk_schema_validator_acquire(struct esk_broker_shard *shard,
                                                           struct esk_slice topic,
                                                           const struct esk_topic_config *config) {

@@ -68,11 +68,12 @@ static void end_description(struct esk_stats_query *query) {
     request->partitions = esk_alloc_zeroed(query->count, sizeof(struct esk_partition_view));
     for (uint32_t i = 0; i < query->count; i++) {
         const struct esk_partition_stats *stats = &query->rows[i].stats;
-        if (query->rows[i].is_unreached && err == ESK_OK) {
+        bool is_unavailable = query->rows[i].is_unreached;
+        if (is_unavailable && !request->is_partial && err == ESK_OK) {
             err = eski_no_leader(&request->error);
             esk_wrap(&request->error, "partition %u", i);
         }
-        exists &= query->rows[i].is_found;
+        exists &= query->rows[i].is_found || (is_unavailable && request->is_partial);
         request->partitions[i] = (struct esk_partition_view){
             .partition = i,
             .start_offset = stats->start_offset,
@@ -81,6 +82,7 @@ static void end_description(struct esk_stats_query *query) {
             .size_bytes = stats->size_bytes,
             .segments = stats->segments,
             .gaps = stats->gaps,
+            .is_unavailable = is_unavailable,
         };
     }
     free(description);

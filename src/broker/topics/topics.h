@@ -83,9 +83,11 @@ struct esk_partition_view {
     uint64_t size_bytes;     /* The logical size of the log. */
     uint32_t segments;
     struct esk_offset_gaps gaps;
+    bool is_unavailable; /* No replica responded, so the offsets and sizes are unknown. */
 };
 struct esk_topic_description {
     struct esk_slice name;
+    bool is_partial; /* An unavailable partition is marked, and does not fail the description. */
     void (*done)(struct esk_topic_description *description, enum esk_err err);
     /* Output, in partition order. The caller releases the array with free(). */
     struct esk_partition_view *partitions;

@@ -207,6 +207,25 @@ static bool is_omitted(const struct eski_proto_member *field, struct occurrences
            last_of(found).bytes.size == 0;
 }
 
+/* Writes the fields that are left out although they have a value: zero, or no elements. */
+static bool put_defaults(const struct decoder *decoder, const struct eski_proto_table *table,
+                         const struct eski_proto_scan *scan) {
+    bool fits = eski_spend(decoder->conversion, table->count);
+    for (size_t i = 0, at = 0; fits && i < table->count; i++) {
+        const struct eski_proto_member *field = &table->members[i];
+        struct occurrences found = {scan->items, 0};
+        if (at < scan->count && scan->items[at].field == field) {
+            found = occurrences_of(scan, at, field);
+            at += found.count;
+        }
+        if (field->kind != ESKI_PROTO_NAMED && is_omitted(field, found)) {
+            eski_put_key(decoder->conversion, field->json_name);
+            fits = put_field(decoder, field, found);
+        }
+    }
+    return fits;
+}
+
 /* Writes the fields as members of an object that is already open. */
 static bool put_fields(const struct decoder *decoder, const struct eski_proto_table *table,
                        const struct eski_proto_scan *scan) {
@@ -234,7 +253,7 @@ static bool put_fields(const struct decoder *decoder, const struct eski_proto_ta
             return eski_in_field(conversion, field->json_name);
         }
     }
-    return true;
+    return !conversion->workspace->shows_defaults || put_defaults(decoder, table, scan);
 }
 
 /* --- Well-known types --- */

@@ -32,6 +32,20 @@ void eski_write_nodes(struct esk_json_writer *writer, const char *name,
 struct esk_health;
 void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health);
 
+/* partial.c: interprets the query parameter `partial`. */
+enum esk_err eski_partial_read(const struct esk_query_parameter *given, bool *is_partial,
+                               struct esk_error *error);
+/* Writes partition numbers, given as an array of uint32_t, as an array member. */
+void eski_write_partitions(struct esk_json_writer *writer, const char *name,
+                           const struct esk_buffer *numbers);
+
+/* settings.c: writes the settings whose ESK_SETTING_BIT is in `wanted` as an object. */
+void eski_write_settings(struct esk_json_writer *writer, const struct esk_topic_config *config,
+                         uint64_t wanted);
+/* Reads topic settings into `change`. `where` prefixes field names in error messages. */
+enum esk_err eski_settings_read(const char *where, const struct esk_json_value *object,
+                                struct esk_topic_config_change *change, struct esk_error *error);
+
 /* topics.c: responds with the list of topics, without totals. */
 void eski_topic_names_respond(struct esk_request *request);
 /* Looks up a topic. If it does not exist, responds with 404 and returns false. */

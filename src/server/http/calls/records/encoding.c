@@ -4,6 +4,8 @@
 #include "server/http/calls/records/encoding_private.h"
 
 #include "model/limits.h"
+#include "wire/json/source.h"
+#include "wire/json/validate.h"
 
 #include <inttypes.h>
 
@@ -27,11 +29,39 @@ static enum esk_err read_unions(const struct esk_json_value *body, enum esk_sche
     return esk_fail(error, ESK_ERR_INVALID, "unions must be plain, named or strict");
 }
 
+/* Reads one of the forms up to `last`, if the body has the member. */
+static enum esk_err read_form(const struct esk_json_value *body, const char *name,
+                              enum eski_part_form last, enum eski_part_form *form,
+                              struct esk_error *error) {
+    static const char *const names[] = {"utf8", "base64", "schema", "schema_text", "auto"};
+    struct esk_json_value value;
+    if (!esk_json_find(body, name, &value) || value.type == ESK_JSON_NULL) {
+        return ESK_OK;
+    }
+    for (*form = 0; value.type == ESK_JSON_STRING && *form <= last; (*form)++) {
+        if (esk_slice_equal(value.string, esk_slice_text(names[*form]))) {
+            return ESK_OK;
+        }
+    }
+    return esk_fail(error, ESK_ERR_INVALID, "%s must be %s%sutf8 or base64", name,
+                    last == ESKI_PART_AUTO ? "auto, " : "",
+                    last > ESKI_PART_BASE64 ? "schema, schema_text, " : "");
+}
+
+static enum eski_part_form form_of(const struct eski_schema_encoding *encoding, bool is_key) {
+    return is_key ? encoding->forms.key : encoding->forms.value;
+}
+
 enum esk_err eski_schema_encoding_read(struct esk_request *request,
                                        const struct esk_json_value *body,
                                        struct eski_schema_encoding *encoding,
                                        struct esk_error *error) {
     enum esk_err err = read_unions(body, &encoding->unions, error);
+    struct eski_part_forms *forms = &encoding->forms;
+    *forms = (struct eski_part_forms){ESKI_PART_JSON, ESKI_PART_JSON, ESKI_PART_UTF8};
+    err = err ? err : read_form(body, "key_encoding", ESKI_PART_AUTO, &forms->key, error);
+    err = err ? err : read_form(body, "value_encoding", ESKI_PART_JSON_TEXT, &forms->value, error);
+    err = err ? err : read_form(body, "headers_encoding", ESKI_PART_BASE64, &forms->headers, error);
     encoding->is_pending = true;
     for (size_t i = 0; err == ESK_OK && i < 2; i++) {
         struct esk_json_value value;
@@ -78,26 +108,65 @@ static enum esk_err check_tombstone(struct eski_schema_encoding *encoding,
     return ESK_OK;
 }
 
+/* Encodes a part that the request gave as a string. */
+static enum esk_err append_from_text(struct eski_schema_encoding *encoding, bool is_key,
+                                     struct esk_slice text, struct esk_buffer *out,
+                                     struct esk_error *error) {
+    struct esk_schema_set *schemas = &encoding->schemas;
+    const uint32_t id = encoding->ids[is_key];
+    const struct esk_slice message = encoding->messages[is_key];
+    struct esk_buffer json = {0};
+    struct esk_json_fault fault;
+    enum esk_err err;
+    if (esk_json_validate(text, &fault)) {
+        size_t mark = esk_json_bom_size(text);
+        json.size = esk_json_source_compact(esk_slice(text.data + mark, text.size - mark),
+                                            esk_buffer_grow(&json, text.size));
+        err = esk_schema_set_encode(schemas, is_key, id, esk_buffer_slice(&json), message, out,
+                                    error);
+    } else {
+        err = esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "invalid JSON at byte %zu: %s",
+                       fault.position, fault.reason);
+    }
+    if (err && form_of(encoding, is_key) == ESKI_PART_AUTO) {
+        /* If both attempts fail, the reason is that of the form which the text looks like. */
+        bool looks_like_json = json.size > 0 || (text.size > 0 && text.data[0] == '{');
+        struct esk_json_writer writer = esk_json_writer(&json);
+        json.size = 0;
+        esk_json_write_string(&writer, text);
+        err = esk_schema_set_encode(schemas, is_key, id, esk_buffer_slice(&json), message, out,
+                                    looks_like_json ? NULL : error);
+    }
+    esk_buffer_fini(&json);
+    return err;
+}
+
 static enum esk_err encode_part(struct eski_schema_encoding *encoding,
                                 struct esk_json_document *document, bool is_key,
                                 struct esk_slice *part, struct esk_buffer *scratch) {
     struct esk_request *request = encoding->request;
     struct esk_error *error = &encoding->produce->error;
+    bool is_json = form_of(encoding, is_key) == ESKI_PART_JSON;
+    if (!is_json && (part->data == NULL || encoding->ids[is_key] == 0)) {
+        return ESK_OK;
+    }
     scratch->size = 0;
     if (part->data == NULL) {
         return is_key ? ESK_OK : check_tombstone(encoding, scratch, error);
     }
     enum esk_err err =
-        encoding->ids[is_key] == 0
+        !is_json ? append_from_text(encoding, is_key, *part, scratch, error)
+        : encoding->ids[is_key] == 0
             ? append_text_key(document, *part, scratch, error)
             : esk_schema_set_encode(&encoding->schemas, is_key, encoding->ids[is_key], *part,
                                     encoding->messages[is_key], scratch, error);
     if (err) {
         return err;
     }
-    /* The text is a copy in the request's arena, and is usually larger than its encoded form. */
+    /* A JSON value is a copy in the request's arena, and is usually larger than its encoded form.
+     */
     uint8_t *bytes = (uint8_t *)(uintptr_t)part->data;
-    if (scratch->size > part->size) {
+    if (scratch->size > part->size || !is_json) {
         bool is_allowed = request->arena.bytes < ESK_INFLATED_BYTES_MAX + request->content_length &&
                           esk_request_try_charge(request, scratch->size);
         bytes = is_allowed ? esk_arena_alloc(&request->arena, scratch->size) : NULL;
@@ -110,12 +179,12 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
 }
 
 /* A header that was copied from another record would override the schema id of an encoded part. */
-static void drop_schema_headers(struct esk_produce_record *record, bool has_key_schema) {
+static void drop_schema_headers(struct esk_produce_record *record, const uint32_t ids[2]) {
     struct esk_produce_header *headers = (struct esk_produce_header *)(uintptr_t)record->headers;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < record->header_count; i++) {
-        if (!esk_schema_is_header(headers[i].name, false) &&
-            !(has_key_schema && esk_schema_is_header(headers[i].name, true))) {
+        if (!(ids[false] != 0 && esk_schema_is_header(headers[i].name, false)) &&
+            !(ids[true] != 0 && esk_schema_is_header(headers[i].name, true))) {
             headers[kept++] = headers[i];
         }
     }
@@ -133,7 +202,7 @@ static void encode_records(struct esk_schema_set *schemas) {
            schemas->workspace.steps < ESK_SCHEMA_TURN_STEPS) {
         uint32_t i = encoding->encoded_count++;
         struct esk_produce_record *record = &produce->records[i];
-        drop_schema_headers(record, encoding->ids[true] != 0);
+        drop_schema_headers(record, encoding->ids);
         enum esk_err key_err = encode_part(encoding, document, true, &record->key, &scratch);
         encoding->err =
             key_err ? key_err : encode_part(encoding, document, false, &record->value, &scratch);
@@ -173,18 +242,24 @@ static enum esk_err choose_schemas(struct eski_schema_encoding *encoding, struct
     struct esk_schema_set *schemas = &encoding->schemas;
     for (size_t is_key = 0; is_key < 2; is_key++) {
         uint32_t *id = &encoding->ids[is_key];
+        if (form_of(encoding, is_key) < ESKI_PART_JSON) {
+            *id = 0;
+            continue;
+        }
         if (*id == 0) {
             *id = esk_schema_set_add_newest(schemas, is_key);
         } else if (!esk_schema_set_add(schemas, is_key, *id)) {
             return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "%s: unknown schema id %" PRIu32,
                             id_names[is_key], *id);
         }
+        if (*id == 0 && (!is_key || encoding->forms.key == ESKI_PART_JSON_TEXT)) {
+            return esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
+                            "the subject '%.*s-%s' has no schema; register one, or give %s",
+                            (int)schemas->topic.size, (const char *)schemas->topic.data,
+                            is_key ? "key" : "value", id_names[is_key]);
+        }
     }
-    return encoding->ids[0] != 0
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_SCHEMA_VIOLATION,
-                          "the subject '%.*s-value' has no schema; register one, or give schema_id",
-                          (int)schemas->topic.size, (const char *)schemas->topic.data);
+    return ESK_OK;
 }
 
 void eski_schema_encoding_run(struct esk_request *request, struct eski_schema_encoding *encoding,

@@ -6,8 +6,21 @@
 #include "broker/registry/records.h"
 #include "server/http/calls/calls_private.h"
 
+/* How a request gives one part of its records. */
+enum eski_part_form {
+    ESKI_PART_UTF8,
+    ESKI_PART_BASE64,
+    ESKI_PART_JSON,      /* Any JSON value. This form and those below can be encoded. */
+    ESKI_PART_JSON_TEXT, /* A string that holds a JSON text. */
+    ESKI_PART_AUTO,      /* A string that holds a JSON text if that fits the keys' schema. */
+};
+struct eski_part_forms {
+    enum eski_part_form key, value, headers;
+};
+
 struct eski_schema_encoding {
     bool is_pending; /* The records' keys and values are still JSON texts. */
+    struct eski_part_forms forms;
     /* These are indexed by is_key. An id of 0 selects the subject's newest version. */
     uint32_t ids[2];
     struct esk_slice messages[2];

@@ -19,9 +19,9 @@ struct produce_call {
 /* The parsing context, including the current record's index for error messages. */
 struct location {
     struct esk_request *request;
-    bool is_base64;
-    bool is_json;            /* Values are stored as their JSON text. */
-    bool is_schema;          /* Keys are JSON too, and both are encoded with schemas later. */
+    struct eski_part_forms forms;
+    bool is_json;            /* Keys or values can be any JSON value. */
+    bool is_schema;          /* Keys and values are encoded with schemas later. */
     struct esk_slice source; /* With is_json, the source text of the current record. */
     uint32_t record;
     bool has_warned; /* An earlier record already caused a warning about unknown fields. */
@@ -37,8 +37,9 @@ static enum esk_err refuse_field(const struct location *location, const char *fi
 /* Stores a string, decoded if the encoding is base64, in memory that lives as long as the
  * request. */
 static enum esk_err read_bytes(const struct location *location, const char *field,
-                               struct esk_slice text, struct esk_slice *bytes) {
-    if (!location->is_base64) {
+                               enum eski_part_form form, struct esk_slice text,
+                               struct esk_slice *bytes) {
+    if (form != ESKI_PART_BASE64) {
         *bytes = text;
         return esk_request_keep(location->request, bytes, location->error);
     }
@@ -57,7 +58,8 @@ static enum esk_err read_bytes(const struct location *location, const char *fiel
 }
 
 static enum esk_err read_nullable(const struct location *location, const char *field,
-                                  const struct esk_json_value *value, struct esk_slice *bytes) {
+                                  enum eski_part_form form, const struct esk_json_value *value,
+                                  struct esk_slice *bytes) {
     if (value->type == ESK_JSON_NULL) {
         *bytes = esk_slice(NULL, 0);
         return ESK_OK;
@@ -65,7 +67,7 @@ static enum esk_err read_nullable(const struct location *location, const char *f
     if (value->type != ESK_JSON_STRING) {
         return refuse_field(location, field, "a string or null", value->type);
     }
-    return read_bytes(location, field, value->string, bytes);
+    return read_bytes(location, field, form, value->string, bytes);
 }
 
 /* --- Parsing a record's headers --- */
@@ -99,7 +101,7 @@ static enum esk_err add_header(const struct location *location, struct esk_produ
         return refuse_field(location, ".headers: each", "a string, null or an array of these",
                             value->type);
     }
-    return read_nullable(location, ".headers", value, &header->value);
+    return read_nullable(location, ".headers", location->forms.headers, value, &header->value);
 }
 
 static enum esk_err read_headers(const struct location *location,
@@ -221,14 +223,16 @@ static enum esk_err read_record(struct location *location, const struct esk_json
         enum esk_err err = ESK_OK;
         if (IS_KEY(key, "value")) {
             has_value = true;
-            err = location->is_json && value.type != ESK_JSON_NULL
+            err = location->forms.value == ESKI_PART_JSON && value.type != ESK_JSON_NULL
                       ? read_json_value(location, object, "value", &record->value)
-                      : read_nullable(location, ".value", &value, &record->value);
+                      : read_nullable(location, ".value", location->forms.value, &value,
+                                      &record->value);
         } else if (value.type == ESK_JSON_NULL) {
             continue; /* A null optional field counts as absent. */
         } else if (IS_KEY(key, "key")) {
-            err = location->is_schema ? read_json_value(location, object, "key", &record->key)
-                                      : read_nullable(location, ".key", &value, &record->key);
+            err = location->forms.key == ESKI_PART_JSON
+                      ? read_json_value(location, object, "key", &record->key)
+                      : read_nullable(location, ".key", location->forms.key, &value, &record->key);
         } else if (IS_KEY(key, "partition")) {
             err = read_partition(location, &value, record);
         } else if (IS_KEY(key, "headers")) {
@@ -301,10 +305,12 @@ static enum esk_err read_encoding(const struct esk_json_value *value, struct loc
     if (err) {
         return err;
     }
-    location->is_base64 = IS_KEY(text, "base64");
+    enum eski_part_form form = IS_KEY(text, "base64") ? ESKI_PART_BASE64 : ESKI_PART_UTF8;
     location->is_schema = IS_KEY(text, "schema");
     location->is_json = location->is_schema || IS_KEY(text, "json");
-    if (!location->is_base64 && !location->is_json && !IS_KEY(text, "utf8")) {
+    location->forms =
+        (struct eski_part_forms){form, location->is_json ? ESKI_PART_JSON : form, form};
+    if (form == ESKI_PART_UTF8 && !location->is_json && !IS_KEY(text, "utf8")) {
         return esk_fail(error, ESK_ERR_INVALID, "encoding must be utf8, base64, json or schema");
     }
     return ESK_OK;
@@ -324,9 +330,21 @@ static bool find_given(const struct esk_json_value *body, const char *name,
     return esk_json_find(body, name, value) && value->type != ESK_JSON_NULL;
 }
 
+static void warn_of_schema_fields(struct esk_request *request, const struct esk_json_value *body) {
+    static const char *const names[] = {"schema_id", "key_encoding", "value_encoding",
+                                        "headers_encoding"};
+    struct esk_json_value value;
+    /* Most requests have only their records. */
+    for (size_t i = 0; i < sizeof names / sizeof *names && esk_json_count(body) > 1; i++) {
+        if (find_given(body, names[i], &value)) {
+            esk_request_warn(request, "%s is ignored without the encoding schema", names[i]);
+        }
+    }
+}
+
 #define PRODUCE_FIELDS                                                                             \
     "records", "producer_id", "encoding", "schema_id", "key_schema_id", "schema_message",          \
-        "key_schema_message", "unions"
+        "key_schema_message", "unions", "key_encoding", "value_encoding", "headers_encoding"
 
 /* Reads the fields that both routes have. `known` lists all fields of the route. */
 static enum esk_err read_body(struct esk_request *request, const struct esk_json_value *body,
@@ -351,8 +369,9 @@ static enum esk_err read_body(struct esk_request *request, const struct esk_json
     if (err == ESK_OK && location.is_schema) {
         struct produce_call *call = esk_request_call(request, sizeof *call);
         err = eski_schema_encoding_read(request, body, &call->encoding, error);
-    } else if (err == ESK_OK && find_given(body, "schema_id", &value)) {
-        esk_request_warn(request, "schema_id is ignored without the encoding schema");
+        location.forms = call->encoding.forms;
+    } else if (err == ESK_OK) {
+        warn_of_schema_fields(request, body);
     }
     if (err == ESK_OK && !esk_json_find(body, "records", &value)) {
         err = esk_body_missing("records", error);

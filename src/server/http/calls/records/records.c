@@ -89,7 +89,7 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
         eski_record_view_refuse(call->request, &call->view, err);
         return;
     }
-    eski_decoder_clear(&call->view.decoder);
+    eski_record_view_clear(&call->view);
     bool is_done = browse->remaining == 0;
     browse->records.size -= browse->record_count > 0; /* Remove the trailing comma. */
     struct esk_json_writer writer = esk_json_writer(&browse->records);
@@ -100,6 +100,9 @@ static void page_found(struct esk_browse *browse, enum esk_err err) {
     esk_json_write_string(&writer, is_done ? esk_slice(NULL, 0) : esk_buffer_slice(&browse->next));
     esk_json_write_key(&writer, "done");
     esk_json_write_bool(&writer, is_done);
+    if (browse->unavailable.size > 0) {
+        eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
+    }
     esk_json_close_object(&writer);
     respond(call, 200);
 }

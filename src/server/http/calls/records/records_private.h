@@ -4,6 +4,8 @@
 #define ESK_SERVER_HTTP_CALLS_RECORDS_RECORDS_PRIVATE_H
 
 #include "broker/browse/browse.h"
+#include "schema/field_filter.h"
+#include "schema/shown_text.h"
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/records/decoding_private.h"
 
@@ -12,7 +14,11 @@ struct eski_record_view {
     uint64_t preview_bytes; /* The most bytes shown of the key, of the value and of the headers. */
     bool is_base64;         /* Use base64 even for valid UTF-8. */
     bool decodes;           /* Show keys and values that have a schema as JSON. */
-    struct esk_slice where_path, where_value; /* The path is empty without a `where` filter. */
+    bool checks;            /* Say why a key or value does not fit the topic's schema. */
+    bool is_compacted;      /* With `checks`: an empty value is a tombstone. */
+    struct esk_schema_validator *validator; /* With `checks`; NULL if the topic has no schema. */
+    struct esk_field_filter where;          /* Applies if browse.is_selective is set. */
+    struct esk_shown_text key, contains;
     struct eski_decoder decoder;
     uint64_t counted_steps; /* The decoder's work that the browse has been told about. */
     /* For a view that renders in the loop: its output, and the parts that are not decoded yet. */
@@ -30,13 +36,21 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
                              struct esk_buffer *out);
 void eski_record_view_refuse(struct esk_request *request, const struct eski_record_view *view,
                              enum esk_err err);
+/* Frees the schemas and the memory that filtering and rendering a read needed. */
+void eski_record_view_clear(struct eski_record_view *view);
 void eski_record_view_fini(struct eski_record_view *view);
 
-/* view_decoding.c: sets up the browse for decode=schema and for the parameter `where`. */
+/* view_search.c: sets up the browse for decode=schema, check=schema and `where`. */
 enum esk_err eski_record_view_search(struct esk_request *request, struct eski_record_view *view,
                                      const struct esk_query_parameter *where,
                                      struct esk_error *error);
-/* Writes the members for a key or value or, with deferred_out, a placeholder for them. */
+/* view_check.c: takes the topic's current schemas for check=schema. Call it in the loop. */
+void eski_record_view_prepare_check(struct eski_record_view *view);
+/* Writes NAME_violation if the key or value does not fit. Call it on a helper thread. */
+void eski_record_view_check(struct eski_record_view *view, struct esk_json_writer *writer,
+                            struct esk_schema_part part);
+/* view_decoding.c: writes the members for a key or value or, with deferred_out, a placeholder for
+ * them. */
 void eski_record_view_write_decoded(struct eski_record_view *view, struct esk_json_writer *writer,
                                     struct esk_schema_part part);
 /* Replaces the placeholders in deferred_out on a helper thread, and then calls `done`. */

@@ -41,6 +41,7 @@ struct tail_call {
     /* Its browse.records holds the rendered events, and request->position is the number of their
      * bytes that were already sent. */
     struct eski_record_view view;
+    struct esk_buffer reported; /* The unavailable partitions that the client was last told. */
     struct esk_timer timer;
     uint64_t pause_ns; /* The pause before the next browse. */
     uint64_t spoke_ns;
@@ -142,15 +143,28 @@ static void drop_events(struct tail_call *call) {
     call->request->position = 0;
 }
 
+static void report_unavailable(struct tail_call *call) {
+    struct esk_browse *browse = &call->view.browse;
+    esk_buffer_append_text(&browse->records, "event: partial\ndata: {");
+    struct esk_json_writer writer = esk_json_writer(&browse->records);
+    eski_write_partitions(&writer, "unavailable_partitions", &browse->unavailable);
+    esk_buffer_append_text(&browse->records, "}\n");
+    call->reported.size = 0;
+    esk_buffer_append(&call->reported, browse->unavailable.data, browse->unavailable.size);
+}
+
 static void keep_events(struct tail_call *call) {
     struct esk_browse *browse = &call->view.browse;
     struct esk_request *request = call->request;
     uint64_t now_ns = esk_loop_now_ns(loop_of(call));
-    eski_decoder_clear(&call->view.decoder);
+    eski_record_view_clear(&call->view);
     browse->cursor = esk_buffer_slice(&browse->next);
     call->pause_ns =
         browse->remaining > 0 ? 0 : PAUSE_NS + browse->next.size * PAUSE_NS_PER_CURSOR_BYTE;
-    if (browse->record_count > 0) {
+    if (!esk_slice_equal(esk_buffer_slice(&call->reported),
+                         esk_buffer_slice(&browse->unavailable))) {
+        report_unavailable(call);
+    } else if (browse->record_count > 0) {
         browse->records.size--; /* Remove the blank line, so that the id joins the last event. */
     } else if (!request->is_head_sent || now_ns - call->spoke_ns >= COMMENT_NS) {
         esk_buffer_append_text(&browse->records,
@@ -259,6 +273,7 @@ static void clean_topic_tail(struct esk_request *request) {
     struct tail_call *call = esk_request_call(request, sizeof *call);
     ESK_ASSERT(!request->is_waiting);
     drop_events(call);
+    esk_buffer_fini(&call->reported);
     eski_record_view_fini(&call->view);
 }
 

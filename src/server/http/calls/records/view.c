@@ -17,9 +17,11 @@ enum {
     OFFSET,
     TIMESTAMP,
     ORDER,
+    PARTIAL,
     KEY,
     CONTAINS,
     WHERE,
+    CHECK,
     MAX_RECORDS,
     PREVIEW,
     DECODE,
@@ -66,9 +68,11 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [OFFSET] = {.name = "offset", .high = INT64_MAX, .number = -1},
         [TIMESTAMP] = {.name = "timestamp_ms", .high = INT64_MAX - 1, .number = -1},
         [ORDER] = {.name = "order", .is_text = true},
+        [PARTIAL] = {.name = "partial", .is_text = true},
         [KEY] = {.name = "key", .is_text = true},
         [CONTAINS] = {.name = "contains", .is_text = true},
         [WHERE] = {.name = "where", .is_text = true},
+        [CHECK] = {.name = "check", .is_text = true},
         [MAX_RECORDS] = {.name = "max_records",
                          .low = 1,
                          .high = INT64_MAX,
@@ -100,6 +104,8 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
     if (err == ESK_OK) {
         err = esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
     }
+    err = err ? err : read_choice(&given[CHECK], "none", "schema", &view->checks, error);
+    err = err ? err : eski_partial_read(&given[PARTIAL], &browse->is_partial, error);
     if (err == ESK_OK && given[OFFSET].is_given && given[TIMESTAMP].is_given) {
         err = esk_fail(error, ESK_ERR_INVALID, "give offset or timestamp_ms, not both");
     }
@@ -126,8 +132,17 @@ void eski_record_view_refuse(struct esk_request *request, const struct eski_reco
 void eski_record_view_fini(struct eski_record_view *view) {
     esk_buffer_fini(&view->browse.records);
     esk_buffer_fini(&view->browse.next);
+    esk_buffer_fini(&view->browse.unavailable);
     esk_buffer_fini(&view->deferred);
+    eski_record_view_clear(view);
+}
+
+void eski_record_view_clear(struct eski_record_view *view) {
     eski_decoder_clear(&view->decoder);
+    esk_shown_text_fini(&view->key);
+    esk_shown_text_fini(&view->contains);
+    esk_schema_validator_release(view->validator);
+    view->validator = NULL;
 }
 
 /* --- Rendering a record as JSON --- */
@@ -191,6 +206,10 @@ void eski_record_view_render(const struct esk_browse *browse, const struct esk_c
     } else {
         write_part(&writer, view, &key_names, walk->record.key);
         write_part(&writer, view, &value_names, walk->record.value);
+    }
+    if (view->validator != NULL) {
+        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, true));
+        eski_record_view_check(view, &writer, esk_schema_part_of(&walk->record, false));
     }
     write_headers(&writer, view, walk->record);
     esk_json_close_object(&writer);

@@ -10,86 +10,17 @@
 /* The longest name of a new topic (docs/reference/http-api.md, Topics). */
 #define NEW_NAME_BYTES_MAX 200
 
-/* --- Converting topic settings to and from JSON --- */
-
-static bool is_worded(const struct esk_setting *setting) {
-    return setting->type == ESK_SETTING_TYPE_CHOICE || setting->type == ESK_SETTING_TYPE_SET;
-}
-
 /* A DENY of DescribeConfigs hides every setting except the partitioner, which producers need. */
 static void write_config(const struct esk_request *request, struct esk_json_writer *writer,
                          const struct esk_topic_config *config) {
     bool is_denied = esk_caller_is_denied(&request->caller, ESK_ACL_DESCRIBE_CONFIGS,
                                           ESK_RESOURCE_TOPIC, request->topic);
-    struct esk_buffer text;
-    esk_buffer_init(&text);
-    esk_json_open_object(writer);
+    uint64_t wanted = config->given;
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
-        const struct esk_setting *setting = &esk_topic_settings[id];
-        if ((!setting->is_shown && !(config->given & ESK_SETTING_BIT(id))) ||
-            (is_denied && id != ESK_SETTING_PARTITIONER)) {
-            continue;
-        }
-        union esk_setting_value value = esk_topic_config_get(config, id);
-        text.size = 0;
-        esk_setting_format(id, value, &text);
-        esk_json_write_key(writer, setting->name);
-        if (setting->may_be_unlimited && value.number == ESK_UNLIMITED) {
-            esk_json_write_null(writer);
-        } else if (is_worded(setting)) {
-            esk_json_write_string(writer, esk_buffer_slice(&text));
-        } else {
-            esk_json_write_raw(writer, esk_buffer_slice(&text));
-        }
+        wanted |= esk_topic_settings[id].is_shown ? ESK_SETTING_BIT(id) : 0;
     }
-    esk_json_close_object(writer);
-    esk_buffer_fini(&text);
-}
-
-static enum esk_err read_setting(enum esk_setting_id id, const struct esk_json_value *json,
-                                 union esk_setting_value *value, struct esk_error *error) {
-    const struct esk_setting *setting = &esk_topic_settings[id];
-    bool is_allowed = true;
-    if (is_worded(setting)) {
-        struct esk_slice text;
-        enum esk_err err = esk_body_text(setting->name, json, &text, error);
-        if (err) {
-            return err;
-        }
-        is_allowed = text.size > 0 && esk_setting_parse(id, text, value);
-    } else if (setting->type == ESK_SETTING_TYPE_FLAG) {
-        is_allowed = json->type == ESK_JSON_BOOL;
-        value->number = is_allowed && json->boolean;
-    } else if (setting->type == ESK_SETTING_TYPE_RATIO) {
-        value->ratio = json->type == ESK_JSON_REAL    ? json->real
-                       : json->type == ESK_JSON_INT64 ? (double)json->int64
-                                                      : -1;
-        is_allowed = value->ratio >= 0 && value->ratio <= 1;
-    } else if (setting->may_be_unlimited && json->type == ESK_JSON_NULL) {
-        value->number = ESK_UNLIMITED;
-    } else {
-        return esk_body_integer(setting->name, json, setting->min, setting->max, &value->number,
-                                error);
-    }
-    return is_allowed
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "%s must be %s", setting->name, setting->allowed);
-}
-
-/* Reads topic settings into `change`. `where` prefixes field names in error messages. */
-static enum esk_err read_config(const char *where, const struct esk_json_value *object,
-                                struct esk_topic_config_change *change, struct esk_error *error) {
-    struct esk_json_iterator iterator = esk_json_each(object);
-    struct esk_slice key;
-    struct esk_json_value value;
-    enum esk_setting_id id;
-    enum esk_err err = esk_body_check(where, object, esk_topic_config_names, error);
-    while (err == ESK_OK && esk_json_next_field(&iterator, &key, &value) &&
-           esk_setting_find(key, &id)) {
-        change->values.given |= ESK_SETTING_BIT(id);
-        err = read_setting(id, &value, &change->values.of[id], error);
-    }
-    return err;
+    eski_write_settings(writer, config,
+                        is_denied ? ESK_SETTING_BIT(ESK_SETTING_PARTITIONER) : wanted);
 }
 
 /* The state of a request that creates, changes or deletes a topic. */
@@ -141,7 +72,7 @@ enum esk_err eski_topic_create_read(struct esk_request *request, const struct es
             err = esk_fail(error, ESK_ERR_INVALID, "config must be an object, not %s",
                            esk_json_type_name(value.type));
         } else {
-            err = read_config("config.", &value, &call->change, error);
+            err = eski_settings_read("config.", &value, &call->change, error);
         }
     }
     operation->partition_count = (uint32_t)partitions;
@@ -228,11 +159,22 @@ bool eski_topic_find_or_refuse(struct esk_request *request, struct esk_slice nam
 struct describe_call {
     struct esk_request *request;
     struct esk_topic_description description;
+    struct esk_buffer unavailable; /* The partitions that were left out so far, as uint32_t. */
 };
+
+enum esk_err eski_topic_describe_read(struct esk_request *request,
+                                      const struct esk_json_value *body, struct esk_error *error) {
+    struct describe_call *call = esk_request_call(request, sizeof *call);
+    struct esk_query_parameter partial = {.name = "partial", .is_text = true};
+    enum esk_err err = eski_topic_read(request, body, error);
+    err = err ? err : esk_query_read(request, &partial, 1, error);
+    return err ? err : eski_partial_read(&partial, &call->description.is_partial, error);
+}
 
 static void free_description(struct esk_request *request) {
     struct describe_call *call = esk_request_call(request, sizeof *call);
     free(call->description.partitions);
+    esk_buffer_fini(&call->unavailable);
 }
 
 static void write_gaps(struct esk_json_writer *writer, const struct esk_offset_gaps *gaps) {
@@ -282,14 +224,22 @@ static bool fill_description(struct esk_request *request, struct esk_buffer *out
         esk_json_write_key(&writer, "partitions");
         esk_json_open_array(&writer);
     }
-    writer.comma = request->position > 0;
+    writer.comma = request->position > call->unavailable.size / sizeof(uint32_t);
     while (request->position < description->partition_count) {
         if (out->size + 256 > ESK_FILL_BYTES) {
             return false;
         }
-        write_partition(&writer, &description->partitions[request->position++]);
+        const struct esk_partition_view *view = &description->partitions[request->position++];
+        if (view->is_unavailable) {
+            esk_buffer_append(&call->unavailable, &view->partition, sizeof view->partition);
+        } else {
+            write_partition(&writer, view);
+        }
     }
     esk_json_close_array(&writer);
+    if (call->unavailable.size > 0) {
+        eski_write_partitions(&writer, "unavailable_partitions", &call->unavailable);
+    }
     esk_json_write_key(&writer, "config");
     write_config(request, &writer, &description->config);
     esk_json_close_object(&writer);
@@ -337,7 +287,7 @@ enum esk_err eski_config_put_read(struct esk_request *request, const struct esk_
     if (err == ESK_OK) {
         err = esk_body_object(body, error);
     }
-    return err ? err : read_config("", body, &call->change, error);
+    return err ? err : eski_settings_read("", body, &call->change, error);
 }
 
 static void configured(struct esk_topic_operation *operation, enum esk_err err) {

@@ -40,6 +40,22 @@ static void count(struct totals_call *call, void (*done)(struct esk_topic_stats 
     }
 }
 
+/* Names the partitions that the totals lack, or else those that are readable but have no leader. */
+static void write_troubled(struct esk_json_writer *writer, const char *name,
+                           const struct esk_topic_stats_entry *topic, bool is_unreached) {
+    struct esk_buffer numbers = {0};
+    for (uint64_t i = 0; i < topic->totals.partitions; i++) {
+        const struct esk_topic_stats_partition *row = &topic->partitions[i];
+        if (row->is_unreached == is_unreached && (is_unreached || row->leader == 0)) {
+            esk_buffer_append(&numbers, &row->partition, sizeof row->partition);
+        }
+    }
+    if (numbers.size > 0) {
+        eski_write_partitions(writer, name, &numbers);
+    }
+    esk_buffer_fini(&numbers);
+}
+
 static void write_totals(const struct esk_caller *caller, struct esk_json_writer *writer,
                          const struct esk_topic_stats_entry *topic) {
     esk_json_open_object(writer);
@@ -60,6 +76,8 @@ static void write_totals(const struct esk_caller *caller, struct esk_json_writer
     eski_write_number(writer, "bytes_in", topic->totals.bytes_in);
     eski_write_number(writer, "records_out", topic->totals.records_out);
     eski_write_number(writer, "bytes_out", topic->totals.bytes_out);
+    write_troubled(writer, "unavailable_partitions", topic, true);
+    write_troubled(writer, "leaderless_partitions", topic, false);
     esk_json_close_object(writer);
 }
 
@@ -204,12 +222,12 @@ static void write_slice(struct esk_mail *mail) {
     struct esk_request *request = ESK_CONTAINER(mail, struct esk_request, mail);
     struct totals_call *call = esk_request_call(request, sizeof *call);
     const struct esk_topic_stats_entry *topic = call->topic_stats.topics;
-    qsort_r(topic->partitions, topic->totals.partitions, sizeof *topic->partitions, compare, call);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "topic");
     write_totals(&request->caller, &writer, topic);
     write_blocked(&writer, topic);
+    qsort_r(topic->partitions, topic->totals.partitions, sizeof *topic->partitions, compare, call);
     esk_json_write_key(&writer, "partitions");
     esk_json_open_array(&writer);
     for (uint64_t i = call->from; i < call->from + call->count && i < topic->totals.partitions;
