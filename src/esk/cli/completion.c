@@ -74,7 +74,7 @@ int esk_names(struct esk_session *session) {
     if (!topic || given_as(arguments, "partition") != esk_names_cursor) {
         return ESK_EXIT_DONE;
     }
-    char *path = esk_path("/topics/", topic, "");
+    char *path = esk_path("/topics/", topic, "?partial=true");
     int code = print_names(session, path, "partitions", "partition");
     free(path);
     return code;

@@ -15,14 +15,14 @@
 #define FILE_BYTES_MAX (1024 * 1024)
 #define NAMES "server, binary-server, key, ca, cert, cert-key, insecure and timeout"
 
-const char *const esk_profile_setting_names[ESK_SETTING_COUNT] = {
+const char *const esk_profile_setting_names[ESK_PROFILE_SETTING_COUNT] = {
     "server", "binary-server", "key", "ca", "cert", "cert-key", "insecure", "timeout",
 };
 
 struct section {
     const char *name; /* NULL if the file has no such section. */
-    const char *values[ESK_SETTING_COUNT];
-    unsigned lines[ESK_SETTING_COUNT]; /* The line that set each value; 0 if unset. */
+    const char *values[ESK_PROFILE_SETTING_COUNT];
+    unsigned lines[ESK_PROFILE_SETTING_COUNT]; /* The line that set each value; 0 if unset. */
 };
 
 struct parser {
@@ -176,10 +176,11 @@ static enum esk_err read_pair(struct parser *parser, char *text) {
     char *value = equals + 1;
     const char *name = trim(text);
     unsigned setting = 0;
-    while (setting < ESK_SETTING_COUNT && !is_name(name, esk_profile_setting_names[setting])) {
+    while (setting < ESK_PROFILE_SETTING_COUNT &&
+           !is_name(name, esk_profile_setting_names[setting])) {
         setting++;
     }
-    if (setting == ESK_SETTING_COUNT) {
+    if (setting == ESK_PROFILE_SETTING_COUNT) {
         return refuse_line(parser, "allowed are " NAMES ", not ", name);
     }
     enum esk_err err = unquote(parser, &value);

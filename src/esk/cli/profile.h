@@ -25,13 +25,13 @@ enum esk_profile_setting {
     ESK_SETTING_CERT_KEY,
     ESK_SETTING_INSECURE, /* "true" or absent */
     ESK_SETTING_TIMEOUT,
-    ESK_SETTING_COUNT,
+    ESK_PROFILE_SETTING_COUNT,
 };
 /* The settings' names in the file, which are also the names of their command-line options. */
-extern const char *const esk_profile_setting_names[ESK_SETTING_COUNT];
+extern const char *const esk_profile_setting_names[ESK_PROFILE_SETTING_COUNT];
 
 struct esk_profile {
-    const char *values[ESK_SETTING_COUNT]; /* Validated values; NULL if absent. */
+    const char *values[ESK_PROFILE_SETTING_COUNT]; /* Validated values; NULL if absent. */
     bool is_found;
     char *text; /* The owned buffer that `values` point into. */
 };

@@ -13,7 +13,7 @@
 #define BINARY_PORT "9001"
 #define SOURCES 3
 
-static const char *const variables[ESK_SETTING_COUNT] = {
+static const char *const variables[ESK_PROFILE_SETTING_COUNT] = {
     [ESK_SETTING_SERVER] = "ESK_SERVER",
     [ESK_SETTING_BINARY_SERVER] = "ESK_BINARY_SERVER",
     [ESK_SETTING_KEY] = "ESK_KEY",
@@ -24,7 +24,7 @@ enum source_kind { OPTIONS, ENVIRONMENT, PROFILE };
 
 struct source {
     enum source_kind kind;
-    const char *values[ESK_SETTING_COUNT]; /* NULL if unset */
+    const char *values[ESK_PROFILE_SETTING_COUNT]; /* NULL if unset */
 };
 
 struct choice {
@@ -79,7 +79,7 @@ static void find_sources(struct choice *choice, const struct esk_arguments *argu
     options->kind = OPTIONS;
     environment->kind = ENVIRONMENT;
     section->kind = PROFILE;
-    for (unsigned i = 0; i < ESK_SETTING_COUNT; i++) {
+    for (unsigned i = 0; i < ESK_PROFILE_SETTING_COUNT; i++) {
         const struct esk_tool_value *value =
             esk_arguments_value(arguments, esk_profile_setting_names[i]);
         options->values[i] = !value->count               ? NULL
@@ -179,7 +179,7 @@ static void choose_servers(struct choice *choice) {
 
 static void identify(const struct choice *choice, bool is_binary,
                      struct esk_client_identity *identity) {
-    const char *values[ESK_SETTING_COUNT] = {NULL};
+    const char *values[ESK_PROFILE_SETTING_COUNT] = {NULL};
     for (unsigned i = 0; i < SOURCES; i++) {
         const struct source *source = &choice->sources[i];
         bool counts =

@@ -32,6 +32,7 @@ esk_command_function esk_cluster_drain;
 esk_command_function esk_cluster_resume;
 esk_command_function esk_cluster_remove;
 esk_command_function esk_cluster_topic;
+esk_command_function esk_cluster_defaults;
 esk_command_function esk_cluster_move;
 esk_command_function esk_cluster_accept_loss;
 esk_command_function esk_admin_read_segment;
@@ -58,6 +59,9 @@ esk_command_function esk_schema_check;
 esk_command_function esk_schema_list;
 esk_command_function esk_schema_show;
 esk_command_function esk_schema_latest;
+esk_command_function esk_schema_references_command;
+esk_command_function esk_schema_delete_command;
+esk_command_function esk_schema_compatibility_command;
 esk_command_function esk_connections;
 esk_command_function esk_txn_list;
 esk_command_function esk_txn_describe;
@@ -98,6 +102,10 @@ int esk_commit(struct esk_session *session, const char *group, const char *topic
 
 /* Warns if a group's lag, as returned by GET /groups, omits partitions that have no leader. */
 void esk_warn_of_partial_lag(const struct esk_json_value *group);
+
+/* Warns of the unavailable and leaderless partitions in a topic's description or totals. Returns
+ * whether any partition is unavailable. */
+bool esk_warn_of_partitions(const struct esk_json_value *topic);
 
 /* Returns the value of --key-separator, with `\t` translated to a tab, or NULL if it was not
  * given. */

@@ -61,7 +61,7 @@ static int64_t lag_of(const struct commit *commit, const struct esk_json_value *
 /* Fetches the high watermarks for all commits that have the same topic as commits->items[first]. */
 static int find_ends(struct esk_session *session, struct commits *commits, size_t first) {
     const char *topic = commits->items[first].topic;
-    char *path = esk_path("/topics/", topic, "");
+    char *path = esk_path("/topics/", topic, "?partial=true");
     struct esk_json_value root;
     struct esk_json_value partitions;
     int code = esk_session_get(session, path, &root);
@@ -69,6 +69,7 @@ static int find_ends(struct esk_session *session, struct commits *commits, size_
     if (code != ESK_EXIT_DONE || !esk_json_find(&root, "partitions", &partitions)) {
         return code;
     }
+    (void)esk_warn_of_partitions(&root);
     struct esk_json_iterator each = esk_json_each(&partitions);
     struct esk_json_value partition;
     while (partitions.type == ESK_JSON_ARRAY && esk_json_next_element(&each, &partition)) {

@@ -84,14 +84,54 @@ static const struct schema_type *type_of(const struct esk_arguments *arguments) 
     return &types[esk_arguments_number(arguments, "type")];
 }
 
+/* Writes NAME=SUBJECT[:VERSION]. A subject may contain colons, so only a number or "latest" after
+ * the last colon is a version. */
+static int write_reference(struct esk_json_writer *writer, const char *text) {
+    const struct esk_slice name = esk_slice(text, strcspn(text, "="));
+    const char *rest = text + name.size + (text[name.size] == '=');
+    const char *colon = strrchr(rest, ':');
+    uint64_t version = 1;
+    bool has_number = colon && esk_number_read(colon + 1, ESK_TOOL_INTEGER, &version);
+    bool has_version = has_number || (colon && strcmp(colon, ":latest") == 0);
+    struct esk_slice subject = esk_slice(rest, has_version ? (size_t)(colon - rest) : strlen(rest));
+    if (name.size == 0 || subject.size == 0 || !esk_utf8_valid(esk_slice_text(text)) ||
+        (has_number && (version == 0 || version > INT32_MAX))) {
+        return esk_print_error(
+            ESK_EXIT_USAGE, "--reference '%s': write NAME=SUBJECT or NAME=SUBJECT:VERSION", text);
+    }
+    esk_json_open_object(writer);
+    esk_json_write_key(writer, "name");
+    esk_json_write_string(writer, name);
+    esk_json_write_key(writer, "subject");
+    esk_json_write_string(writer, subject);
+    esk_json_write_key(writer, "version");
+    esk_json_write_int64(writer, has_number ? (int64_t)version : -1);
+    esk_json_close_object(writer);
+    return ESK_EXIT_DONE;
+}
+
+static int write_references(struct esk_json_writer *writer, const struct esk_tool_value *given) {
+    int code = ESK_EXIT_DONE;
+    esk_json_write_key(writer, "references");
+    esk_json_open_array(writer);
+    for (uint32_t i = 0; code == ESK_EXIT_DONE && i < given->count; i++) {
+        code = write_reference(writer, given->texts[i]);
+    }
+    esk_json_close_array(writer);
+    return code;
+}
+
 /* Builds the JSON body for a compatibility check (is_check) or for a registration. */
 static int write_body(const struct esk_session *session, bool is_check, struct esk_buffer *body) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_buffer text;
     esk_buffer_init(&text);
-    int code = read_schema(arguments->count > 1 ? arguments->arguments[1] : NULL, &text);
     struct esk_json_writer writer = esk_json_writer(body);
     esk_json_open_object(&writer);
+    int code = write_references(&writer, esk_arguments_value(arguments, "reference"));
+    if (code == ESK_EXIT_DONE) {
+        code = read_schema(arguments->count > 1 ? arguments->arguments[1] : NULL, &text);
+    }
     if (is_check) {
         esk_json_write_key(&writer, "schemaType");
         esk_json_write_text(&writer, type_of(arguments)->label);
@@ -135,7 +175,7 @@ int esk_schema_check(struct esk_session *session) {
     if (code == ESK_EXIT_DONE) {
         /* rules=esker selects the compatibility rules that `esk schema register` is subject to. */
         char *path = esk_path("/compatibility/subjects/", session->arguments->arguments[0],
-                              "/versions/latest?rules=esker");
+                              "/versions?rules=esker");
         code = esk_session_call(session, "POST", path, esk_buffer_slice(&body), &root);
         free(path);
     }

@@ -3,7 +3,6 @@
 #include "esk/commands/commands.h"
 #include "esk/commands/topic_settings.h"
 #include "esk/output/listing.h"
-#include "esk/output/table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,30 +10,6 @@
 
 static const char *first_argument(const struct esk_session *session) {
     return session->arguments->arguments[0];
-}
-
-static void print_settings(struct esk_session *session, const struct esk_json_value *config) {
-    struct esk_table table;
-    esk_table_init(&table, (const char *const[]){"SETTING", "VALUE", NULL});
-    struct esk_json_iterator each = esk_json_each(config);
-    struct esk_slice key;
-    struct esk_json_value value;
-    struct esk_buffer text;
-    esk_buffer_init(&text);
-    while (esk_json_next_field(&each, &key, &value)) {
-        text.size = 0;
-        if (value.type == ESK_JSON_BOOL) { /* Print true or false, as the setting is written. */
-            esk_buffer_append_text(&text, value.boolean ? "true" : "false");
-        } else {
-            esk_listing_field(&text, key, &value);
-        }
-        esk_table_text(&table, key);
-        esk_table_text(&table, value.type == ESK_JSON_NULL ? esk_slice_text("unlimited")
-                                                           : esk_buffer_slice(&text));
-    }
-    esk_table_print(&table, &session->out);
-    esk_buffer_fini(&text);
-    esk_table_fini(&table);
 }
 
 int esk_topic_create(struct esk_session *session) {
@@ -70,6 +45,28 @@ int esk_topic_create(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+static bool warn_of_list(const struct esk_json_value *topic, const char *field, const char *state) {
+    struct esk_json_value partitions;
+    struct esk_buffer text = {0};
+    if (!esk_json_find(topic, field, &partitions)) {
+        return false;
+    }
+    struct esk_slice name = esk_json_field_text(topic, "name");
+    bool is_one = esk_json_count(&partitions) == 1;
+    esk_buffer_append(&text, name.data, name.size);
+    esk_buffer_append_text(&text, is_one ? ": partition " : ": partitions ");
+    esk_listing_value(&text, &partitions);
+    (void)esk_print_error(0, "%.*s %s %s; esk status shows why", (int)text.size,
+                          (const char *)text.data, is_one ? "is" : "are", state);
+    esk_buffer_fini(&text);
+    return true;
+}
+
+bool esk_warn_of_partitions(const struct esk_json_value *topic) {
+    (void)warn_of_list(topic, "leaderless_partitions", "without a leader and cannot be written");
+    return warn_of_list(topic, "unavailable_partitions", "unavailable and left out");
+}
+
 int esk_topic_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
         {"TOPIC", "name", false},
@@ -77,7 +74,18 @@ int esk_topic_list(struct esk_session *session) {
         {">BYTES", "size_bytes", false},
         {0},
     };
-    return esk_listing_get(session, "/topics?totals=1", "topics", columns);
+    struct esk_json_value root;
+    int code = esk_session_get(session, "/topics?totals=1", &root);
+    if (code != ESK_EXIT_DONE || session->is_json) {
+        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    }
+    esk_listing_table(&session->out, &root, "topics", columns);
+    code = esk_session_flush(session);
+    struct esk_json_iterator topics = esk_json_field_elements(&root, "topics");
+    for (struct esk_json_value topic; esk_json_next_element(&topics, &topic);) {
+        (void)esk_warn_of_partitions(&topic);
+    }
+    return code;
 }
 
 static void print_open_transactions(struct esk_buffer *out, const struct esk_json_value *root) {
@@ -94,27 +102,32 @@ static void print_open_transactions(struct esk_buffer *out, const struct esk_jso
     }
 }
 
-int esk_topic_describe(struct esk_session *session) {
+static int print_description(struct esk_session *session, const struct esk_json_value *root) {
     static const struct esk_column columns[] = {
         {">PARTITION", "partition", false}, {">START", "start_offset", false},
         {">END", "high_watermark", false},  {">BYTES", "size_bytes", false},
         {">SEGMENTS", "segments", false},   {0},
     };
-    char *path = esk_path("/topics/", first_argument(session), "");
-    struct esk_json_value root;
-    struct esk_json_value part;
-    int code = esk_session_get(session, path, &root);
-    free(path);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
-    }
-    esk_listing_table(&session->out, &root, "partitions", columns);
-    print_open_transactions(&session->out, &root);
-    if (esk_json_find(&root, "config", &part)) {
+    struct esk_json_value config;
+    esk_listing_table(&session->out, root, "partitions", columns);
+    print_open_transactions(&session->out, root);
+    if (esk_json_find(root, "config", &config)) {
         esk_buffer_append_text(&session->out, "\n");
-        print_settings(session, &part);
+        esk_topic_settings_print(&session->out, &config, NULL);
     }
     return esk_session_flush(session);
+}
+
+int esk_topic_describe(struct esk_session *session) {
+    char *path = esk_path("/topics/", first_argument(session), "?partial=true");
+    struct esk_json_value root;
+    int code = esk_session_get(session, path, &root);
+    free(path);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    code = session->is_json ? esk_session_print_answer(session) : print_description(session, &root);
+    return esk_warn_of_partitions(&root) ? ESK_EXIT_FAILED : code;
 }
 
 int esk_topic_config_command(struct esk_session *session) {
@@ -138,7 +151,7 @@ int esk_topic_config_command(struct esk_session *session) {
     if (code != ESK_EXIT_DONE || session->is_json) {
         return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
     }
-    print_settings(session, &root);
+    esk_topic_settings_print(&session->out, &root, NULL);
     return esk_session_flush(session);
 }
 

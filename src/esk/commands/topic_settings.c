@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts units and keywords to JSON values. The broker checks the ranges. */
+/* Converts units and keywords to JSON values, and back. The broker checks the ranges. */
 #include "esk/commands/topic_settings.h"
 
 #include "esk/cli/arguments.h"
-#include "model/topic_config.h"
+#include "esk/output/listing.h"
+#include "esk/output/table.h"
 
 #include <string.h>
 
@@ -65,11 +66,14 @@ static enum esk_err refuse_name(const char *text, struct esk_error *error) {
     return ESK_ERR_INVALID;
 }
 
-/* Finds a setting by its Kafka name or its Esker name. */
-static bool find_setting(struct esk_slice name, enum esk_setting_id *id) {
+static bool is_named(struct esk_slice name, const char *known) {
+    return known != NULL && esk_slice_equal(name, esk_slice_text(known));
+}
+
+bool esk_topic_settings_find(struct esk_slice name, enum esk_setting_id *id) {
     for (*id = 0; *id < ESK_SETTING_COUNT; (*id)++) {
-        const char *kafka_name = esk_topic_settings[*id].kafka_name;
-        if (kafka_name != NULL && esk_slice_equal(name, esk_slice_text(kafka_name))) {
+        const struct esk_setting *setting = &esk_topic_settings[*id];
+        if (is_named(name, setting->kafka_name) || is_named(name, setting->kafka_synonym)) {
             return true;
         }
     }
@@ -82,7 +86,7 @@ enum esk_err esk_topic_settings_write(struct esk_json_writer *writer, const char
     for (uint32_t i = 0; i < count; i++) {
         size_t size = strcspn(settings[i], "=");
         enum esk_setting_id id;
-        if (settings[i][size] == 0 || !find_setting(esk_slice(settings[i], size), &id)) {
+        if (settings[i][size] == 0 || !esk_topic_settings_find(esk_slice(settings[i], size), &id)) {
             return refuse_name(settings[i], error);
         }
         if (esk_topic_settings[id].is_kept_only) {
@@ -97,4 +101,42 @@ enum esk_err esk_topic_settings_write(struct esk_json_writer *writer, const char
     }
     esk_json_close_object(writer);
     return ESK_OK;
+}
+
+static const char *source_of(struct esk_slice name, const struct esk_json_value *changed) {
+    struct esk_json_iterator each = esk_json_each(changed);
+    for (struct esk_json_value listed; esk_json_next_element(&each, &listed);) {
+        if (listed.type == ESK_JSON_STRING && esk_slice_equal(listed.string, name)) {
+            return "changed";
+        }
+    }
+    return "built-in";
+}
+
+void esk_topic_settings_print(struct esk_buffer *out, const struct esk_json_value *config,
+                              const struct esk_json_value *changed) {
+    struct esk_table table;
+    esk_table_init(&table,
+                   (const char *const[]){"SETTING", "VALUE", changed ? "SOURCE" : NULL, NULL});
+    struct esk_json_iterator each = esk_json_each(config);
+    struct esk_slice key;
+    struct esk_json_value value;
+    struct esk_buffer text = {0};
+    while (esk_json_next_field(&each, &key, &value)) {
+        text.size = 0;
+        if (value.type == ESK_JSON_BOOL) { /* Print true or false, as the setting is written. */
+            esk_buffer_append_text(&text, value.boolean ? "true" : "false");
+        } else {
+            esk_listing_field(&text, key, &value);
+        }
+        esk_table_text(&table, key);
+        esk_table_text(&table, value.type == ESK_JSON_NULL ? esk_slice_text("unlimited")
+                                                           : esk_buffer_slice(&text));
+        if (changed != NULL) {
+            esk_table_text(&table, esk_slice_text(source_of(key, changed)));
+        }
+    }
+    esk_table_print(&table, out);
+    esk_buffer_fini(&text);
+    esk_table_fini(&table);
 }

@@ -29,7 +29,7 @@ struct eski_consume_state {
     const char *group;          /* NULL if offsets are not committed. */
     struct eski_member *member; /* NULL unless consuming as a group member. */
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */
-    bool has_stopped; /* At least one cursor was stopped. */
+    bool has_stopped; /* At least one cursor was stopped, or a partition was left out. */
     struct esk_printer printer;
     uint64_t left; /* records that may still be printed */
     uint64_t printed;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the partitions and start offsets for `esk consume` and `esk topic tail`. */
 #include "esk/cli/timestamp.h"
+#include "esk/commands/commands.h"
 #include "esk/commands/consume/consume_private.h"
 #include "esk/commands/open_transactions.h"
 
@@ -65,7 +66,11 @@ static int find_partitions(struct eski_consume_state *consumer,
     struct esk_json_value root;
     struct esk_json_value partitions;
     struct esk_json_value partition;
-    char *path = esk_path("/topics/", consumer->topic, "");
+    /* A command that keeps running would never read a partition that it left out. */
+    bool is_partial = asked->count == 0 && !consumer->group &&
+                      session->arguments->command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
+                      !esk_arguments_number(session->arguments, "follow");
+    char *path = esk_path("/topics/", consumer->topic, is_partial ? "?partial=true" : "");
     int code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0));
     free(path);
     if (code == ESK_EXIT_DONE && session->client.answer.status == 503 && asked->count > 0) {
@@ -78,6 +83,7 @@ static int find_partitions(struct eski_consume_state *consumer,
     if (!esk_json_find(&root, "partitions", &partitions) || partitions.type != ESK_JSON_ARRAY) {
         return esk_print_error(ESK_EXIT_FAILED, "the broker's answer has no partitions");
     }
+    consumer->has_stopped |= esk_warn_of_partitions(&root);
     consumer->blocked.size = 0;
     esk_blocked_partitions_read(&root, &consumer->blocked);
     consumer->cursors =

@@ -13,12 +13,6 @@
 
 #include <esker/client.h>
 
-/* A file name and a line number, counted from 1. */
-struct eski_input_line {
-    const char *name; /* NULL if there is no line yet. */
-    uint64_t line;
-};
-
 /* The records written to one partition. */
 struct eski_destination {
     uint64_t records;

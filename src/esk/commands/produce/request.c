@@ -104,6 +104,7 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
     if (request->encodes) {
         esk_json_write_key(&writer, "encoding");
         esk_json_write_text(&writer, "schema");
+        write_text_if_given(&writer, "key_encoding", "auto");
         write_text_if_given(&writer, "unions", request->unions);
         write_text_if_given(&writer, "schema_message", request->message);
         write_if_given(&writer, "schema_id",

@@ -6,9 +6,16 @@
 
 #include "esk/output/record.h"
 
+/* A file name and a line number, counted from 1. */
+struct eski_input_line {
+    const char *name; /* NULL if there is no line yet. */
+    uint64_t line;
+};
+
 struct esk_pending_record {
     struct esk_tool_record record;
     int64_t sequence; /* Used only with a producer id. */
+    struct eski_input_line origin;
 };
 
 struct esk_produce_request {

@@ -27,6 +27,7 @@ int eski_produce_take_route(struct eski_produce_state *producer,
     struct eski_topic_route *route = &producer->route;
     struct esk_json_value part;
     size_t count = esk_json_find(topic, "partitions", &part) ? esk_json_count(&part) : 0;
+    count += esk_json_find(topic, "unavailable_partitions", &part) ? esk_json_count(&part) : 0;
     if (count == 0 || count > ESK_TOPIC_PARTITIONS_MAX || !esk_json_find(topic, "config", &part)) {
         return esk_print_error(ESK_EXIT_FAILED, "the broker's answer has no partitions");
     }
@@ -43,7 +44,7 @@ static int refresh_route(struct eski_produce_state *producer) {
         (route->is_fixed || esk_steady_ms() < route->seen_ms + ROUTE_AGE_MS_MAX)) {
         return ESK_EXIT_DONE;
     }
-    char *path = esk_path("/topics/", producer->topic, "");
+    char *path = esk_path("/topics/", producer->topic, "?partial=true");
     int code = esk_retry_call(&producer->retry, "GET", path, esk_slice(NULL, 0), &root);
     free(path);
     return code == ESK_EXIT_DONE ? eski_produce_take_route(producer, &root) : code;

@@ -50,6 +50,7 @@ int eski_produce_add(struct eski_produce_state *producer, const struct esk_tool_
         producer->first = producer->last;
     }
     esk_produce_request_add(request, record);
+    request->records[request->record_count - 1].origin = producer->last;
     bool is_full = !request->is_conditional && request->record_count >= producer->batch;
     return is_full ? eski_produce_send(producer) : ESK_EXIT_DONE;
 }

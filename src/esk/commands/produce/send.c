@@ -74,6 +74,28 @@ static void prepare_to_end(const struct eski_produce_state *producer, bool is_ou
                               is_out ? " may have been written or not" : " was sent");
 }
 
+/* Replaces "records[276].value" in a message of the broker with that record's place in the input,
+ * such as "line 777, value". Returns false if the message names no record. */
+static bool name_line(const struct eski_produce_state *producer, char *text, size_t size) {
+    char *start = strstr(text, "records[");
+    char *end;
+    char line[LINES_TEXT_BYTES];
+    if (start == NULL) {
+        return false;
+    }
+    uint64_t index = strtoull(start + strlen("records["), &end, 10);
+    if (*end != ']' || index >= producer->request.record_count) {
+        return false;
+    }
+    const struct eski_input_line *origin = &producer->request.records[index].origin;
+    bool has_field = end[1] == '.';
+    describe_lines(origin, origin, line);
+    char *named = esk_text_format("%s%s%s", line, has_field ? ", " : "", end + 1 + has_field);
+    snprintf(start, size - (size_t)(start - text), "%s", named);
+    free(named);
+    return true;
+}
+
 /* --- Sending requests and counting their results --- */
 
 static void count_result(struct eski_produce_state *producer, uint64_t partition, uint64_t offset) {
@@ -128,8 +150,11 @@ static int send_binary(struct eski_produce_state *producer) {
     producer->requests += result == ESK_CLIENT_OK;
     free(records);
     free(written);
-    return result == ESK_CLIENT_OK ? ESK_EXIT_DONE
-                                   : esk_binary_print_error(producer->session, &error);
+    if (result == ESK_CLIENT_OK) {
+        return ESK_EXIT_DONE;
+    }
+    (void)name_line(producer, error.text, sizeof error.text);
+    return esk_binary_print_error(producer->session, &error);
 }
 
 static int count_results(struct eski_produce_state *producer, const struct esk_json_value *root) {
@@ -177,6 +202,14 @@ static int send_http(struct eski_produce_state *producer) {
                                esk_produce_request_body(&producer->request, producer->producer_id));
         free(path);
     } while (code == ESK_EXIT_DONE && eski_produce_adjust_for_retry(producer));
+    if (code == ESK_EXIT_DONE && session->client.answer.status / 100 == 4) {
+        struct esk_error refusal;
+        esk_retry_refusal(&producer->retry, &refusal);
+        if (name_line(producer, refusal.text, sizeof refusal.text)) {
+            return esk_print_error(ESK_EXIT_FAILED, "the broker answered %d: %s",
+                                   session->client.answer.status, refusal.text);
+        }
+    }
     code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
     return code == ESK_EXIT_DONE ? count_results(producer, &root) : code;
 }
