@@ -47,9 +47,10 @@ export function curlOf(request) {
 
 export class ApiError extends Error {
   /** Status 0: there was no answer. */
-  constructor(status, message) {
+  constructor(status, message, answer) {
     super(message);
     this.status = status;
+    this.answer = answer;
   }
 }
 
@@ -85,7 +86,7 @@ export async function send(request, signal) {
   if (response.ok) return response;
   const answer = await response.json().catch(() => ({}));
   signal?.throwIfAborted();
-  const error = new ApiError(response.status, answer.error ?? response.statusText);
+  const error = new ApiError(response.status, answer.error ?? response.statusText, answer);
   if (response.status === 401 && !request.headers) {
     session.dispatchEvent(new CustomEvent('unauthorised', { detail: error }));
   }

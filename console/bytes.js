@@ -6,20 +6,24 @@ import { badge } from './widgets.js';
 const ROW_CHARACTERS = 300;
 const LINES_PER_BLOCK = 100;
 
-/** Asks for records with a schema as JSON texts, which keep every digit of their numbers. */
-export const DECODED = { decode: 'schema_text' };
+/** Asks for records with a schema as JSON texts, which keep every digit of their numbers and the
+ * branches of their unions, and for a check against the topic's schemas. */
+export const DECODED = { decode: 'schema_text', unions: 'named', check: 'schema' };
 
 /** The largest `preview_bytes`, with which a record is not cut. */
 export const WHOLE_BYTES = 16 * 2 ** 20;
 
 /** {data: text, base64 or null; isText; size: of the whole, which the data may be the start of;
- * schemaId: if the data is decoded; error: why it could not be decoded} */
+ * schemaId, message: if the data is decoded; error: why it could not be decoded; violation: why it
+ * does not fit the topic's schema} */
 export const partOf = (holder, name) => ({
   data: holder[name],
   isText: holder[`${name}_encoding`] !== 'base64',
   size: holder[`${name}_text_bytes`] ?? holder[`${name}_bytes`],
   schemaId: holder[`${name}_schema_id`],
+  message: holder[`${name}_schema_message`],
   error: holder[`${name}_error`],
+  violation: holder[`${name}_violation`],
 });
 
 export const bytesOf = ({ data, isText }) => isText
@@ -30,10 +34,16 @@ export function base64Of(part) {
   return btoa(Array.from(bytesOf(part), byte => String.fromCharCode(byte)).join(''));
 }
 
-/** Characters that are invisible, or that turn their neighbours around, get a sign. */
-const visible = text => text.replace(/[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]/g,
+// Characters that are invisible, that turn their neighbours around, or that look like a sign.
+const SIGNED = /[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\u2400-\u241f\ufeff]|‹(?=U\+)/g;
+
+export const visible = text => text.replace(SIGNED,
   letter => letter < ' ' ? String.fromCharCode(0x2400 + letter.charCodeAt(0))
     : `‹U+${letter.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}›`);
+
+/** Undoes `visible`, so that a text that was copied from the page can be searched for. */
+export const withoutSigns = text => text.replace(/[\u2400-\u241f]|‹U\+([\dA-F]{4})›/g,
+  (sign, code) => String.fromCharCode(code ? parseInt(code, 16) : sign.charCodeAt(0) - 0x2400));
 
 export const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join(' ');
 const characters = bytes => String.fromCharCode(...bytes).replace(/[^ -~]/g, '.');

@@ -33,14 +33,16 @@ export class Feed {
   isBusy = false;
   isComplete = false;
   error = null;
+  unavailable = []; // the partitions that the last answer left out
   #next = null;
   #work = null;
 
   constructor(topic, query, changed) {
     const { partition, key, contains, where } = query;
-    this.request = { path: path`/topics/${topic}/records`, query: { ...query, ...DECODED } };
+    const form = { ...DECODED, partial: true };
+    this.request = { path: path`/topics/${topic}/records`, query: { ...query, ...form } };
     this.tailRequest = { path: path`/topics/${topic}/tail`, flags: '-N',
-      query: { partition, key, contains, where, preview_bytes: 2048, ...DECODED } };
+      query: { partition, key, contains, where, preview_bytes: 2048, ...form } };
     this.changed = changed;
   }
 
@@ -76,6 +78,7 @@ export class Feed {
         this.scanned += answer.scanned;
         this.remaining = answer.remaining;
         this.isComplete = answer.done;
+        this.unavailable = answer.unavailable_partitions ?? [];
         this.#next = answer.next;
       }
     } catch (error) {
@@ -86,9 +89,10 @@ export class Feed {
     this.changed();
   }
 
-  /** Yields pages of the records that the scan has not reached, uncut. The feed stays as it is. */
+  /** Yields pages of the records that the scan has not reached, uncut. The feed stays as it is.
+   * An unavailable partition is an error here, because a file cannot show what it lacks. */
   async *rest(signal) {
-    const limits = { max_records: KEPT_RECORDS_MAX, preview_bytes: WHOLE_BYTES };
+    const limits = { max_records: KEPT_RECORDS_MAX, preview_bytes: WHOLE_BYTES, partial: null };
     for (let answer = { next: this.#next }; !answer.done;) {
       answer = await call(this.#nextRequest(answer.next, limits), signal);
       yield answer.records;
@@ -122,12 +126,21 @@ export class Feed {
   /** The tail is opened before the newest records are read, so that none falls between them. */
   async #stream(signal) {
     const response = await send(this.tailRequest, signal);
-    this.records = (await call(this.request, signal)).records;
+    const newest = await call(this.request, signal);
+    this.records = newest.records;
+    this.unavailable = newest.unavailable_partitions ?? [];
     const known = new Set(this.records.map(placeOf));
     this.error = null;
     this.changed();
     for await (const events of eventsOf(response)) {
-      const fresh = events.map(parse).filter(record => !known.has(placeOf(record))).reverse();
+      const items = events.map(parse);
+      for (const { unavailable_partitions: now = this.unavailable } of items) {
+        // A new stream also lists the records of a partition that has come back.
+        if (this.unavailable.some(number => !now.includes(number))) return;
+        this.unavailable = now;
+      }
+      const fresh = items.filter(item => !item.unavailable_partitions && !known.has(placeOf(item)))
+        .reverse();
       if (fresh[0]?.error) throw new Error(fresh[0].error);
       const all = [...fresh, ...this.records];
       this.records = bounded(all);

@@ -63,13 +63,14 @@ export function actionDialog(title, action) {
   }));
 }
 
-/** For what cannot be undone: asks for the name. */
-export function removalDialog({ label, name, warning, path, done }) {
+/** For what cannot be undone: asks for the name. Without `request`, it deletes `path`. */
+export function removalDialog({ label, name, warning, fields, path, request, done }) {
   actionDialog(`${label} ${name}`, {
-    fields: [h('p', warning), field(['Type ', h('code', name), ' to confirm'], input('name'))],
+    fields: [h('p', warning), fields,
+      field(['Type ', h('code', name), ' to confirm'], input('name'))],
     label,
     kind: 'danger',
-    request: () => ({ method: 'DELETE', path }),
+    request: request ?? (() => ({ method: 'DELETE', path })),
     check(values) {
       if (values.name !== name) throw new Error('The name does not match.');
     },

@@ -12,6 +12,7 @@ import { consumersPage } from './consumers.js';
 import { forgetCredentials, hasCredentials, setCredentials } from './credentials.js';
 import { fill, h, update } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
+import { watchHealth } from './health.js';
 import { keysPage } from './keys.js';
 import { returnFromProvider } from './oidc.js';
 import { overviewPage } from './overview.js';
@@ -171,6 +172,7 @@ session.addEventListener('away', showConnection);
 session.addEventListener('back', showConnection);
 session.addEventListener('unauthorised',
   ({ detail }) => askToSignIn({ error: hasCredentials() && detail }));
+watchHealth(part('health'));
 addEventListener('hashchange', followAddress);
 addEventListener('keydown', event => {
   if (event.key === '/' && !event.target.closest('input, textarea, select, dialog')) {

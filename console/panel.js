@@ -5,7 +5,7 @@ import { h, update } from './dom.js';
 import { clock } from './time.js';
 import { problem } from './widgets.js';
 
-const POLL_MS = 5000; // from the last answer
+export const POLL_MS = 5000; // from the last answer
 const RETRY_MS_MAX = 30000;
 export const LOADING_MS = 300; // what is quicker needs no word
 

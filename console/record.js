@@ -20,7 +20,9 @@ const SHOWN_BYTES = 64 * 1024;
 function partView(title, record, whole, ...actions) {
   const name = title.toLowerCase();
   const part = partOf(record, name);
-  if (!part.size) return h('section.row', h('h3', title), glimpse(part));
+  const violation = part.violation &&
+    h('p.notice.bad', `This ${name} does not fit the topic’s schema: ${part.violation}.`);
+  if (!part.size) return h('section.row', h('h3', title), glimpse(part), violation);
   const isCut = part.size > SHOWN_BYTES;
   const forms = Object.entries({
     JSON: part.isText && isJson(part.data, isCut) &&
@@ -44,6 +46,7 @@ function partView(title, record, whole, ...actions) {
         async () => (isCut ? await whole(DECODED) : record)[name]), actions)),
     part.schemaId && h('small', `Decoded with schema ${part.schemaId}.`),
     part.error && h('small', `Not decoded: ${part.error}.`),
+    violation,
     isCut && h('small',
       `The first ${size(SHOWN_BYTES)} of ${size(part.size)} are shown. Copying takes all bytes.`),
     body);
@@ -79,10 +82,11 @@ export function recordDrawer(page, { closed, produced }) {
 
   async function repeat() {
     try {
-      produceDialog(page.name, () => {
+      const [stored, decoded] = await Promise.all([whole(), whole(DECODED)]);
+      await produceDialog(page.name, () => {
         node.close();
         produced();
-      }, await whole());
+      }, stored, decoded);
     } catch (error) {
       fill(trouble, problem(error));
     }
@@ -96,7 +100,7 @@ export function recordDrawer(page, { closed, produced }) {
     if (isIt((await call(request, page.signal)).records[0])) {
       return 'belongs to an aborted transaction';
     }
-    return policy.includes('compact')
+    return policy?.includes('compact') ?? true // an ACL can hide the policy
       ? 'was removed by compaction, or is the marker that ends a transaction'
       : 'is the marker that ends a transaction, or lies in a gap that a recovery left';
   }

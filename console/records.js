@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T: the records. The address holds the question, in the words of the API.
 import { call, path, queryText } from './api.js';
-import { glimpse, partOf } from './bytes.js';
+import { glimpse, partOf, visible, withoutSigns } from './bytes.js';
 import { fill, h, update } from './dom.js';
 import { downloadDialog } from './download.js';
 import { Feed, placeOf } from './feed.js';
 import { count, counted, ranges, rate, size } from './format.js';
+import { unavailableNotice } from './health.js';
 import { LOADING_MS, Trends } from './panel.js';
 import { recordDrawer } from './record.js';
 import { Table } from './table.js';
@@ -19,9 +20,9 @@ const DRAW_MS = 250; // while following
 /** The form above the table. `ask(query)` is called with what it says. */
 function questionForm(ask, ...buttons) {
   const submit = () => form.requestSubmit();
-  const text = input('text', { type: 'search', placeholder: 'Text or key' });
+  const text = input('text', { type: 'search' });
   const where = select('where',
-    [['contains', 'anywhere'], ['key', 'as the key'], ['where', 'as field=value']],
+    [['contains', 'anywhere'], ['key', 'as the key'], ['where', 'in a field']],
     { onchange: submit });
   const partition = input('partition', { type: 'number', min: 0, placeholder: 'all' });
   const order = select('order', [['', 'newest first'], ['oldest', 'oldest first']],
@@ -36,7 +37,8 @@ function questionForm(ask, ...buttons) {
 
   function onsubmit(event) {
     event.preventDefault();
-    const query = { [where.value]: text.value, partition: partition.value, order: order.value };
+    const query =
+      { [where.value]: withoutSigns(text.value), partition: partition.value, order: order.value };
     const start = from.value.trim();
     try {
       ask({ ...query, .../^\d*$/.test(start) ? { offset: start }
@@ -52,8 +54,9 @@ function questionForm(ask, ...buttons) {
     field('Partition', partition), field('Order', order),
     h('div.row', h('button', 'Show'), buttons));
   form.show = query => {
-    text.value = query.key ?? query.contains ?? query.where ?? '';
+    text.value = visible(query.key ?? query.contains ?? query.where ?? '');
     if (text.value) where.value = query.key ? 'key' : query.contains ? 'contains' : 'where';
+    text.placeholder = where.value === 'where' ? 'A comparison: total>=200' : 'Text or key';
     partition.value = query.partition ?? '';
     order.value = query.order === 'oldest' ? 'oldest' : '';
     from.value = /^\d+$/.test(query.timestamp_ms)
@@ -76,7 +79,11 @@ function withGaps(records) {
 }
 
 function recordTable(page) {
-  const shown = name => record => glimpse(partOf(record, name), { found: page.query.contains });
+  const shown = name => record => {
+    const part = partOf(record, name);
+    return [part.violation && [badge('bad', 'does not fit'), ' '],
+      glimpse(part, { found: page.query.contains })];
+  };
   const address = record => path`/topics/${page.name}/` + placeOf(record) + queryText(page.query);
   const time = ms => {
     const [, day, rest] = /^(\d+-\S+ )?(.*)/.exec(moment(ms));
@@ -99,7 +106,7 @@ function recordTable(page) {
 
 class RecordsView {
   summary = h('span.soft.minor');
-  trouble = h('div');
+  trouble = h('div.stack');
   blocked = h('div');
   progress = h('div.row.progress');
   outcome = h('span.unseen', { role: 'status' });
@@ -219,10 +226,12 @@ class RecordsView {
   draw() {
     const { feed } = this;
     const retry = () => this.isFollowing ? feed.follow() : this.scan();
-    update(this.trouble, feed.error && problem(feed.error, retry));
+    update(this.trouble, feed.error && problem(feed.error, retry),
+      unavailableNotice(feed.unavailable, !this.isFollowing && (() => this.load())));
     this.saver.disabled = !feed.records;
     if (!feed.records && feed.isBusy && !this.isSlow) return;
     this.table.node.classList.toggle('stale', !feed.records);
+    this.table.node.hidden = feed.error?.status === 400; // its rows answer an earlier question
     if (feed.records && feed.records !== this.drawn && this.pausedAt === null) {
       this.drawn = feed.records;
       const leavesOut = this.isSearch || this.page.query.timestamp_ms;
@@ -237,6 +246,13 @@ class RecordsView {
   empty() {
     if (this.isFollowing) return 'Waiting for records.';
     if (!this.feed.isComplete) return 'No match so far.';
+    const { contains, ...others } = this.page.query;
+    if (/^[^=<>]+[=<>]/.test(contains ?? '')) {
+      return [h('p', 'No record contains this text.'),
+        button('Compare the field instead', () => this.ask({ ...others, where: contains }))];
+    }
+    if (this.feed.unavailable.length) return 'Nothing found in the available partitions.';
+    if (others.where) return 'Nothing found. Names and values are case-sensitive.';
     if (this.isBlocked && !this.isSearch) return 'There are no committed records here.';
     return this.isSearch ? 'Nothing found. The search is case-sensitive. Try a shorter text.'
       : this.question ? 'There are no records here. Try another offset or time.'

@@ -2,7 +2,7 @@
 // #/topics/T/config: the settings. Only those that were changed are sent.
 import { isAdmin, path } from './api.js';
 import { fill, h, update } from './dom.js';
-import { duration, readDuration, readSize, size } from './format.js';
+import { counted, duration, readDuration, readSize, size } from './format.js';
 import { actionForm, removalDialog } from './forms.js';
 import { panel } from './panel.js';
 import { SETTINGS } from './setting_table.js'; // made by the build
@@ -44,6 +44,20 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config) {
   return { name, read, isChanged, node: field(h('code', name), control, [state, about]) };
 }
 
+const purgeDialog = page => removalDialog({
+  label: 'Purge topic',
+  name: page.name,
+  warning: 'The records are deleted permanently. The topic, its settings and its committed ' +
+    'offsets stay, and new records continue at the next offset.',
+  fields: field('Partition', input('partition', { type: 'number', min: 0, placeholder: 'all' })),
+  request: ({ partition }) => ({ method: 'POST', path: path`/topics/${page.name}/trim`,
+    body: { all: true, partition: partition ? Number(partition) : undefined } }),
+  done({ partitions }) {
+    announce(`Purged ${counted(partitions.length, 'partition')} of ${page.name}.`);
+    page.go(path`/topics/${page.name}`);
+  },
+});
+
 export function settingsPage(page) {
   const request = { path: path`/topics/${page.name}/config` };
   const body = h('div.card');
@@ -83,6 +97,7 @@ export function settingsPage(page) {
   return [
     topicHead(page, '/config', {}),
     panel(page, { request, show }, body,
-      isAdmin() && h('div.row', writeButton('Delete topic…', remove, 'danger'))),
+      isAdmin() && h('div.row', writeButton('Purge records…', () => purgeDialog(page), 'danger'),
+        writeButton('Delete topic…', remove, 'danger'))),
   ];
 }

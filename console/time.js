@@ -23,15 +23,17 @@ export function moment(ms) {
 export const second = ms => moment(ms).slice(0, 19);
 export const clock = ms => moment(ms).slice(11, 19);
 
-const MOMENT = /^(\d{4}-\d\d-\d\d)?[ T]?(\d\d?:\d\d(?::\d\d(?:\.\d+)?)?)? ?(Z|[+-]\d\d:\d\d)?$/;
+const MOMENT =
+  /^(\d{4}-\d\d-\d\d)?[ T]?(\d\d?:\d\d(?::\d\d(?:\.\d+)?)?)? ?(Z|[+-]\d\d(?::?\d\d)?)?$/;
 
 /** Milliseconds of "2026-12-24 08:00", "8:00" (today) or "-15m"; throws for anything else. */
 export function readMoment(text) {
   const ago = /^-.*[a-z]$/.test(text) ? readDuration(text.slice(1)) : null;
   if (ago !== null) return Math.max(0, Date.now() - Number(ago));
   const [all, day = moment(Date.now()).slice(0, 10), time = '00:00', own] = MOMENT.exec(text) ?? [];
+  const shift = own?.replace(/(\d\d):?(.*)/, (_, hours, rest) => `${hours}:${rest || '00'}`);
   const ms = Date.parse(
-    `${day}T${time.replace(/^\d:/, '0$&')}${own ?? (zone === 'UTC' ? 'Z' : '')}`);
-  if (all && ms >= 0 && new Date(day).toISOString().startsWith(day)) return ms;
+    `${day}T${time.replace(/^\d:/, '0$&')}${shift ?? (zone === 'UTC' ? 'Z' : '')}`);
+  if (/^\d/.test(all) && ms >= 0 && new Date(day).toISOString().startsWith(day)) return ms;
   throw new Error(`“${text}” is not a time. Write 2026-12-24 08:00, 08:00 or -15m.`);
 }

@@ -3,12 +3,15 @@
 import { isAdmin, mayWrite, path } from './api.js';
 import { h, update } from './dom.js';
 import { count, counted, rate, readDuration, size } from './format.js';
-import { actionDialog } from './forms.js';
+import { actionDialog, dialog } from './forms.js';
+import { unavailableNotice } from './health.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
 import { produceDialog } from './produce.js';
 import { Table } from './table.js';
-import { curlBox, field, heading, input, link, select, writeButton } from './widgets.js';
+import {
+  badge, curlBox, field, heading, input, link, problem, select, writeButton,
+} from './widgets.js';
 
 export const TOPICS = { path: '/topics', query: { totals: 1 } };
 export const POLICIES = ['delete', 'compact', 'compact,delete'];
@@ -25,11 +28,17 @@ export function withRates(topics) {
 }
 
 const figure = (title, sort, format, kind = '') =>
-  ({ title, sort, kind: `number ${kind}`, width: 8.5, cell: row => format(row[sort]) });
+  ({ title, sort, kind: `number ${kind}`, width: 8.5,
+    cell: row => row.isUnavailable ? '–' : format(row[sort]) });
+
+const trouble = (tone, numbers, state) => numbers && [' ', badge(tone,
+  [numbers.length > 1 ? counted(numbers.length, 'partition') : `partition ${numbers}`, state])];
 
 export const topicColumns = {
   name: { title: 'Topic', kind: 'main', sort: 'name',
-    cell: ({ name }) => link(path`/topics/${name}`, name) },
+    cell: topic => [link(path`/topics/${topic.name}`, topic.name),
+      trouble('bad', topic.unavailable_partitions, ' unavailable'),
+      trouble('warn', topic.leaderless_partitions, ' without a leader')] },
   policy: { title: 'Cleanup', kind: 'minor', width: 9, cell: topic => topic.cleanup_policy },
   partitions: figure('Partitions', 'partitions', count),
   records: { ...figure('Records, at most', 'records_max', count, 'minor'), width: 11 },
@@ -44,15 +53,22 @@ function createDialog(page) {
       field('Name', input('name', { required: true }), 'Letters, digits, and . - _'),
       h('div.fields',
         field('Partitions', input('partitions', { type: 'number', min: 1, value: 1 })),
-        field('Cleanup', select('policy', POLICIES)),
-        field('Keep records for', input('retention', { value: '7d', placeholder: 'unlimited' }))),
+        field('Replicas', select('replicas', [['', 'automatic'], '1', '3', '5'])),
+        field('Cleanup', select('policy', [['', 'default'], ...POLICIES])),
+        field('Keep records for', input('retention', { placeholder: 'default, 7d, unlimited' }))),
+      field('Partitioner', select('partitioner',
+        [['fnv1a', 'fnv1a, as in Sarama'], ['murmur2', 'murmur2, as in Kafka’s Java client']]),
+      'It maps the keys of HTTP and ES01 records to partitions, and cannot be changed later.'),
     ],
     label: 'Create topic',
-    request({ name, partitions, policy, retention }) {
-      const config = { cleanup_policy: policy, retention_ms: readDuration(retention) };
-      if (retention && config.retention_ms === null) {
-        throw new Error(`“${retention}” is not a duration. ` +
-          'Write 12h or 7d, or leave the field empty to keep records forever.');
+    request({ name, partitions, replicas, policy, retention, partitioner }) {
+      // A setting that is left out follows the cluster-wide default.
+      const config = { partitioner };
+      if (replicas) config.replicas = Number(replicas);
+      if (policy) config.cleanup_policy = policy;
+      if (!['', 'default'].includes(retention)) config.retention_ms = readDuration(retention);
+      if (config.retention_ms === null && retention !== 'unlimited') {
+        throw new Error(`“${retention}” is not a duration. Write 12h, 7d or unlimited.`);
       }
       const body = { name, partitions: Number(partitions), config };
       return { method: 'POST', path: '/topics', body };
@@ -87,9 +103,11 @@ export const topicSummary = topic => [counted(topic.partitions, 'partition'),
 export function topicHead({ name }, tab, { summary, produced }) {
   const tabs = { '': 'Records', '/partitions': 'Partitions', '/consumers': 'Consumers',
     ...isAdmin() && { '/replicas': 'Replicas' }, '/config': 'Settings' };
+  const produce = () =>
+    produceDialog(name, produced).catch(error => dialog(`Produce to ${name}`, problem(error)));
   return [
     heading(name, summary,
-      mayWrite(name) && writeButton('Produce', () => produceDialog(name, produced), 'primary')),
+      mayWrite(name) && writeButton('Produce', produce, 'primary')),
     h('nav.tabs', { 'aria-label': 'Topic' }, Object.entries(tabs).map(([end, label]) =>
       h('a', { href: path`#/topics/${name}` + end, 'aria-current': end === tab && 'page' },
         label))),
@@ -114,14 +132,16 @@ function growDialog(name, now, grown) {
 export function partitionsPage(page) {
   const summary = h('span.soft.minor');
   const curl = curlBox();
+  const notice = h('div');
   const table = new Table(page, {
     label: 'Partitions',
     keyOf: row => row.partition,
     sort: 'partition',
     onslice: () => list.refresh(),
     columns: [
-      { title: 'Partition', kind: 'main', sort: 'partition', cell: ({ partition }) =>
-        link(path`/topics/${page.name}?partition=${partition}`, `Partition ${partition}`) },
+      { title: 'Partition', kind: 'main', sort: 'partition', cell: row =>
+        [link(path`/topics/${page.name}?partition=${row.partition}`, `Partition ${row.partition}`),
+          row.isUnavailable && [' ', badge('bad', 'unavailable')]] },
       figure('Leader', 'leader', node => node ? `node ${node}` : 'none', 'minor'),
       figure('Start', 'start_offset', String),
       figure('End', 'high_watermark', String),
@@ -138,9 +158,13 @@ export function partitionsPage(page) {
       { path: path`/topics/${page.name}/partitions`, query: { ...table.slice, sort: table.sort } },
     show({ topic, partitions }) {
       update(summary, topicSummary(topic));
+      update(notice, unavailableNotice(topic.unavailable_partitions));
+      for (const row of partitions) {
+        row.isUnavailable = topic.unavailable_partitions?.includes(row.partition);
+      }
       table.show(partitions, { from: asked.query.from, total: topic.partitions });
       curl.show(asked);
     },
-  }, isAdmin() && h('div.row', writeButton('Add partitions…', grow)), table.node, curl);
+  }, notice, isAdmin() && h('div.row', writeButton('Add partitions…', grow)), table.node, curl);
   return [topicHead(page, '/partitions', { summary, produced: list.refresh }), list];
 }

@@ -100,3 +100,39 @@ def test_the_atlas_explains_errors_and_batches_and_leads_back(broker, visit):
     tab.click("Esker console")
     tab.arrive("/")
     tab.see("Healthy")
+
+
+def test_a_topic_is_created_and_purged_and_stays_readable_without_a_node(cluster, visit):
+    client = cluster[1].client()
+    client.put("/cluster/defaults", {"config": {"retention_ms": None}})
+    tab = visit(cluster[1], "/topics", hurry=True)
+    tab.click("New topic")
+    tab.submit(replicas="1", partitioner="murmur2", partitions="3", name="t")
+    tab.see("There are no records yet")
+    config = client.get("/topics/t/config").json
+    assert config == config | {"replicas": 1, "partitioner": "murmur2", "retention_ms": None}
+    cluster.settle()
+    tab.load()  # A notice about the elections would move the buttons when it ends.
+    records = [{"value": "v", "partition": number} for number in range(3)]
+    client.produce("t", *records)
+    for partition, said, starts in [("0", "1 partition", [1, 0, 0]), ("", "3 partitions", [1] * 3)]:
+        tab.go("/topics/t/config")
+        tab.click("Purge records…")
+        tab.submit(partition=partition, name="t")
+        tab.see(f"Purged {said}")
+        assert [row["start_offset"] for row in client.get("/topics/t").json["partitions"]] == starts
+    client.produce("t", *records)
+    lost = next(number for number in range(3) if cluster.leader("t", number) is cluster[3])
+    cluster[3].kill9()
+    for address, text in [("/topics", f"partition {lost} unavailable"), ("/schemas", "Schemas"),
+                          ("/topics/t/partitions", f"Partition {lost} unavailable"),
+                          ("/topics/t", f"Partition {lost} is unavailable")]:
+        tab.go(address)
+        tab.see(text)
+        tab.see("node 3 not answering")
+    tab.rows("Records", 2)
+    tab.click("Follow")
+    tab.see("Live")
+    cluster[3].start()
+    tab.rows("Records", 3)
+    tab.wait("!/unavailable|not answering/.test(front().innerText)")

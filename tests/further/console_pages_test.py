@@ -331,6 +331,7 @@ def test_cold_storage_is_shown_with_its_objects(make_broker, data_root, visit):
 # name, address, what is clicked there, what it shows in the end
 PAGES = [
     ("topics", "/topics", [], "payments"),
+    ("new-topic", "/topics?sort=name", ["New topic"], "Partitioner"),
     ("record", "/topics/orders/1/3", ["The same with curl"], "Copy command"),
     ("records", "/topics/orders", [], "Show more"),
     ("follow", "/topics/orders?follow=1&contains=lamp", [], "Live"),

@@ -74,6 +74,8 @@ def test_table_filter_plot_and_seek_share_one_named_time_zone(broker, client, mi
         assert f"({zone})" in tab.text and str(NOON + 75 * 60000) in tab.text
         tab.go("/")
     tab.go("/topics/t")
+    tab.submit(**{"from": "2023-12-24T14:17+0100"})
+    assert column(tab, VALUE, 3)[0] == "v77"
     tab.submit(**{"from": "2023-02-30"})
     assert "is not a time" in tab.run("document.activeElement.validationMessage")
     tab.submit(partition="1", **{"from": "7"})
@@ -130,6 +132,15 @@ def test_no_record_hides_another_or_becomes_markup(broker, client, visit):
     assert tab.run("all('.pairs > *').map(node => node.textContent)") == [
         "h", "1", markup.decode(), "null", "h", "2", "binary ff .", "empty", "h", "1"]
     assert tab.run("document.images.length") == 0
+
+
+def test_a_text_with_signs_is_found_as_it_is_shown(broker, client, visit):
+    client.create_topic("t")
+    client.produce("t", "a\0\u202eb", "a␀‹U+202E›b")
+    tab = visit(broker, "/topics/t")
+    for row in tab.rows("Records", 2):
+        tab.submit(text=row[VALUE])
+        tab.wait(f"rows('Records').map(row => row[{OFFSET}]).join() === '{row[OFFSET]}'")
 
 
 def test_null_and_empty_differ_and_a_key_goes_where_an_applications_would(broker, client, visit):
