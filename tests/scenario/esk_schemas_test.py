@@ -34,6 +34,11 @@ def test_a_key_is_encoded_with_the_schema_that_the_topic_has_for_keys(broker, cl
     assert stored(client, "number", "key")[1][5:] == b"\6"
     said = refusal(broker, "produce", "record", "--encode", "-k", "|", stdin='{"id":""}|{"id":2}\n')
     assert "line 1, key: " in said and "field 'id'" in said
+    messages = 'syntax = "proto3"; message Value { int32 id = 1; } message Key { int32 id = 1; }'
+    schema_id = register(client, "plain-key", messages, "PROTOBUF")
+    broker.esk("produce", "plain", "--key-schema-message", "Key", "-k", "|",
+               stdin='{"id":1}|{"id":2}\n')
+    assert stored(client, "plain", "key")[-1] == framed(schema_id, b"\2\2\x08\1")
 
 
 def test_each_part_of_a_record_can_have_its_own_encoding(client):

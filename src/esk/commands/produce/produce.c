@@ -191,7 +191,8 @@ static int warn_of_rest(const struct command *command) {
 static bool wants_encoding(const struct esk_arguments *arguments) {
     return esk_arguments_number(arguments, "encode") ||
            esk_arguments_given(arguments, "schema-id") ||
-           esk_arguments_given(arguments, "schema-message");
+           esk_arguments_given(arguments, "schema-message") ||
+           esk_arguments_given(arguments, "key-schema-message");
 }
 
 static int check_options(const struct esk_arguments *arguments) {
@@ -292,6 +293,7 @@ int esk_produce(struct esk_session *session) {
     producer->request.encodes = wants_encoding(arguments);
     producer->request.unions = union_forms[esk_arguments_number(arguments, "unions")];
     producer->request.message = esk_arguments_text(arguments, "schema-message");
+    producer->request.key_message = esk_arguments_text(arguments, "key-schema-message");
     producer->request.schema_id = esk_arguments_given(arguments, "schema-id")
                                       ? (uint32_t)esk_arguments_number(arguments, "schema-id")
                                       : 0;

@@ -107,6 +107,7 @@ struct esk_slice esk_produce_request_body(struct esk_produce_request *request,
         write_text_if_given(&writer, "key_encoding", "auto");
         write_text_if_given(&writer, "unions", request->unions);
         write_text_if_given(&writer, "schema_message", request->message);
+        write_text_if_given(&writer, "key_schema_message", request->key_message);
         write_if_given(&writer, "schema_id",
                        request->schema_id > 0 ? (int64_t)request->schema_id : -1);
     } else if (!request->is_text) {

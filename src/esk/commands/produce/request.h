@@ -33,6 +33,7 @@ struct esk_produce_request {
     uint64_t expected_offset;
     const char *unions;  /* With `encodes`: the form of Avro unions, or NULL. */
     const char *message; /* With `encodes`: the Protobuf message, or NULL. */
+    const char *key_message;
     struct esk_buffer body;
 };
 
