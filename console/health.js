@@ -20,7 +20,8 @@ const banner = ({ verdict, reasons }) => verdict !== 'healthy' &&
 /** Keeps the cluster's verdict in `node`, unless it is healthy. The route needs no key. */
 export async function watchHealth(node) {
   if (!session.isAway) {
-    const health = await call({ path: '/cluster/health' }).catch(error => error.answer);
+    const request = { path: '/cluster/health', headers: {} };
+    const health = await call(request).catch(error => error.answer);
     if (health?.verdict) update(node, banner(health));
   }
   setTimeout(watchHealth, POLL_MS, node);

@@ -150,3 +150,7 @@ def test_defaults_need_the_rights_on_the_clusters_configs(make_broker):
                    "--operation", operation)
         assert [client.get("/cluster/defaults", headers=headers).status,
                 client.put("/cluster/defaults", {}, headers=headers).status] == statuses
+    assert client.put("/cluster/defaults", {}, headers=headers).json["config"]
+    broker.esk("acl", "add", "--key", admin.key, "--deny-principal", "User:k", "--cluster",
+               "--operation", "describe_configs")
+    assert client.put("/cluster/defaults", {}, headers=headers).json["config"] == {}

@@ -89,6 +89,10 @@ static void defaults_changed(struct esk_broker_settings_change *operation, enum 
         ESK_CONTAINER(operation, struct defaults_call, operation)->request;
     if (err) {
         esk_respond_error(request, err, &operation->change.error);
+    } else if (esk_authorize_cluster(&request->caller, ESK_ACL_DESCRIBE_CONFIGS, NULL) != ESK_OK) {
+        struct esk_json_writer writer = esk_respond_begin(request);
+        esk_json_write_raw(&writer, esk_slice_text("{\"changed\":[],\"config\":{}}"));
+        esk_respond(request, 200);
     } else {
         eski_defaults_get_run(request);
     }
