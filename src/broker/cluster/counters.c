@@ -5,7 +5,10 @@
  *
  * The only peer with the higher value, the witness, may be down at that time, and the node has
  * already voted when the witness returns. The witness then gives up its own replica in each group
- * that could continue without it, because that group's log may now contradict the witness's log. */
+ * that could continue without it, because that group's log may now contradict the witness's log.
+ *
+ * All peers that a node knows may have been replaced while it was down. A muted node gets no newer
+ * catalogue, so it also exchanges counters with newer members when they contact it. */
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "broker/cluster/counter_message.h"
@@ -16,6 +19,9 @@
 #define TICK_MS 100
 /* The longest time for which a starting node waits for the counter messages of live peers. */
 #define ANSWER_MS 10000
+/* How long a muted node waits for further unknown members after one has contacted it. They connect
+ * to a dead node twice a second. */
+#define UNKNOWN_MEMBERS_MS 1000
 /* The margin that is added to a counter's floor. It exceeds any difference between the values that
  * peers store of one counter. */
 #define FLOOR_GAP (UINT64_C(1) << 20)
@@ -230,7 +236,7 @@ bool eski_counters_are_awaited(const struct esk_broker_shard *shard0) {
             return true;
         }
     }
-    return false;
+    return esk_loop_now_ns(shard0->loop) < integrity->unknown_members_ns;
 }
 
 /* Unmutes the node once the peers have responded. A node that reaches no peer stays muted, since it
@@ -295,6 +301,26 @@ static void remember_counter(struct eski_integrity *integrity, size_t slot,
     integrity->is_dirty = true;
 }
 
+/* Gives a slot to a member that is newer than the local catalogue, and returns the slot or
+ * PEERS_MAX. If all slots are taken, the cluster must have removed a dead peer to make room. */
+static size_t add_unknown_member(struct eski_integrity *integrity, uint32_t node) {
+    const struct esk_broker_shard *shard0 = shard0_of(integrity);
+    size_t slot = slot_of(integrity, 0);
+    for (size_t i = 0; slot == PEERS_MAX && i < PEERS_MAX; i++) {
+        if (esk_broker_status(shard0, integrity->state.peers[i].node).liveness == ESK_NODE_DEAD) {
+            slot = i;
+        }
+    }
+    if (slot < PEERS_MAX) {
+        integrity->state.peers[slot] = (struct eski_peer_counter){.node = node};
+        integrity->exchanges[slot] = (struct eski_peer_exchange){0};
+        integrity->unknown_members_ns =
+            esk_loop_now_ns(shard0->loop) + UNKNOWN_MEMBERS_MS * ESK_NS_PER_MS;
+        integrity->is_dirty = true;
+    }
+    return slot;
+}
+
 void eski_counters_receive(struct esk_broker_shard *shard, const struct esk_delivery *delivery) {
     struct eski_integrity *integrity = shard->broker->integrity;
     struct eski_counter_message message;
@@ -303,6 +329,10 @@ void eski_counters_receive(struct esk_broker_shard *shard, const struct esk_deli
         return;
     }
     size_t slot = slot_of(integrity, delivery->node);
+    if (slot == PEERS_MAX && integrity->is_muted &&
+        delivery->node >= shard->catalogue.nodes.next_id) {
+        slot = add_unknown_member(integrity, delivery->node);
+    }
     if (slot < PEERS_MAX) {
         check_remembered(integrity, slot, message.remembered);
     }

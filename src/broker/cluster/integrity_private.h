@@ -72,6 +72,7 @@ struct eski_integrity {
     /* The state of the counter exchange (counters.c): */
     bool is_muted; /* The replicas take no part in Raft until the peers' counters are checked. */
     uint64_t started_ns, raised_for_ns;
+    uint64_t unknown_members_ns; /* Until then, further unknown members are awaited. */
     struct esk_timer timer;
     struct eski_peer_exchange exchanges[ESK_NODES_MAX - 1];
 
