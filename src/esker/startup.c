@@ -302,6 +302,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.admin_groups = startup->options->values[ESK_OPTION_OIDC_ADMIN_GROUPS].text;
     options.dead_letter_prefix = startup->options->values[ESK_OPTION_DEAD_LETTER_PREFIX].text;
     options.auth_required = requires_auth(startup);
+    options.bootstrap_key_file = startup->options->values[ESK_OPTION_BOOTSTRAP_KEY_FILE].text;
     options.network = startup->network;
     startup->security_settings = esk_security_settings(startup->options, startup->listeners);
     options.security_settings = startup->security_settings;

@@ -2,12 +2,17 @@
 /* Creates the first admin key, named "bootstrap", whose secret is written to a file in the
  * data folder. The file is written before the key is stored. A crash in between leaves a secret
  * that matches no key, and the next start creates both again. While an admin key exists, the file
- * is never touched, even if it was changed or deleted. */
+ * is never touched, even if it was changed or deleted. With --bootstrap-key-file, the operator
+ * supplies the secret, and no file is written. */
 #include "broker/access/keys_private.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #define FILE_NAME "bootstrap.key"
+#define GIVEN_SECRET_BYTES_MIN 32
+#define GIVEN_SECRET_BYTES_MAX 128
+#define GIVEN_FILE_BYTES_MAX 4096
 #define POLL_NS UINT64_C(100000) /* The interval for polling shard 0's result: 0.1 ms. */
 
 struct bootstrap {
@@ -22,7 +27,10 @@ struct bootstrap {
 
 static void created(struct esk_key_creation *creation, enum esk_err err) {
     struct bootstrap *bootstrap = ESK_CONTAINER(creation, struct bootstrap, creation);
-    bootstrap->err = err;
+    const struct esk_keys *keys = &bootstrap->shard0->catalogue.keys;
+    /* Another node with the same --bootstrap-key-file may have been faster. */
+    bool exists = keys->admins > 0 && esk_keys_find_hash(keys, creation->hash) != NULL;
+    bootstrap->err = exists ? ESK_OK : err;
     atomic_store(&bootstrap->is_done, true);
 }
 
@@ -75,6 +83,52 @@ static enum esk_err store_secret(struct esk_broker *broker, const char *secret,
     return err;
 }
 
+/* Returns the text without a byte order mark and surrounding white space, or an empty slice if the
+ * rest is not hexadecimal or base64. */
+static struct esk_slice secret_in(const uint8_t *text, size_t end) {
+    size_t start = end >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    while (start < end && isspace(text[start])) {
+        start++;
+    }
+    while (start < end && isspace(text[end - 1])) {
+        end--;
+    }
+    for (size_t i = start; i < end; i++) {
+        if (!isalnum(text[i]) && (text[i] == 0 || strchr("+/=_-", text[i]) == NULL)) {
+            return esk_slice(NULL, 0);
+        }
+    }
+    return esk_slice(text + start, end - start);
+}
+
+static enum esk_err load_secret(struct esk_broker *broker, struct esk_key_creation *creation,
+                                struct esk_error *error) {
+    const char *path = broker->options.bootstrap_key_file;
+    uint8_t *text;
+    size_t size;
+    enum esk_err err =
+        esk_file_load(broker->options.platform, path, GIVEN_FILE_BYTES_MAX, &text, &size, error);
+    if (err != ESK_OK) {
+        esk_wrap(error, "--bootstrap-key-file");
+        return err;
+    }
+    const struct esk_slice secret = secret_in(text, size);
+    if (secret.size < GIVEN_SECRET_BYTES_MIN || secret.size > GIVEN_SECRET_BYTES_MAX) {
+        err = esk_fail(error, ESK_ERR_INVALID,
+                       "--bootstrap-key-file %s must hold one line of %d to %d hexadecimal or "
+                       "base64 characters in UTF-8; `openssl rand -hex 32` prints one",
+                       path, GIVEN_SECRET_BYTES_MIN, GIVEN_SECRET_BYTES_MAX);
+    } else {
+        esk_secret_hash(secret, creation->hash);
+        esk_scram_from_password(broker->options.platform, secret, creation->verifiers);
+        ESK_LOG(broker->options.log, ESK_LOG_INFO, "bootstrap-key-read",
+                "the first admin key gets its secret from this file", esk_field_text("file", path));
+    }
+    esk_secret_wipe(text, size);
+    free(text);
+    return err;
+}
+
 /* Waits for shard 0 to finish a step. Returns false if the broker has failed. */
 static bool wait_for_step(struct bootstrap *bootstrap) {
     struct esk_broker *broker = bootstrap->shard0->broker;
@@ -105,7 +159,9 @@ enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *er
     bootstrap->creation.grant_count = 1;
     bootstrap->creation.done = created;
     eski_key_creation_prepare(shard0, &bootstrap->creation);
-    enum esk_err err = store_secret(broker, bootstrap->creation.secret, error);
+    enum esk_err err = broker->options.bootstrap_key_file != NULL
+                           ? load_secret(broker, &bootstrap->creation, error)
+                           : store_secret(broker, bootstrap->creation.secret, error);
     esk_secret_wipe(bootstrap->creation.secret, sizeof(bootstrap->creation.secret));
     if (err == ESK_OK) {
         eski_post(shard0, &bootstrap->mail, bootstrap_run);
