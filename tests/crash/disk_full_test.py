@@ -14,6 +14,7 @@ import pytest
 from harness.bucket import COLD, QUICK
 
 from harness.broker import esk_binary, esker_binary
+from harness.maintenance import await_ready
 from harness.queues import ack, seen, take
 from harness.waiting import attempts, until
 
@@ -156,6 +157,23 @@ def test_a_full_disk_refuses_produces_and_a_deleted_topic_brings_them_back(make_
     broker.start()
     kept.check(broker.client())
     assert broker.stop() == 0
+
+
+def test_a_node_that_has_caught_up_stays_ready_on_a_full_disk(make_cluster, small_disk):
+    node = make_cluster(0).add("--journal-file-bytes", "8MiB", data_dir=small_disk / "data")
+    await_ready(node)
+    client, filler = node.client(), small_disk / "filler"
+
+    def is_full():
+        with filler.open("ab", buffering=0) as file, contextlib.suppress(OSError):
+            while file.write(bytes(1 << 20)) > 0:
+                pass
+        return client.get("/readyz").status == 503
+
+    until(is_full)
+    assert client.get("/cluster/ready").status == 200
+    filler.unlink()
+    assert node.stop() == 0
 
 
 def test_a_full_disk_is_told_before_any_produce_has_met_it(make_broker, small_disk):

@@ -18,7 +18,7 @@ from history.faults import FAULTS
 ROUNDS = int(os.environ.get("ESKER_FAULT_ROUNDS", "0"))
 NAMES = os.environ.get("ESKER_FAULT_NAMES", "").split() or list(FAULTS)
 SHORT = ["killed", "cut_off", "bridged", "cannot_dial", "slow_name", "journal_truncated",
-         "older_copy", "flipped_bits", "wrong_clock", "many_partitions"]
+         "older_copy", "flipped_bits", "wrong_clock", "rolling_replacement", "many_partitions"]
 
 
 @pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
@@ -37,6 +37,7 @@ def test_clients_are_served_and_see_one_history(make_broker, data_root):
                         running.advance()
                         print(f"{name}, node {victim.node}: all clients were served after "
                               f"{time.monotonic() - began:.1f} s", flush=True)
+                cluster.nodes = {broker.node: broker for broker in cluster}
             cluster.settle()
             assert running.finish()[:20] == []
             print(f"{len(running.history)} events make one sound history")

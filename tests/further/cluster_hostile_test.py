@@ -87,7 +87,7 @@ class SpreadCluster(Cluster):
         self.ports = iter(range(9000, 9100))
         for machine in network.machines:
             self.host = machine.host
-            self.add(wrapper=machine.wrapper).machine = machine
+            self.add("--node-name", machine.host, wrapper=machine.wrapper).machine = machine
 
     def reserve_address(self):
         return f"{self.host}:{next(self.ports)}"

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Faults of one node's process, network, name, disk or clock in a cluster of three, and overload.
+"""Faults of one node's process, network, name, disk or clock in a cluster of three, overload, and
+rolling maintenance.
 
 Each fault is a generator: it starts the fault, yields while clients must be served in spite of it,
 and then ends it. Its arguments are the faulty node, the two others, and a function
@@ -8,6 +9,7 @@ that waits until all clients have made progress.
 import concurrent.futures
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -233,6 +235,29 @@ def wrong_clock(victim: Any, others: list[Any], advance: Advance) -> Iterator[No
     victim.restart()
 
 
+# Maintenance, as the manual describes it. Clients must be served while each node is down.
+
+def rolling_restart(victim: Any, others: list[Any], _advance: Advance) -> Iterator[None]:
+    for broker in victim, *others:
+        broker.esk("cluster", "may-stop", "--wait")
+        assert broker.stop() == 0
+        yield
+        broker.start(ready=False).esk("cluster", "ready", "--wait")
+
+
+def rolling_replacement(victim: Any, others: list[Any], _advance: Advance) -> Iterator[None]:
+    """Each node loses its data directory as soon as the previous node is ready, and returns under
+    its name with a new id."""
+    brokers = [victim, *others]
+    join = ",".join(broker.cluster_address for broker in brokers)
+    for broker in brokers:
+        assert broker.stop() == 0
+        shutil.rmtree(broker.data_dir)
+        yield
+        broker.start("--join", join, ready=False).esk("cluster", "ready", "--wait")
+        broker.node = broker.wait_for_event("node")["node"]
+
+
 # Load
 
 def many_partitions(victim: Any, others: list[Any], _advance: Advance) -> Iterator[None]:
@@ -270,5 +295,7 @@ FAULTS: dict[str, Fault] = {
     "older_copy": older_copy,
     "flipped_bits": flipped_bits,
     "wrong_clock": wrong_clock,
+    "rolling_restart": rolling_restart,
+    "rolling_replacement": rolling_replacement,
     "many_partitions": many_partitions,
 }

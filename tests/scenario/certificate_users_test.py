@@ -154,7 +154,8 @@ def test_without_a_certificate_only_the_health_checks_answer(start, authority, a
         nobody = identity(authority)
         nobody.maximum_version = version
         client = https(broker, nobody, secret)
-        assert [client.get(path).status for path in ("/healthz", "/readyz")] == [200, 200]
+        assert {client.get(path).status for path in ("/healthz", "/readyz", "/cluster/ready",
+                                                     "/cluster/may-stop")} == {200}
         for path in ("/topics", "/metrics", "/", "/kafka", "/cluster/health", "/nowhere"):
             response = client.get(path)
             assert response.status == 401 and "certificate is required" in response.error, path

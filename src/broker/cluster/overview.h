@@ -8,6 +8,19 @@
 
 #define ESK_OVERVIEW_ROWS_MAX 100
 
+/* A count of Raft groups, and the ids of the first ESK_OVERVIEW_ROWS_MAX of them. */
+struct esk_group_sample {
+    uint32_t count;
+    uint64_t ids[ESK_OVERVIEW_ROWS_MAX];
+};
+
+static inline void esk_group_sample_add(struct esk_group_sample *sample, uint64_t group_id) {
+    if (sample->count < ESK_OVERVIEW_ROWS_MAX) {
+        sample->ids[sample->count] = group_id;
+    }
+    sample->count++;
+}
+
 struct esk_node_overview {
     uint32_t id;
     const struct esk_node *member;

@@ -8,6 +8,7 @@
 #include "broker/cluster/conditions.h"
 #include "broker/cluster/founding.h"
 #include "broker/cluster/integrity_private.h"
+#include "broker/cluster/readiness.h"
 #include "catalogue/node_security.h"
 #include "partition/replicas.h"
 
@@ -257,6 +258,9 @@ static void registration_tick(struct esk_timer *timer) {
     if (serves && registration->change.done == NULL) {
         begin_maintenance(registration, leader, now_ns);
     }
+    if (serves && leader != 0 && atomic_load(&registration->is_described)) {
+        eski_readiness_tick(registration->readiness);
+    }
     if (now_ns >= registration->space_ns) {
         registration->space_ns = UINT64_MAX;
         registration->space_mail.run = measure_space;
@@ -289,6 +293,7 @@ void eski_registration_start(struct esk_broker_shard *shard0) {
         esk_alloc_zeroed(shard0->broker->shard_count, sizeof(*registration->stall_detector.waits));
     registration->leader_seen_ns = esk_loop_now_ns(shard0->loop);
     registration->timer.run = registration_tick;
+    registration->readiness = eski_readiness_create(shard0);
     if (shard0->broker->options.join != NULL && shard0->broker->node == ESK_FIRST_NODE &&
         shard0->catalogue.nodes.count <= 1 && !eski_is_first_listed(&shard0->broker->options)) {
         ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "join-ignored",
@@ -312,6 +317,7 @@ void eski_registration_destroy(struct eski_registration *registration) {
         free(registration->binary);
         free(registration->kafka);
         free(registration->listeners);
+        eski_readiness_destroy(registration->readiness);
         free(registration);
     }
 }

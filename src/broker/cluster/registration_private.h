@@ -34,6 +34,7 @@ struct eski_registration {
     atomic_uint_fast64_t free_bytes, total_bytes; /* Of the data folder's file system. */
     struct eski_dead_nodes dead_nodes;
     struct esk_clock_monitor clocks;
+    struct eski_readiness *readiness;
 };
 
 void eski_registration_start(struct esk_broker_shard *shard0);

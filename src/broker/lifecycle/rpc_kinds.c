@@ -5,6 +5,7 @@
 #include "broker/cluster/accept_loss.h"
 #include "broker/cluster/integrity_private.h"
 #include "broker/cluster/majority_check.h"
+#include "broker/cluster/quorum.h"
 #include "broker/consume/consume.h"
 #include "broker/groups/forward_private.h"
 #include "broker/lifecycle/start_private.h"

@@ -1,24 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* RPCs for what only a Raft group's leader can report or do. They are operations as described in
- * broker.h. */
+/* The RPC that elects a preferred leader. It is an operation as described in broker.h. */
 #ifndef ESK_BROKER_TOPICS_LEADERS_H
 #define ESK_BROKER_TOPICS_LEADERS_H
 
 #include "broker/rpc/rpc.h"
 #include "partition/replicas.h"
-
-/* Queries the replication progress of a group's replicas. Pass it to esk_rpc_send with the kind
- * esk_quorum_rpc. */
-struct esk_quorum {
-    struct esk_rpc rpc;
-    /* Outputs: */
-    uint32_t leader;
-    int32_t epoch;
-    uint64_t commit_index;
-    size_t count;
-    struct esk_replica_progress replicas[ESK_REPLICAS_MAX];
-};
-extern const struct esk_rpc_kind esk_quorum_rpc;
 
 /* An RPC without fields that transfers leadership to the preferred replica. ESK_OK means that this
  * replica leads. */

@@ -28,6 +28,10 @@ static inline void eski_write_text(struct esk_json_writer *writer, const char *n
 /* cluster.c: writes the node ids as an array member. */
 void eski_write_nodes(struct esk_json_writer *writer, const char *name,
                       const struct esk_node_set *set);
+/* cluster.c: writes a partition's name, leader and replicas as members of an open object. */
+struct esk_raft_group_overview;
+void eski_write_placement(struct esk_json_writer *writer,
+                          const struct esk_raft_group_overview *group);
 /* cluster_health.c: writes the member "health". */
 struct esk_health;
 void eski_write_health(struct esk_json_writer *writer, const struct esk_health *health);

@@ -55,19 +55,24 @@ static void read_basic(struct esk_request *request, const struct esk_http_head *
     }
 }
 
+static bool is_probe(const struct esk_route *route) {
+    return route->operation == ESK_OPERATION_HEALTHZ || route->operation == ESK_OPERATION_READYZ ||
+           route->operation == ESK_OPERATION_CLUSTER_READY ||
+           route->operation == ESK_OPERATION_MAY_STOP;
+}
+
 bool eski_access_check_certificate(struct esk_request *request) {
     const struct esk_client_certificate *certificate =
         esk_connection_certificate(request->connection);
     const struct esk_route *route = request->route;
-    if (certificate == NULL || certificate->subject != NULL ||
-        (route &&
-         (route->operation == ESK_OPERATION_HEALTHZ || route->operation == ESK_OPERATION_READYZ))) {
+    if (certificate == NULL || certificate->subject != NULL || (route && is_probe(route))) {
         return true;
     }
     eski_refuse(
         request,
-        esk_fail(&request->error, ESK_ERR_UNAUTHENTICATED,
-                 "a client certificate is required; only /healthz and /readyz answer without one"));
+        esk_fail(
+            &request->error, ESK_ERR_UNAUTHENTICATED,
+            "a client certificate is required; only probes such as /readyz answer without one"));
     return false;
 }
 

@@ -69,11 +69,10 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     esk_json_close_object(writer);
 }
 
-static void write_group(struct esk_json_writer *writer,
-                        const struct esk_raft_group_overview *group) {
+void eski_write_placement(struct esk_json_writer *writer,
+                          const struct esk_raft_group_overview *group) {
     bool is_catalogue = group->group_id == ESK_CATALOGUE_GROUP;
     const char *internal = is_catalogue ? "$catalogue" : ESK_OFFSETS_TOPIC;
-    esk_json_open_object(writer);
     eski_write_text(writer, "topic", group->topic != NULL ? group->topic : internal);
     eski_write_number(writer, "partition", is_catalogue ? 0 : group->partition);
     esk_json_write_key(writer, "leader");
@@ -93,6 +92,12 @@ static void write_group(struct esk_json_writer *writer,
     if (group->remaining_s > 0) {
         eski_write_number(writer, "remaining_seconds", group->remaining_s);
     }
+}
+
+static void write_group(struct esk_json_writer *writer,
+                        const struct esk_raft_group_overview *group) {
+    esk_json_open_object(writer);
+    eski_write_placement(writer, group);
     esk_json_close_object(writer);
 }
 

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `esk cluster ready` and `esk cluster may-stop`. Both ask a node a question, repeat it
+ * with --wait, and exit with code 0 only if the answer is yes. */
+#include "esk/cli/timestamp.h"
+#include "esk/commands/commands.h"
+#include "esk/output/listing.h"
+#include "esk/output/terminal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define POLL_MS 200
+#define NOTE_MS 5000
+
+struct question {
+    const char *path;  /* The route that answers only with its status, 200 or 503. */
+    const char *field; /* The JSON field of the answer. */
+    const char *yes, *no;
+    bool awaits_start; /* --wait also waits for a node that has never responded. */
+    bool ignores_unavoidable;
+    uint64_t node; /* 0 for the node that responds. */
+};
+
+struct answer {
+    bool is_yes;
+    bool may_change;
+    bool has_partitions; /* `root` is the response of the route that names the partitions. */
+    struct esk_json_value root;
+    enum esk_err err; /* Why there was no response. */
+    struct esk_error error;
+};
+
+/* Asks once. Returns a failure, which it has printed, only if asking again is pointless. */
+static int ask_once(struct esk_session *session, const struct question *question,
+                    struct answer *answer) {
+    bool is_brief = esk_arguments_given(session->arguments, "brief"), was_sent;
+    char path[96], query[32] = "";
+    if (question->node != 0) {
+        snprintf(query, sizeof(query), "?node=%" PRIu64, question->node);
+    }
+    snprintf(path, sizeof(path), "%s%s%s", question->path, is_brief ? "" : "/partitions", query);
+    *answer = (struct answer){.may_change = true};
+    answer->err =
+        esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &answer->error);
+    if (answer->err != ESK_OK) {
+        answer->may_change =
+            answer->err == ESK_ERR_TIMEOUT || (answer->err == ESK_ERR_UNAVAILABLE &&
+                                               (question->awaits_start || session->was_reached));
+        return ESK_EXIT_DONE;
+    }
+    if (session->client.answer.status == 503) {
+        return ESK_EXIT_DONE;
+    }
+    struct esk_json_value value;
+    int code = esk_session_read(session, &session->client.answer, &answer->root);
+    if (code == ESK_EXIT_DONE) {
+        bool is_unavoidable = esk_json_field_number(&answer->root, "blocking_count") == 0 &&
+                              esk_json_field_number(&answer->root, "unavoidable_count") > 0;
+        answer->has_partitions = !is_brief;
+        answer->is_yes = (is_unavoidable && question->ignores_unavoidable) ||
+                         (esk_json_find(&answer->root, question->field, &value) &&
+                          value.type == ESK_JSON_BOOL && value.boolean);
+        answer->may_change = !answer->is_yes && !is_unavoidable;
+    }
+    return code;
+}
+
+static void print_partitions(struct esk_buffer *out, const struct question *question,
+                             const struct esk_json_value *root, const char *name,
+                             const char *heading) {
+    const struct esk_column columns[] = {
+        {"TOPIC", "topic", false},
+        {">PARTITION", "partition", false},
+        {">LEADER", "leader", false},
+        {"REPLICAS", "replicas", false},
+        {"IN SYNC", "in_sync", false},
+        question->awaits_start ? (struct esk_column){">REMAINING", "remaining_bytes", false}
+                               : (struct esk_column){"WOULD LOSE", "would_lose", false},
+        {0}};
+    char count_name[32];
+    snprintf(count_name, sizeof(count_name), "%s_count", name);
+    uint64_t count = esk_json_field_number(root, count_name);
+    if (count > 0) {
+        esk_buffer_format(out, "\n%s: %" PRIu64 "\n", heading, count);
+        esk_listing_table(out, root, name, columns);
+    }
+}
+
+static int print_answer(struct esk_session *session, const struct question *question,
+                        const struct answer *answer) {
+    if (answer->err != ESK_OK) {
+        return esk_session_print_error(session, answer->err, &answer->error);
+    }
+    if (session->is_json) {
+        return esk_session_print_answer(session);
+    }
+    esk_buffer_format(&session->out, "%s\n", answer->is_yes ? question->yes : question->no);
+    if (answer->has_partitions) {
+        print_partitions(&session->out, question, &answer->root, "blocking",
+                         "partitions to wait for");
+        print_partitions(&session->out, question, &answer->root, "unavoidable",
+                         "partitions that waiting cannot help (see --ignore-unavoidable)");
+    }
+    return esk_session_flush(session);
+}
+
+static void print_waiting(const struct question *question, const struct answer *answer) {
+    if (answer->has_partitions) {
+        esk_print_error(ESK_EXIT_DONE, "waiting: %s; partitions to wait for: %" PRIu64,
+                        question->no, esk_json_field_number(&answer->root, "blocking_count"));
+    } else {
+        esk_print_error(ESK_EXIT_DONE, "waiting: %s",
+                        answer->err != ESK_OK ? answer->error.text : question->no);
+    }
+}
+
+static int ask(struct esk_session *session, const struct question *question) {
+    uint64_t began_ms = esk_steady_ms(), note_ms = NOTE_MS;
+    uint64_t wait_ms = esk_arguments_given(session->arguments, "wait") ? UINT64_MAX : 0;
+    if (esk_arguments_given(session->arguments, "max-wait")) {
+        wait_ms = esk_arguments_number(session->arguments, "max-wait");
+    }
+    struct answer answer;
+    int code = ask_once(session, question, &answer);
+    while (code == ESK_EXIT_DONE && answer.may_change && esk_steady_ms() - began_ms < wait_ms) {
+        if (esk_steady_ms() - began_ms >= note_ms) {
+            note_ms = esk_steady_ms() - began_ms + NOTE_MS;
+            print_waiting(question, &answer);
+        }
+        code = esk_session_pause(session, POLL_MS);
+        code = code == ESK_EXIT_DONE ? ask_once(session, question, &answer) : code;
+    }
+    code = code == ESK_EXIT_DONE ? print_answer(session, question, &answer) : code;
+    return code == ESK_EXIT_DONE && !answer.is_yes ? ESK_EXIT_FAILED : code;
+}
+
+/* With several servers, another node would answer for a node that is down. */
+static int require_one_server(const struct esk_session *session) {
+    return session->servers.count == 1
+               ? ESK_EXIT_DONE
+               : esk_print_error(ESK_EXIT_USAGE, "this command is about the node that responds; "
+                                                 "give --server the address of one node");
+}
+
+int esk_cluster_ready(struct esk_session *session) {
+    static const struct question question = {.path = "/cluster/ready",
+                                             .field = "ready",
+                                             .yes = "the node is ready",
+                                             .no = "the node has not caught up",
+                                             .awaits_start = true};
+    int code = require_one_server(session);
+    if (code == ESK_EXIT_DONE && esk_arguments_given(session->arguments, "override")) {
+        struct esk_json_value root;
+        code = esk_confirm(session, "Declare the node ready, although it may lack records?");
+        if (code == ESK_EXIT_DONE) {
+            code = esk_session_call(session, "POST", "/cluster/ready/override", esk_slice(NULL, 0),
+                                    &root);
+        }
+    }
+    return code == ESK_EXIT_DONE ? ask(session, &question) : code;
+}
+
+int esk_cluster_may_stop(struct esk_session *session) {
+    const struct esk_arguments *arguments = session->arguments;
+    struct question question = {.path = "/cluster/may-stop",
+                                .field = "may_stop",
+                                .yes = "the node may stop",
+                                .no = "the node may not stop",
+                                .ignores_unavoidable =
+                                    esk_arguments_given(arguments, "ignore-unavoidable")};
+    int code = ESK_EXIT_DONE;
+    if (arguments->count == 0) {
+        code = require_one_server(session);
+    } else if (esk_arguments_given(arguments, "brief")) {
+        code = esk_print_error(ESK_EXIT_USAGE, "--brief takes no NODE; name the node in --server");
+    } else if (!esk_number_read(arguments->arguments[0], ESK_TOOL_INTEGER, &question.node) ||
+               question.node == 0) {
+        code = esk_print_error(ESK_EXIT_USAGE,
+                               "NODE '%s' is not a node id; esk cluster nodes lists the ids",
+                               arguments->arguments[0]);
+    }
+    return code == ESK_EXIT_DONE ? ask(session, &question) : code;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The fake broker is always ready, and has no node whose stop could be checked. */
+#ifndef ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
+#define ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
+
+#include "broker/cluster/readiness.h"
+#include "broker/cluster/stop_check.h"
+
+bool esk_broker_has_caught_up(const struct esk_broker *broker, struct esk_group_sample *awaited) {
+    (void)broker;
+    awaited->count = 0;
+    return true;
+}
+void esk_broker_override_readiness(struct esk_broker *broker) {
+    (void)broker;
+}
+bool esk_broker_check_stop(struct esk_broker_shard *shard, struct esk_stop_check *check) {
+    (void)shard, (void)check;
+    return false;
+}
+
+#endif
