@@ -18,9 +18,9 @@ x-node: &node
     ESKER_CLUSTER_KEY: /run/secrets/cluster-key
     ESKER_JOIN: esker-1:9003,esker-2:9003,esker-3:9003
   healthcheck:
-    test: [CMD, esk, status]
+    test: [CMD, esk, cluster, ready, --brief]
     interval: 5s
-    start_period: 2m
+    start_period: 24h  # It ends with the first success. A rebuild can take hours.
 
 services:
   esker-1:

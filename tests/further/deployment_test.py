@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Compose file and the Helm chart: checked and rendered by their own tools, and then run as
-the rendered command lines in network namespaces."""
-import base64
+the rendered command lines in network namespaces. The chart is installed in a real control plane."""
+import contextlib
 import importlib
 import json
 import os
@@ -11,16 +11,20 @@ import subprocess
 
 import pytest
 from containers import Container
+from control_plane import ControlPlane, Kubelet
 
 from harness import namespaces, registries
 from harness.broker import ROOT
+from harness.certificates import Authority
 from harness.cluster import Cluster
 from harness.founding import lose_volume, members, start_together
 from harness.kafka import KafkaClient
+from harness.waiting import until
 
 CHART = ROOT / "packaging/helm/esker"
-TOOLS = ["micromamba", "create", "--yes", "--quiet", "--prefix", "./tools", "--override-channels",
-         "--channel", "conda-forge", "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
+CONDA = ["micromamba", "create", "--yes", "--quiet", "--prefix", "./tools", "--override-channels",
+         "--channel", "conda-forge"]
+TOOLS = [*CONDA, "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
 
 
 def tool(name, *arguments, check=True, **environment):
@@ -37,10 +41,10 @@ def render(monkeypatch):
     monkeypatch.syspath_prepend(registries.installed("yaml", [*registries.PIP, "PyYAML==6.0.3"]))
     yaml = importlib.import_module("yaml")
 
-    def rendered(*settings):
-        options = [f"--set={setting}" for setting in settings]
-        tool("helm", "lint", "--strict", CHART, *options)
-        text = tool("helm", "template", "esker", CHART, "--namespace", "shop", *options)
+    def rendered(*settings, chart=CHART):
+        options = ["--kube-version=1.35.0", *(f"--set={setting}" for setting in settings)]
+        tool("helm", "lint", "--strict", chart, *options)
+        text = tool("helm", "template", "esker", chart, "--namespace", "shop", *options)
         return {(item["kind"], item["metadata"]["name"]): item
                 for item in yaml.safe_load_all(text) if item}
 
@@ -109,50 +113,185 @@ def test_the_compose_file_forms_a_cluster_with_two_listeners(make_network, data_
     for host, status in (("page.example:19000", 403), ("localhost:19000", 404), ("esker-1", 404)):
         assert containers[0].client().delete("/topics/t", headers={"Host": host}).status == status
     _, program, *check = services["esker-1"]["healthcheck"]["test"]
-    assert program == "esk" and containers[0].run_esk(*check) == 0
+    assert program == "esk"
     replace_first_volume(cluster, containers)
+    until(lambda: containers[0].run_esk(*check) == 0)
+    assert [container.stop() for container in containers] == [0, 0, 0]
+    assert containers[0].start(ready=True).run_esk(*check) == 1  # It cannot catch up alone.
 
 
-def test_the_chart_forms_a_cluster_that_survives_a_rolling_restart(render, make_network, data_root):
-    objects = render()
-    stateful_set = objects["StatefulSet", "esker"]["spec"]
-    pod = stateful_set["template"]["spec"]
+@pytest.fixture(params=["1.31.4", "1.34.3"])
+def kubernetes(request, make_network, data_root):
+    """A control plane with a Kubelet for three machines."""
+    programs = registries.installed("kubernetes", [
+        *CONDA, "etcd=3.4.16", f"kubernetes-server={request.param}",
+        f"kubernetes-client={request.param}"]) / "tools/bin"
+    tool("helm", "version")
+    machines, _, containers = make_network()
+    with contextlib.closing(ControlPlane(programs, data_root)) as plane:
+        plane.start()
+        with contextlib.closing(Kubelet(plane, machines, containers)) as kubelet:
+            yield plane, kubelet
+
+
+def upgrade(plane, *settings, check=True):
+    return tool("helm", "upgrade", "--install", "--reuse-values", "esker", CHART,
+                *(f"--set={setting}" for setting in settings), check=check, **plane.environment)
+
+
+def enlarge_volumes(plane):
+    """Follows the manual, after binding the claims as a storage driver would."""
+    plane.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
+        "metadata": {"name": "disks"}, "provisioner": "test", "allowVolumeExpansion": True})
+    assert "Forbidden" in upgrade(plane, "storage.size=200Gi", check=False)
+    for number in range(3):
+        claim = f"persistentvolumeclaims/data-esker-{number}"
+        plane.call("PATCH", f"{claim}/status", {"status": {"phase": "Bound"}})
+        plane.call("PATCH", claim, {"spec": {"resources": {"requests": {"storage": "200Gi"}}}})
+    plane.kubectl("delete statefulset esker --cascade=orphan")
+    upgrade(plane, "storage.size=200Gi")
+    until(lambda: plane.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/esker")
+          ["status"].get("updatedReplicas") == 3, "the pods are adopted without a restart")
+
+
+def test_kubernetes_restarts_and_replaces_one_node_at_a_time(kubernetes):
+    plane, kubelet = kubernetes
+    key = secrets.token_hex(32)
+    plane.kubectl("label namespace default pod-security.kubernetes.io/enforce=restricted")
+    plane.kubectl(f"create secret generic esker-admin --from-literal=key={key}")
+    upgrade(plane, "replicas=1", "adminKey.existingSecret=esker-admin", "storage.className=disks",
+            "rollingUpdate.minReadySeconds=0", "serviceAccount.create=true", "racks.fromZones=true",
+            "racks.kubectlImage=kubectl", "external.enabled=true", "external.domain=shop.example",
+            "external.sourceRanges={10.77.0.0/24}", "podLabels.team=shop", "userId=auto",
+            "extraArgs={--journal-file-bytes=8MiB}")
+    kubelet.run_until(lambda: kubelet.ready.get(0))
+    client = kubelet.containers[0].client(key=key)
+    client.create_topic("orders")
+    client.produce("orders", "checkout")
+    assert client.get("/status").json["shards"] == 1
+
+    upgrade(plane, "replicas=3")
+    kubelet.await_stops(0)
+    nodes = kubelet.containers[0].client(key=key).get("/cluster").json["nodes"]
+    assert {(node["rack"], *sorted(row["address"] for row in node["listeners"]
+                                   if row["protocol"] == "kafka")) for node in nodes} == {
+        (f"zone-{number}", f"{host}:9092", f"esker-{number}.shop.example:9094")
+        for number, host in enumerate(kubelet.hosts)}
+
+    kubelet.held.add(0)
+    kubelet.containers.pop(0).kill9()
+    kubelet.run_until(lambda: not kubelet.ready[0])
+    upgrade(plane, "podAnnotations.round=two")
+    kubelet.run_until(lambda: 2 in kubelet.hooks)  # Kubernetes does not wait for pod 0.
+    assert "waiting: the node may not stop" in kubelet.hooks[2].stdout.readline()
+    kubelet.containers[1].client(key=key).produce("orders", "payment")
+    kubelet.held.clear()
+    kubelet.await_stops(2, 1, 0)
+
+    enlarge_volumes(plane)
+    for number in range(3):
+        plane.kubectl(f"delete --wait=false pvc/data-esker-{number} pod/esker-{number}")
+        kubelet.await_stops(number)
+    client = kubelet.containers[2].client(key=key)
+    assert client.get("/cluster").json["node"] == 6
+    assert client.values("orders") == ["checkout", "payment"]
+
+
+def pod_of(objects):
+    return objects["StatefulSet", "esker"]["spec"]["template"]["spec"]
+
+
+def test_the_chart_upgrades_a_release_with_only_its_old_values(render, tmp_path):
+    """`helm upgrade --reuse-values` renders the new templates with the old values.yaml."""
+    archive = subprocess.run(["git", "-C", ROOT, "archive", "817bc27:packaging/helm/esker"],
+                             capture_output=True, check=False)
+    if archive.returncode != 0:
+        pytest.skip("the Git history lacks the release")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+    old = render(chart=tmp_path)["StatefulSet", "esker"]["spec"]
+    shutil.copytree(CHART, tmp_path, ignore=shutil.ignore_patterns("values.yaml"),
+                    dirs_exist_ok=True)
+    new = render(chart=tmp_path)["StatefulSet", "esker"]["spec"]
+    assert new == render()["StatefulSet", "esker"]["spec"]
+    assert new | {"template": None} == old | {"template": None}
+
+
+def test_the_chart_s_objects_refer_to_each_other(render):
+    objects = render("serviceMonitor.enabled=true,serviceMonitor.keySecret=metrics",
+                     "serviceMonitor.interval=5s,serviceMonitor.labels.release=watch",
+                     "serviceMonitor.tlsConfig.ca.secret.name=ca,tls.existingSecret=site",
+                     "prometheusRule.enabled=true,prometheusRule.labels.release=watch",
+                     "external.enabled=true,external.domain=shop.example,external.kafkaPort=443",
+                     "external.type=ClusterIP,external.annotations.tier=inner,podLabels.team=shop",
+                     "serviceAccount.create=true,serviceAccount.name=broker,userId=1000660000",
+                     "serviceAccount.annotations.role=store,rollingUpdate.stopWaitSeconds=90",
+                     "racks.fromZones=true")
+    pod, headless = pod_of(objects), objects["Service", "esker-nodes"]["spec"]
     (container,) = pod["containers"]
-    headless = objects["Service", stateful_set["serviceName"]]["spec"]
-    assert stateful_set["podManagementPolicy"] == "Parallel"
-    assert headless["clusterIP"] == "None" and headless["publishNotReadyAddresses"]
+    labels = objects["StatefulSet", "esker"]["spec"]["template"]["metadata"]["labels"]
     budget = objects["PodDisruptionBudget", "esker"]["spec"]
+    assert headless["clusterIP"] == "None" and headless["publishNotReadyAddresses"]
     assert budget["maxUnavailable"] == 1
-    for selector in (headless["selector"], budget["selector"]["matchLabels"]):
-        assert selector.items() <= stateful_set["template"]["metadata"]["labels"].items()
+    for selector in headless["selector"], budget["selector"]["matchLabels"], {"team": "shop"}:
+        assert selector.items() <= labels.items()
+    account = objects["ServiceAccount", pod["serviceAccountName"]]["metadata"]
+    assert (account["name"], account["annotations"]) == ("broker", {"role": "store"})
+    assert pod["securityContext"]["runAsUser"] == pod["securityContext"]["fsGroup"] == 1000660000
+    assert "--rack=$(ZONE)" in container["args"] and container["env"][-1]["name"] == "ZONE"
+    assert "--max-wait=90s" in container["lifecycle"]["preStop"]["exec"]["command"]
+    assert pod["terminationGracePeriodSeconds"] >= 90 + 30
 
-    volumes = {}
-    for volume in pod["volumes"]:
-        folder = volumes[volume["name"]] = data_root / volume["name"]
-        folder.mkdir()
-        for name, value in objects["Secret", volume["secret"]["secretName"]]["data"].items():
-            (folder / name).write_bytes(base64.b64decode(value))
-    machines, cluster, containers = make_network()
-    hosts = {f"esker-{number}.{stateful_set['serviceName']}.shop.svc.cluster.local": machine
-             for number, machine in enumerate(machines)}
-    for number, machine in enumerate(machines):
-        name = f"esker-{number}"
-        mounts = {mount["mountPath"]: volumes.get(mount["name"], data_root / f"data-{name}")
-                  for mount in container["volumeMounts"]}
-        arguments = [argument.replace("$(POD_NAME)", name) for argument in container["args"]]
-        containers.append(Container(data_root / name, machine, arguments, {}, mounts, hosts))
-    start_together(cluster, containers)
-    assert containers[0].events("bootstrap-key")
-    assert set(members(cluster, "kafka").values()) == {f"{host}:9092" for host in hosts}
+    outside = objects["Service", "esker-2-outside"]
+    assert set(outside["metadata"]["annotations"].values()) == {"inner", "esker-2.shop.example"}
+    assert (outside["spec"]["type"], outside["spec"]["ports"][-1]["port"]) == ("ClusterIP", 443)
+    assert {port["targetPort"] for port in outside["spec"]["ports"]} <= {
+        port["name"] for port in container["ports"]}
+    assert any(text.endswith("$(POD_NAME).shop.example:443") for text in container["args"])
 
-    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    for restarted in reversed(containers):
-        restarted.restart()
-        for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
-            request = container[probe]["httpGet"]
-            assert restarted.address.endswith(f":{ports[request['port']]}")
-            assert restarted.client().get(request["path"]).status == 200
-    replace_first_volume(cluster.settle(), containers)
+    monitor, rules = objects["ServiceMonitor", "esker"], objects["PrometheusRule", "esker"]
+    assert [name for (kind, name), item in objects.items() if kind == "Service" and
+            monitor["spec"]["selector"]["matchLabels"].items() <= item["metadata"]["labels"].items()
+            ] == ["esker-nodes"]
+    (endpoint,) = monitor["spec"]["endpoints"]
+    assert (endpoint["scheme"], endpoint["interval"]) == ("https", "5s")
+    assert endpoint["authorization"]["credentials"]["name"] == "metrics"
+    assert endpoint["tlsConfig"].keys() == {"ca", "serverName"}
+    assert {item["metadata"]["labels"]["release"] for item in (monitor, rules)} == {"watch"}
+    assert rules["spec"] == importlib.import_module("yaml").safe_load(
+        (ROOT / "monitoring/prometheus-rules.yml").read_text()), (
+        "run: cp monitoring/prometheus-rules.yml packaging/helm/esker/files")
+
+
+def test_the_hook_works_over_tls_without_a_key(render, make_broker, tmp_path):
+    (container,) = pod_of(render("tls.existingSecret=site"))["containers"]
+    pair = Authority(tmp_path).server()
+    broker = make_broker("--auth=required", f"--tls-cert={pair.certificate}",
+                         f"--tls-key={pair.key}", start=False)
+    broker.start(ready=False).wait_for_event("ready")
+    _, *line = container["lifecycle"]["preStop"]["exec"]["command"]
+    answer = broker.esk(*(text.replace("127.0.0.1:9000", broker.address) for text in line))
+    assert answer.stdout == "the node may stop\n"
+
+
+@pytest.mark.parametrize("setting, shards", [
+    ("resources.requests.cpu=2500m", "3"), ("resources.requests.cpu=0.5", "1"),
+    ("resources.requests.cpu=null,resources.limits.cpu=4", "4"), ("resources=null", "1"),
+    ("extraEnv[0].name=ESKER_SHARDS,extraEnv[0].value=07", "07")])
+def test_the_shards_follow_the_cpu_request(render, setting, shards):
+    pod = pod_of(render(setting, "userId=auto"))
+    variables = pod["containers"][0]["env"]
+    assert [item["value"] for item in variables if item["name"] == "ESKER_SHARDS"] == [shards]
+    assert not pod["securityContext"].keys() & {"runAsUser", "runAsGroup", "fsGroup"}
+
+
+@pytest.mark.parametrize("setting, named", [
+    ("replica=3", "replica"), ("storage.sise=1Gi", "sise"), ("userId=0", "userId"),
+    ("auth=false", "with the quotes"), ("external.enabled=true", "external.domain"),
+    ("serviceMonitor.enabled=true", "keySecret"), ("racks.fromZones=true", "kubectlImage"),
+    ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
+def test_the_chart_refuses_wrong_values(setting, named):
+    assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", f"--set={setting}",
+                         check=False)
 
 
 def test_the_chart_limits_host_names_without_authentication_or_when_asked(render):
@@ -166,6 +305,7 @@ def test_the_chart_limits_host_names_without_authentication_or_when_asked(render
     assert hosts("auth=off") >= {"esker", "esker.shop.svc",
                                  "$(POD_NAME).esker-nodes.shop.svc.cluster.local"}
     assert hosts("allowedHosts={ui.example}") == hosts("auth=off") | {"ui.example"}
+    assert "$(POD_NAME).example" in hosts("auth=off,external.enabled=true,external.domain=example")
 
 
 def test_the_chart_uses_existing_secrets_and_refuses_too_few_nodes(render):

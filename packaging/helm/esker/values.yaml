@@ -8,7 +8,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes, from 3 to 14.
+# The number of nodes: 1, or from 3 to 14.
 replicas: 3
 clusterDomain: cluster.local
 
@@ -24,24 +24,66 @@ auth: required
 # "off" or this list is not empty, only these names and those of the Services and pods are served.
 allowedHosts: []
 
+adminKey:
+  # A Secret whose entry `key` becomes the secret of the first admin key, such as the output of
+  # `openssl rand -hex 32`. Without it, the first pod writes a random secret to its volume.
+  existingSecret: ""
+
 tls:
   # A Secret of the type kubernetes.io/tls. If it is set, all client listeners use TLS.
   existingSecret: ""
 
 storage:
-  size: 100Gi
+  size: 100Gi  # To change it later, follow "Enlarging the volumes" in the guide.
   className: ""  # The default is the cluster's default storage class.
 
-# The broker takes a quarter of the memory limit as its --memory.
+# The broker takes a quarter of the memory limit as its --memory, and runs one shard for each
+# requested core.
 resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}
 
 rollingUpdate:
-  # How long a restarted node has to catch up before the next node restarts.
+  # How long a deleted pod keeps running while partitions need it.
+  stopWaitSeconds: 600
+  # A further pause after a restarted pod has become ready. Kubernetes 1.31 ignores it.
   minReadySeconds: 60
   # Only the pods with this number or a higher one are updated.
   partition: 0
+
+# Gives each pod a Service for clients outside Kubernetes.
+external:
+  enabled: false
+  domain: ""  # Kafka clients are sent to POD_NAME.DOMAIN.
+  kafkaPort: 9094
+  type: LoadBalancer  # Or ClusterIP, behind your own gateway.
+  sourceRanges: []
+  annotations: {}
+
+racks:
+  # Spreads the pods over the zones, and gives each node its zone as --rack.
+  fromZones: false
+  # Before Kubernetes 1.35: an image with sh and kubectl, in which an init container reads the zone.
+  kubectlImage: ""
+
+# These two objects need the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  keySecret: ""  # A Secret whose entry `key` holds an API key that may read /metrics.
+  interval: 30s
+  tlsConfig: {}  # For example, the `ca` that has signed the certificate of tls.existingSecret.
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+
+serviceAccount:
+  create: false
+  name: ""  # With `create`, the default is the StatefulSet's name.
+  annotations: {}
+
+# The pods' user and group id. With `auto`, the platform chooses them, as OpenShift requires.
+userId: 10001
 
 # Further options of esker. $(POD_NAME) stands for the pod's name.
 extraArgs: []
@@ -55,6 +97,7 @@ extraVolumeMounts: []
 # Mounts the pod's service account token, for --oidc-jwks-token-file.
 automountServiceAccountToken: false
 
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

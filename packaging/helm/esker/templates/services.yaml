@@ -5,7 +5,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "esker.name" . }}-nodes
-  labels: {{- include "esker.labels" . | nindent 4 }}
+  labels:
+    {{- include "esker.labels" . | nindent 4 }}
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

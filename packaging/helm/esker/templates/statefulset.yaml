@@ -2,8 +2,13 @@
 {{- $name := include "esker.name" . }}
 {{- $host := printf "$(POD_NAME).%s" (include "esker.domain" .) }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.existingSecret) }}
-{{- if or (lt (int .Values.replicas) 3) (gt (int .Values.replicas) 14) }}
-{{- fail "replicas must be from 3 to 14; a cluster has at most 15 nodes, and a replacement needs one more" }}
+{{- $stopWait := int (dig "stopWaitSeconds" 600 .Values.rollingUpdate) }}
+{{- $zoneImage := and (.Values.racks).fromZones (.Values.racks).kubectlImage }}
+{{- if and (.Values.racks).fromZones (not $zoneImage) (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
+{{- fail "racks.fromZones needs racks.kubectlImage before Kubernetes 1.35, where pods lack the label of their zone" }}
+{{- end }}
+{{- if not (has (int .Values.replicas) (prepend (untilStep 3 15 1) 1)) }}
+{{- fail "replicas must be 1, or from 3 to 14; two nodes survive no failure, a cluster has at most 15 nodes, and a replacement needs one more" }}
 {{- end }}
 {{- if not (has .Values.auth (list "required" "off")) }}
 {{- fail "auth must be \"required\" or \"off\", with the quotes" }}
@@ -16,7 +21,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ int .Values.replicas }}
-  # The cluster forms only when all pods run. Updates still restart one pod at a time.
+  # The cluster forms only when all pods run. An update continues when the restarted pod is ready.
   podManagementPolicy: Parallel
   minReadySeconds: {{ int .Values.rollingUpdate.minReadySeconds }}
   updateStrategy:
@@ -27,18 +32,25 @@ spec:
     matchLabels: {{- include "esker.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "esker.labels" . | nindent 8 }}
+      labels: {{- include "esker.labelsWith" (list . .Values.podLabels) | nindent 8 }}
       annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
     spec:
       # Service links would add variables such as ESKER_PORT, which look like options.
       enableServiceLinks: false
       automountServiceAccountToken: {{ .Values.automountServiceAccountToken | default false }}
-      terminationGracePeriodSeconds: 60
+      {{- with include "esker.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      # The pre-stop hook's wait, 10 s for its last request, and 30 s for the shutdown.
+      terminationGracePeriodSeconds: {{ add $stopWait 40 }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
+        {{- $user := .Values.userId | default 10001 }}
+        {{- if ne (toString $user) "auto" }}
+        runAsUser: {{ int $user }}
+        runAsGroup: {{ int $user }}
+        fsGroup: {{ int $user }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
@@ -56,6 +68,38 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "esker.selector" . | nindent 20 }}
         {{- end }}
+      {{- if (.Values.racks).fromZones }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "esker.selector" . | nindent 14 }}
+      {{- end }}
+      {{- if $zoneImage }}
+      initContainers:
+        # Writes a configuration file with the image's options and the rack.
+        - name: zone
+          image: {{ quote $zoneImage }}
+          workingDir: /run/zone
+          command:
+            - sh
+            - -ec
+            - |
+              zone=`kubectl get node "$MACHINE" -o 'jsonpath={.metadata.labels.topology\.kubernetes\.io/zone}'`
+              : "${zone:?the machine $MACHINE needs the label topology.kubernetes.io/zone}"
+              printf '%s = %s\n' data-dir /var/lib/esker bind 0.0.0.0:9000 bind-binary 0.0.0.0:9001 \
+                  bind-kafka 0.0.0.0:9092 rack "$zone" > esker.conf
+          env:
+            - name: MACHINE
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- include "esker.containerSecurity" . | nindent 12 }}
+          volumeMounts:
+            - {name: zone, mountPath: /run/zone}
+            - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
       containers:
         - name: esker
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
@@ -65,7 +109,9 @@ spec:
             - --cluster-bind=0.0.0.0:9003
             - --cluster-advertise={{ $host }}:9003
             - --cluster-key=/run/secrets/cluster-key/key
+            {{- if gt (int .Values.replicas) 1 }}
             - --join={{ include "esker.join" . }}
+            {{- end }}
             - --advertise-kafka={{ $host }}:9092
             - --auth={{ .Values.auth }}
             {{- if or (eq .Values.auth "off") .Values.allowedHosts }}
@@ -76,6 +122,18 @@ spec:
             - --tls-cert=/run/secrets/tls/tls.crt
             - --tls-key=/run/secrets/tls/tls.key
             {{- end }}
+            {{- if (.Values.adminKey).existingSecret }}
+            - --bootstrap-key-file=/run/secrets/admin-key/key
+            {{- end }}
+            {{- if (.Values.external).enabled }}
+            {{- $domain := required "external.domain must name the DNS domain in which clients find the pods" .Values.external.domain }}
+            - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9094,advertise=$(POD_NAME).{{ $domain }}:{{ int (.Values.external.kafkaPort | default 9094) }}
+            {{- end }}
+            {{- if $zoneImage }}
+            - --config=/run/zone/esker.conf
+            {{- else if (.Values.racks).fromZones }}
+            - --rack=$(ZONE)
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -83,6 +141,14 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- with include "esker.shards" . }}
+            - {name: ESKER_SHARDS, value: {{ quote . }}}
+            {{- end }}
+            {{- if and (.Values.racks).fromZones (not $zoneImage) }}
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -92,6 +158,9 @@ spec:
             - {name: binary, containerPort: 9001}
             - {name: cluster, containerPort: 9003}
             - {name: kafka, containerPort: 9092}
+            {{- if (.Values.external).enabled }}
+            - {name: outside, containerPort: 9094}
+            {{- end }}
           # HTTP opens only after the node has joined and recovered. This allows an hour.
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
@@ -102,19 +171,37 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /cluster/ready, port: http, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
+          # Kubernetes may delete this pod while another is down. The hook can only delay the stop.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - esk
+                  - cluster
+                  - may-stop
+                  - --brief
+                  - --max-wait={{ $stopWait }}s
+                  - --timeout=2s
+                  - --server={{ lower $scheme }}://127.0.0.1:9000
+                  {{- if .Values.tls.existingSecret }}
+                  - --insecure  # The certificate does not name this address.
+                  {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{- include "esker.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/esker}
             - {name: cluster-key, mountPath: /run/secrets/cluster-key, readOnly: true}
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
+            {{- end }}
+            {{- if (.Values.adminKey).existingSecret }}
+            - {name: admin-key, mountPath: /run/secrets/admin-key, readOnly: true}
+            {{- end }}
+            {{- if $zoneImage }}
+            - {name: zone, mountPath: /run/zone, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
@@ -129,6 +216,20 @@ spec:
           secret:
             secretName: {{ . }}
             defaultMode: 288  # 0440
+        {{- end }}
+        {{- with (.Values.adminKey).existingSecret }}
+        - name: admin-key
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288  # 0440
+        {{- end }}
+        {{- if $zoneImage }}
+        - {name: zone, emptyDir: {}}
+        - name: api-access
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -1,0 +1,340 @@
+# Made from definitions/metrics.toml by tools/generate_monitoring.py; do not edit.
+groups:
+- name: esker
+  rules:
+  - alert: EskerDown
+    expr: "up == 0 and on (job, instance) last_over_time(esker_build_info[1d])"
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The broker does not respond to scrapes."
+  - alert: EskerDamagedFiles
+    expr: "esker_storage_damaged_files > 0"
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: "A damaged file could not be repaired from another copy. The log event damage-not-repaired names the file."
+  - alert: EskerDiskDamagesFiles
+    expr: "increase(esker_storage_repaired_files_total[1h]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "A damaged file was repaired. Check this node's disk."
+  - alert: EskerRefusesProduces
+    expr: "esker_accepts_produces == 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The disk is full, so the broker refuses produce requests. Free disk space, or lower the retention of topics."
+  - alert: EskerClusterUnavailable
+    expr: "esker_cluster_health == 2"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "This node sees partitions that refuse writes. Run esk status for the reasons."
+  - alert: EskerSecuritySettingsDiffer
+    expr: "esker_cluster_health_reason{reason='security_differs'} > 0"
+    for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The nodes have different security settings, so clients can choose the weakest. Compare them in GET /cluster."
+  - alert: EskerClusterDegraded
+    expr: "esker_cluster_health == 1"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The cluster serves requests, but is degraded. Run esk status for the reasons."
+  - alert: EskerNodeImpaired
+    expr: "esker_cluster_node_fault{reason=~\"disk_stalled|disk_slow|link_slow|large_packets_lost|commits_stuck\"} > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The node in the label node_id makes little or no progress, and the label reason gives the cause. Check its disk and its network."
+  - alert: EskerLeaderless
+    expr: "esker_cluster_partitions_leaderless > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Some partitions have no leader and accept no writes. Run esk cluster nodes."
+  - alert: EskerUnderReplicated
+    expr: "esker_cluster_partitions_under_replicated > 0"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Some replicas are down or lagging, so one more failure may stop writes. Run esk cluster nodes."
+  - alert: EskerDiskNearlyFull
+    expr: "esker_disk_free_bytes / esker_disk_size_bytes < 0.1"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Less than a tenth of the disk is free."
+  - alert: EskerDiskFillsUp
+    expr: "predict_linear(esker_disk_free_bytes[1h], 4 * 3600) < 0"
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: "At the current rate, the disk will be full within four hours."
+  - alert: EskerUploadsStand
+    expr: "esker_tier_claimed == 0 or (esker_tier_lag_bytes > 0 and rate(esker_tier_uploads_total[10m]) == 0)"
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Uploads to tiered storage have stopped, so segments accumulate on the local disk. Run esk tier status."
+  - alert: EskerJournalSlow
+    expr: "histogram_quantile(0.99, rate(esker_journal_flush_duration_seconds_bucket[5m])) > 0.25"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The 99th percentile of journal flushes on shard {{ $labels.shard }} is above 250 ms. Check the disk."
+  - alert: EskerOverloaded
+    expr: "rate(esker_requests_refused_total{status='503'}[5m]) > 0"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The {{ $labels.door }} listener refuses requests with 503. Check whether --memory is too low."
+  - alert: EskerTransactionHangs
+    expr: "esker_transaction_oldest_open_seconds > 300"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "A transaction has been open for over five minutes and blocks read_committed consumers. Run esk txn list."
+  - alert: EskerGroupStuck
+    expr: "esker_group_lag_records > 0 and changes(esker_group_committed_offset[10m]) == 0"
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The group {{ $labels.group }} has lag on {{ $labels.topic }}, but its committed offset does not advance."
+  - alert: EskerDeadLettersBlocked
+    expr: "esker_queue_archiving_records > 0 and changes(esker_queue_dead_records_total[10m]) == 0"
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The share group {{ $labels.group }} cannot write its dead letters; esk queue describe shows why."
+  - alert: EskerDescriptorsShort
+    expr: "process_open_fds / process_max_fds > 0.9 and on (job, instance) esker_build_info"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Over 90 % of the allowed file descriptors are open. Raise LimitNOFILE."
+  - alert: EskerCertificateExpires
+    expr: "(esker_tls_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 86400"
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The TLS certificate expires within a week. Replace the certificate files."
+  - alert: EskerLimitConnections
+    expr: "increase(esker_limit_refusals_total{limit='connections'}[10m]) > 0 or esker_limit_used{limit='connections'} / (esker_limit_max{limit='connections'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit connections is over 80 % used, or refuses work. Raise the limit of open files (LimitNOFILE or ulimit -Hn)."
+  - alert: EskerLimitKafkaConnectionsPerAddress
+    expr: "increase(esker_limit_refusals_total{limit='kafka_connections_per_address'}[10m]) > 0 or esker_limit_used{limit='kafka_connections_per_address'} / (esker_limit_max{limit='kafka_connections_per_address'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit kafka_connections_per_address is over 80 % used, or refuses work. Look for a client that leaks connections, or raise --kafka-max-connections-per-ip."
+  - alert: EskerLimitBinaryConnectionsPerAddress
+    expr: "increase(esker_limit_refusals_total{limit='binary_connections_per_address'}[10m]) > 0 or esker_limit_used{limit='binary_connections_per_address'} / (esker_limit_max{limit='binary_connections_per_address'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit binary_connections_per_address is over 80 % used, or refuses work. Look for a client that leaks connections, or raise --binary-max-connections-per-ip."
+  - alert: EskerLimitRequestSize
+    expr: "increase(esker_limit_refusals_total{limit='request_size'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit request_size refuses work. Send smaller requests, or raise --max-request-body-bytes and --max-record-bytes."
+  - alert: EskerLimitRequestMemory
+    expr: "increase(esker_limit_refusals_total{limit='request_memory'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit request_memory refuses work. Raise --memory, or send fewer large requests at a time."
+  - alert: EskerLimitKeyQuota
+    expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit key_quota refuses work. Find the key in esker_key_throttled_total, and raise its quota if the traffic is legitimate."
+  - alert: EskerLimitDiskSpace
+    expr: "increase(esker_limit_refusals_total{limit='disk_space'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit disk_space refuses work. Free disk space, or lower the retention of topics."
+  - alert: EskerLimitPartitions
+    expr: "increase(esker_limit_refusals_total{limit='partitions'}[10m]) > 0 or esker_limit_used{limit='partitions'} / (esker_limit_max{limit='partitions'} > 0) > 0.9"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit partitions is over 90 % used, or refuses work. Delete topics, add nodes, or raise --memory on every node."
+  - alert: EskerLimitProducerMemory
+    expr: "increase(esker_limit_refusals_total{limit='producer_memory'}[10m]) > 0 or esker_limit_used{limit='producer_memory'} / (esker_limit_max{limit='producer_memory'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit producer_memory is over 80 % used, or refuses work. Use fewer producer ids, or raise --memory."
+  - alert: EskerLimitProducerIdsPerKey
+    expr: "increase(esker_limit_refusals_total{limit='producer_ids_per_key'}[10m]) > 0 or esker_limit_used{limit='producer_ids_per_key'} / (esker_limit_max{limit='producer_ids_per_key'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit producer_ids_per_key is over 80 % used, or refuses work. Reuse producer ids, or remove old ones with DELETE /admin/producers/ID."
+  - alert: EskerLimitTransactionalIdMemory
+    expr: "increase(esker_limit_refusals_total{limit='transactional_id_memory'}[10m]) > 0 or esker_limit_used{limit='transactional_id_memory'} / (esker_limit_max{limit='transactional_id_memory'} > 0) > 0.75"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit transactional_id_memory is over 75 % used, or refuses work. Reuse transactional ids, or raise --memory up to 1GiB. From 75 % on, the broker removes ids that have been idle for an hour."
+  - alert: EskerLimitGroupMemory
+    expr: "increase(esker_limit_refusals_total{limit='group_memory'}[10m]) > 0 or esker_limit_used{limit='group_memory'} / (esker_limit_max{limit='group_memory'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit group_memory is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+  - alert: EskerLimitGroupOwners
+    expr: "increase(esker_limit_refusals_total{limit='group_owners'}[10m]) > 0 or esker_limit_used{limit='group_owners'} / (esker_limit_max{limit='group_owners'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit group_owners is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+  - alert: EskerLimitMemberMemory
+    expr: "increase(esker_limit_refusals_total{limit='member_memory'}[10m]) > 0 or esker_limit_used{limit='member_memory'} / (esker_limit_max{limit='member_memory'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit member_memory is over 80 % used, or refuses work. Run fewer consumers, or raise --memory."
+  - alert: EskerLimitAssignmentMemory
+    expr: "increase(esker_limit_refusals_total{limit='assignment_memory'}[10m]) > 0 or esker_limit_used{limit='assignment_memory'} / (esker_limit_max{limit='assignment_memory'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit assignment_memory is over 80 % used, or refuses work. Run fewer consumers, or raise --memory."
+  - alert: EskerLimitGroupMembers
+    expr: "increase(esker_limit_refusals_total{limit='group_members'}[10m]) > 0 or esker_limit_used{limit='group_members'} / (esker_limit_max{limit='group_members'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit group_members is over 80 % used, or refuses work. Split the group, or run fewer consumers in it."
+  - alert: EskerLimitUncommittedLagSeries
+    expr: "increase(esker_limit_refusals_total{limit='uncommitted_lag_series'}[10m]) > 0 or esker_limit_used{limit='uncommitted_lag_series'} / (esker_limit_max{limit='uncommitted_lag_series'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit uncommitted_lag_series is over 80 % used, or refuses work. Delete unused groups, or raise --memory."
+  - alert: EskerLimitShareSessions
+    expr: "increase(esker_limit_refusals_total{limit='share_sessions'}[10m]) > 0 or esker_limit_used{limit='share_sessions'} / (esker_limit_max{limit='share_sessions'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit share_sessions is over 80 % used, or refuses work. Run fewer share consumers, or add nodes."
+  - alert: EskerLimitConfiguredGroups
+    expr: "increase(esker_limit_refusals_total{limit='configured_groups'}[10m]) > 0 or esker_limit_used{limit='configured_groups'} / (esker_limit_max{limit='configured_groups'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit configured_groups is over 80 % used, or refuses work. Remove the settings of groups that are no longer used."
+  - alert: EskerLimitClientQuotas
+    expr: "increase(esker_limit_refusals_total{limit='client_quotas'}[10m]) > 0 or esker_limit_used{limit='client_quotas'} / (esker_limit_max{limit='client_quotas'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit client_quotas is over 80 % used, or refuses work. Remove the quotas that are no longer used."
+  - alert: EskerLimitKeys
+    expr: "increase(esker_limit_refusals_total{limit='keys'}[10m]) > 0 or esker_limit_used{limit='keys'} / (esker_limit_max{limit='keys'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit keys is over 80 % used, or refuses work. Revoke unused keys."
+  - alert: EskerLimitGrantsPerKey
+    expr: "increase(esker_limit_refusals_total{limit='grants_per_key'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit grants_per_key refuses work. Replace grants for single topics with a grant for a common prefix."
+  - alert: EskerLimitAcls
+    expr: "increase(esker_limit_refusals_total{limit='acls'}[10m]) > 0 or esker_limit_used{limit='acls'} / (esker_limit_max{limit='acls'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit acls is over 80 % used, or refuses work. Replace ACLs for single names with an ACL for a common prefix."
+  - alert: EskerLimitSchemaRegistry
+    expr: "increase(esker_limit_refusals_total{limit='schema_registry'}[10m]) > 0 or esker_limit_used{limit='schema_registry'} / (esker_limit_max{limit='schema_registry'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit schema_registry is over 80 % used, or refuses work. Permanently delete unused schema versions."
+  - alert: EskerLimitMetricsSubscriptions
+    expr: "increase(esker_limit_refusals_total{limit='metrics_subscriptions'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit metrics_subscriptions refuses work. Remove or merge subscriptions."
+  - alert: EskerLimitClusterNodes
+    expr: "increase(esker_limit_refusals_total{limit='cluster_nodes'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit cluster_nodes refuses work. Remove a node before adding another."
+  - alert: EskerLimitColdStorageReads
+    expr: "increase(esker_limit_refusals_total{limit='cold_storage_reads'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit cold_storage_reads refuses work. Check the object store's latency with esk tier status, or run fewer readers of old records."
+  - alert: EskerLimitColdStorageCalls
+    expr: "increase(esker_limit_refusals_total{limit='cold_storage_calls'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit cold_storage_calls refuses work. Wait for the running esk tier commands to finish."

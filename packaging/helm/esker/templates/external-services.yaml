@@ -1,0 +1,28 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+{{- if (.Values.external).enabled }}
+{{- $external := .Values.external }}
+{{- range until (int .Values.replicas) }}
+{{- $pod := printf "%s-%d" (include "esker.name" $) . }}
+{{- $dns := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $external.domain) }}
+---
+# Kafka clients connect to each partition's leader, which may be a pod that is not ready yet.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}-outside
+  labels: {{- include "esker.labels" $ | nindent 4 }}
+  annotations: {{- toYaml (merge $dns ($external.annotations | default dict)) | nindent 4 }}
+spec:
+  type: {{ $external.type | default "LoadBalancer" }}
+  publishNotReadyAddresses: true
+  {{- with $external.sourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - {name: http, port: 9000, targetPort: http}
+    - {name: binary, port: 9001, targetPort: binary}
+    - {name: kafka, port: {{ int ($external.kafkaPort | default 9094) }}, targetPort: outside}
+{{- end }}
+{{- end }}
