@@ -18,8 +18,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (eski_node_frame_decode(esk_slice(data, size), &frame)) {
         size_t head_size = eski_node_frame_encode(&frame, head);
         ESK_ASSERT(head_size <= size);
-        if (frame.type == ESKI_FRAME_HEARTBEAT_ACK) { /* Its two flags are normalized to 0 or 1. */
+        if (frame.type == ESKI_FRAME_HEARTBEAT_ACK) { /* Its flags are normalized to 0 or 1. */
             memcpy(head + ECHO_FLAGS_POSITION, data + ECHO_FLAGS_POSITION, 2);
+            if (frame.ack.stats.has_delays) {
+                head[head_size - 1] = data[head_size - 1];
+            }
         }
         ESK_ASSERT(memcmp(head, data, head_size) == 0);
     }
