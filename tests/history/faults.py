@@ -94,6 +94,10 @@ def small_mtu(victim: Any, others: list[Any], _advance: Advance) -> Iterator[Non
     for other in others:
         victim.machine.drop_large_from(other.machine)
         other.machine.drop_large_from(victim.machine)
+    # The clients' records may all be small, so this one makes sure that the fault has an effect.
+    client = others[0].client()
+    client.post("/topics", {"name": "large"})
+    client.post("/topics/large/produce", {"records": [{"value": "x" * 2000}]})
     yield
     for broker in victim, *others:
         broker.machine.heal()
