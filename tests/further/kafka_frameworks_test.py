@@ -3,6 +3,7 @@
 Streams in a streams group. Each runs as a user who has no grants, and only the ACLs that
 docs/guides/acl-recipes.md lists."""
 import contextlib
+import os
 import re
 import shlex
 import socket
@@ -194,8 +195,22 @@ def mirror_settings(title, kafka, broker):
             ("status.storage.partitions", 1))}}
 
 
-def committed_in(kafka):
-    topics = kafka.call("OffsetFetch", 7, GroupId="billing", Topics=None)["Topics"]
+def compare_sides(kafka, broker, folder):
+    """Runs the manual's comparison."""
+    def options(address, user, password):
+        return (f"-b {address} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN "
+                f"-X sasl.username={user} -X sasl.password={password}")
+
+    page = (ROOT / "docs/guides/moving-from-kafka.md").read_text()
+    sides = {"KAFKA": options(kafka.address, "admin", kafka.passwords["admin"]),
+             "ESKER": options(broker.door("kafka"), "x", broker.bootstrap_key())}
+    return subprocess.run(["bash", "-c", re.search(r"```bash\n(.*?)```", page, re.DOTALL)[1]],
+                          env=os.environ | sides | {"TOPICS": "x.replica orders"}, cwd=folder,
+                          stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S, check=False)
+
+
+def committed_in(kafka, group="billing"):
+    topics = kafka.call("OffsetFetch", 7, GroupId=group, Topics=None)["Topics"]
     return topics and topics[0]["Partitions"][0]["CommittedOffset"]
 
 
@@ -214,7 +229,8 @@ def kafka(data_root):
         yield side
 
 
-def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admin, client, start):
+def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admin, client, start,
+                                                             data_root):
     there, here = kafka.connect(), admin.kafka
     there.call("CreateAcls", 3, Creations=[acl("ann", "Read", "topic", "orders")])
     there.call("CreateTopics", 7, timeoutMs=60000, Topics=[{
@@ -228,6 +244,16 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
     there.call("FindCoordinator", 3, Key="billing")
     wait_until(kafka, lambda: commit(there, "billing", {1: 300}) == [Errors.NONE])
 
+    # MirrorMaker's defaults skip this topic and this group, and fail on this record.
+    there.call("CreateTopics", 7, timeoutMs=60000, Topics=[{
+        "Name": "x.replica", "NumPartitions": 1, "ReplicationFactor": 1,
+        "Configs": [{"Name": "max.message.bytes", "Value": "3000000"}]}])
+    large = batch("x" * 2000000)
+    wait_until(kafka, lambda: there.produce("x.replica", large)["ErrorCode"] == Errors.NONE)
+    wait_until(kafka, lambda: commit(there, "connect-sink", {1: 300}) == [Errors.NONE])
+    admin.allow("mirror", "All", "topic", "x.replica")
+    admin.allow("mirror", "Read", "group", "connect-sink")
+
     apply_recipe(admin, "Esker as the target")
     mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("to Esker", kafka, broker))
     wait_until(mirror, lambda: committed_in(here) == 200)
@@ -237,8 +263,13 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
     assert client.get("/topics/orders/config").json["retention_ms"] == 123456789
     wait_until(mirror, lambda: records(client, "kafka.checkpoints.internal", encoding="base64"))
     wait_until(mirror, lambda: "User:ann" in readers_of_orders(here))
+    wait_until(mirror, lambda: committed_in(here, "connect-sink") == 200)
+    wait_until(mirror, lambda: compare_sides(kafka, broker, data_root).returncode == 0)
     mirror.process.terminate()
     mirror.process.wait(PATIENCE_S)
+    assert there.produce("x.replica", batch("late"))["ErrorCode"] == Errors.NONE
+    lacking = compare_sides(kafka, broker, data_root)
+    assert (lacking.returncode, lacking.stdout) == (1, "x.replica 0 1700000000000 -1 4\n")
 
     apply_recipe(admin, "Esker as the target", "remove")
     apply_recipe(admin, "Esker as the source")
