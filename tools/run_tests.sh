@@ -20,7 +20,7 @@ status=0
 ctest --test-dir "$directory" -j "$jobs" --output-on-failure --no-tests=error \
     --output-log "$directory/tests.log" "$@" || status=$?
 printf '\nThe slowest tests:\n'
-awk '$2 == "Test" && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
+awk '$3 ~ /^#/ && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
     "$directory/tests.log" | sort -rn | sed -n 1,20p
 [ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
 exit "$status"
