@@ -119,3 +119,23 @@ def test_a_denied_subject_is_not_used_or_named(admin):
     assert all(revealed())
     add(admin.http, on_subject("read", "orders", "deny", pattern_type="prefixed"))
     assert not any(revealed())
+
+
+def test_a_denied_subject_is_not_revealed_through_a_schema_that_references_it(admin):
+    app = admin.add_user("app", "read:pay")
+    admin.http.create_topic("pay")
+    admin.http.produce("pay", "\0\0\0\0\x03\x02")
+    assert register(admin, "pay-value", USES_PAY).json["id"] == 3
+    guid = admin.http.get("/schemas/ids/3").json["guid"]
+    paths = ["/topics/pay/records?encoding=schema"] + [f"{path}?format=resolved" for path in (
+        "/schemas/3", "/schemas/ids/3", "/schemas/ids/3/schema", f"/schemas/guids/{guid}",
+        "/subjects/pay-value/versions/1", "/subjects/pay-value/versions/1/schema")]
+
+    def revealing():
+        return [path for path in paths if b"salary" in app.http.get(path).body]
+
+    assert revealing() == paths
+    admin.deny("app", "Read", "topic", "hr")
+    assert revealing() == paths[:1]
+    add(admin.http, on_subject("read", "hr", "deny"))
+    assert revealing() == [] and app.http.get("/schemas/ids/3").status == 200

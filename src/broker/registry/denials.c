@@ -2,14 +2,19 @@
 /* Refuses an operation that would use a subject which the caller may not read. The result of a
  * comparison reveals the schemas that took part in it, for example their field names in a
  * compatibility error, and a registered reference makes its subject readable. */
-#include "broker/registry/schemas_private.h"
+#include "broker/registry/denials.h"
 
 #include "broker/access/authorizer.h"
+#include "broker/registry/schemas_private.h"
 #include "security/acl_table.h"
 
 /* Visits the referenced versions breadth first, and each distinct list of references only once. */
 static bool reaches_denied_subject(const struct esk_schemas *schemas,
-                                   const struct esk_caller *caller, struct esk_slice links) {
+                                   const struct esk_caller *caller, struct esk_slice links,
+                                   bool follows_topics) {
+    if (caller->admin || links.size == 0 || esk_acl_table_count(caller->acls) == 0) {
+        return false;
+    }
     struct esk_map seen;
     struct esk_buffer queue; /* The slices of references that remain to be visited. */
     bool is_denied = false;
@@ -22,7 +27,9 @@ static bool reaches_denied_subject(const struct esk_schemas *schemas,
         while (!is_denied && esk_schema_link_next(&links, &link)) {
             const struct esk_schema *schema =
                 esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true);
-            is_denied = esk_authorize_subject(caller, link.subject) == ESK_RULE_DENY;
+            is_denied = follows_topics
+                            ? esk_authorize_subject(caller, link.subject) == ESK_RULE_DENY
+                            : esk_caller_is_denied_subject_itself(caller, link.subject);
             if (schema != NULL && schema->links.size > 0 &&
                 esk_map_put(&seen, schema->links, &seen) == NULL) {
                 esk_buffer_append(&queue, &schema->links, sizeof schema->links);
@@ -34,21 +41,27 @@ static bool reaches_denied_subject(const struct esk_schemas *schemas,
     return is_denied;
 }
 
+enum esk_err esk_broker_schema_check_links(const struct esk_broker_shard *shard,
+                                           const struct esk_caller *caller, struct esk_slice links,
+                                           struct esk_error *error) {
+    return reaches_denied_subject(&shard->catalogue.schemas, caller, links, true)
+               ? esk_fail(error, ESK_ERR_FORBIDDEN, "an ACL denies access to a referenced subject")
+               : ESK_OK;
+}
+
+bool esk_broker_schema_may_use_links(const struct esk_broker_shard *shard,
+                                     const struct esk_caller *caller, struct esk_slice links) {
+    return !reaches_denied_subject(&shard->catalogue.schemas, caller, links, false);
+}
+
 enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
                                        struct esk_slice links) {
     const struct esk_caller *caller = operation->caller;
-    if (caller->admin || esk_acl_table_count(caller->acls) == 0) {
-        return ESK_OK;
-    }
     if (esk_authorize_subject(caller, operation->subject) == ESK_RULE_DENY) {
         return esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
                         "an ACL denies access to the subject");
     }
-    if (reaches_denied_subject(&operation->shard->catalogue.schemas, caller, links)) {
-        return esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
-                        "an ACL denies access to a referenced subject");
-    }
-    return ESK_OK;
+    return esk_broker_schema_check_links(operation->shard, caller, links, &operation->error);
 }
 
 enum esk_err eski_schema_check_references(struct esk_schema_operation *operation) {

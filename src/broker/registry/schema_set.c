@@ -4,6 +4,7 @@
  * writing a record with another tenant's schema id reveals nothing about that schema. */
 #include "broker/access/authorizer.h"
 #include "broker/registry/codecs_private.h"
+#include "broker/registry/denials.h"
 #include "broker/registry/schemas.h"
 
 #include <stdlib.h>
@@ -79,8 +80,9 @@ static bool add(struct esk_schema_set *set, bool is_key, const struct esk_schema
     if (version != NULL && esk_broker_schema_find(set->shard, version->id, &view)) {
         member = esk_alloc(sizeof *member);
         member->id = version->id;
-        member->schema =
-            may_use(set, &view) ? eski_shared_schema_acquire(set->shard, version) : NULL;
+        bool may = may_use(set, &view) &&
+                   esk_broker_schema_may_use_links(set->shard, set->caller, version->links);
+        member->schema = may ? eski_shared_schema_acquire(set->shard, version) : NULL;
         esk_map_put(&set->schemas[is_key], frame->name, member);
     }
     return member != NULL && member->schema != NULL;

@@ -5,6 +5,8 @@
  * references. */
 #include "server/http/calls/schemas/schemas_private.h"
 
+#include "broker/registry/denials.h"
+
 #include <stdlib.h>
 
 struct job {
@@ -77,8 +79,12 @@ static void respond_as(struct esk_request *request, const struct eski_registry_q
     job->convert = resolves         ? esk_schema_avro_resolved
                    : query->is_text ? esk_schema_proto_text
                                     : esk_schema_descriptor;
-    enum esk_err err =
-        esk_broker_schema_references(view, &job->references, &job->reference_count, &error);
+    /* Only the resolved form contains the referenced schemas. */
+    enum esk_err err = resolves ? esk_broker_schema_check_links(request->broker, &request->caller,
+                                                                view->links, &error)
+                                : ESK_OK;
+    err = err ? err
+              : esk_broker_schema_references(view, &job->references, &job->reference_count, &error);
     if (err != ESK_OK) {
         free(job);
         esk_respond_error(request, err, &error);
