@@ -60,6 +60,7 @@ struct esk_acl_table {
     struct esk_map decisions;
     atomic_size_t count;
     atomic_uint_fast64_t version;
+    bool has_groups;
 };
 
 /* --- Name indexes --- */
@@ -376,6 +377,11 @@ static bool keep_first(void *context, const struct esk_acl *acl) {
     return false;
 }
 
+static bool keep_first_of_user(void *context, const struct esk_acl *acl) {
+    struct esk_slice principal = acl->principal;
+    return !take_type(&principal, ESK_USER_PREFIX) || keep_first(context, acl);
+}
+
 /* Reports the deciding ACL, and then releases the lock that keeps that ACL valid. */
 static enum esk_acl_permission end_search(struct esk_acl_table *table,
                                           const struct esk_acl *deciding, struct esk_buffer *rule) {
@@ -454,13 +460,18 @@ void esk_acl_table_each_match(struct esk_acl_table *table, const struct esk_acl_
     }
 }
 
+void esk_acl_table_enable_groups(struct esk_acl_table *table) {
+    table->has_groups = true;
+}
+
 static bool find_given(struct esk_acl_table *table, enum esk_acl_resource resource,
                        struct esk_slice name, bool counts_wildcard, struct esk_buffer *rule) {
     if (esk_acl_table_count(table) == 0) {
         return false;
     }
     const struct esk_acl *deciding = NULL;
-    struct search search = {.visit = keep_first, .context = &deciding};
+    struct search search = {.visit = table->has_groups ? keep_first : keep_first_of_user,
+                            .context = &deciding};
     pthread_mutex_lock(&table->lock);
     search_user(&search, &table->contents.reserved, resource, &name);
     /* A search visits the wildcard last. */

@@ -63,6 +63,8 @@ void esk_acl_table_each_match(struct esk_acl_table *table, const struct esk_acl_
  * as above. */
 bool esk_acl_table_is_reserved(struct esk_acl_table *table, enum esk_acl_resource resource,
                                struct esk_slice name, struct esk_buffer *rule);
+/* Lets the ACLs for `Group:NAME` reserve names too. Call it before other threads use the table. */
+void esk_acl_table_enable_groups(struct esk_acl_table *table);
 /* Works like esk_acl_table_is_reserved, but counts an ALLOW on the name "*" too. */
 bool esk_acl_table_allows_somebody(struct esk_acl_table *table, enum esk_acl_resource resource,
                                    struct esk_slice name);

@@ -141,7 +141,8 @@ static bool wait_for_step(struct bootstrap *bootstrap) {
     return true;
 }
 
-enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *error) {
+enum esk_err eski_keys_bootstrap(struct esk_broker *broker, bool may_create,
+                                 struct esk_error *error) {
     struct esk_broker_shard *shard0 = &broker->shards[0];
     struct bootstrap *bootstrap = esk_alloc_zeroed(1, sizeof(*bootstrap));
     bootstrap->everything = (struct esk_grant){ESK_ACTION_ADMIN, esk_slice_text("*")};
@@ -151,7 +152,7 @@ enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *er
     if (!wait_for_step(bootstrap)) {
         return esk_fail(error, ESK_ERR_IO, "%s", broker->failure.text);
     }
-    if (bootstrap->creation.name.size == 0) {
+    if (bootstrap->creation.name.size == 0 || !may_create) {
         free(bootstrap);
         return ESK_OK;
     }

@@ -15,8 +15,10 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
 void eski_key_creation_prepare(struct esk_broker_shard *shard, struct esk_key_creation *creation);
 
 /* Creates the first admin key if the broker needs one, and warns of access settings without effect
- * (keys_bootstrap.c). Runs on the main thread after the loops have started. */
-enum esk_err eski_keys_bootstrap(struct esk_broker *broker, struct esk_error *error);
+ * (keys_bootstrap.c). Runs on the main thread after the loops have started. `may_create` is false
+ * if the catalogue may be outdated. */
+enum esk_err eski_keys_bootstrap(struct esk_broker *broker, bool may_create,
+                                 struct esk_error *error);
 
 /* These two return a caller as it is when authentication is on. The second is in keyless.c. */
 static inline struct esk_caller eski_caller_of_key(const struct esk_broker_shard *shard,

@@ -122,6 +122,11 @@ void esk_audit_action(const struct esk_audit_line *line, const struct esk_log *l
                      0, log);
 }
 
+bool esk_audit_is_refusal(const struct esk_audit_line *line) {
+    /* After a status of 500 or more, the change may still have been made. */
+    return line->status == 403 || (line->status / 100 == 4 && !line->caller->admin);
+}
+
 void esk_audit_refusal(struct esk_refusals *refusals, const struct esk_audit_line *line,
                        uint64_t now_ns, const struct esk_log *log) {
     if (now_ns - refusals->audited_ns >= LOG_INTERVAL_NS) {
@@ -132,7 +137,10 @@ void esk_audit_refusal(struct esk_refusals *refusals, const struct esk_audit_lin
         refusals->unaudited++;
         return;
     }
-    write_audit_line(line, "a request was not authorized", refusals->unaudited, log);
+    write_audit_line(line,
+                     line->status == 403 ? "a request was not authorized"
+                                         : "an administrative operation was refused or failed",
+                     refusals->unaudited, log);
     refusals->audited++;
     refusals->unaudited = 0;
 }

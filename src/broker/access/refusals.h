@@ -48,7 +48,9 @@ struct esk_audit_line {
 };
 /* Logs an administrative action, or its failure. */
 void esk_audit_action(const struct esk_audit_line *line, const struct esk_log *log);
-/* Logs any other request that the authorizer refused. A client can repeat such a request at a high
+/* Returns whether any client could cause the line, so that it must go to esk_audit_refusal. */
+bool esk_audit_is_refusal(const struct esk_audit_line *line);
+/* Logs a request that was unauthorized or invalid. A client can repeat such a request at a high
  * rate, so there are at most 100 lines a second, and the next line counts those left out. */
 void esk_audit_refusal(struct esk_refusals *refusals, const struct esk_audit_line *line,
                        uint64_t now_ns, const struct esk_log *log);

@@ -69,6 +69,7 @@ struct esk_broker_options {
     uint64_t member_timeout_ms; /* How long a consumer group member may go without a heartbeat. */
     bool has_strict_acls;       /* Ownership of a group or transactional id gives no right. */
     bool auth_required;         /* If true, every request needs an API key; if false, none does. */
+    bool has_user_groups;       /* Tokens give their users groups. */
     const char *bootstrap_key_file; /* Has the secret for the first key. Borrowed; may be NULL. */
 
     /* The groups of users whose members are admins, separated by commas. Borrowed; may be NULL. */

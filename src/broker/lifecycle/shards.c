@@ -38,6 +38,9 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         esk_broker_backup_init(shard);
         esk_catalogue_init(&shard->catalogue, ESK_FIRST_OFFSET_GROUP + options->offset_partitions);
         esk_keys_share(&shard->catalogue.keys, broker->usages);
+        if (options->has_user_groups) {
+            esk_acl_table_enable_groups(shard->catalogue.acls.table);
+        }
     }
     esk_queues_register(broker);
 }

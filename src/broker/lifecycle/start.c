@@ -203,8 +203,8 @@ static enum esk_err complete_start(struct esk_broker *broker, struct esk_error *
     if (err == ESK_OK) {
         err = eski_reconcile_finish(broker, error);
     }
-    if (err == ESK_OK && eski_trusts_catalogue(broker)) {
-        err = eski_keys_bootstrap(broker, error);
+    if (err == ESK_OK) {
+        err = eski_keys_bootstrap(broker, eski_trusts_catalogue(broker), error);
     }
     if (err == ESK_OK && broker->cluster != NULL && !broker->options.has_listeners) {
         esk_broker_advertise(broker, "", "", "", "");

@@ -352,8 +352,10 @@ static void on_described(struct esk_group_request *described, enum esk_err err) 
     const struct esk_group_access access = esk_broker_group_access(
         redrive->shard, request->caller, request->is_dry_run ? ESK_ACL_DESCRIBE : ESK_ACL_READ,
         group, error);
-    redrive->commits = (struct esk_offset_fetch){group, request->from, access.owner, access.admin,
-                                                 .done = on_commits};
+    /* An admin must not take the progress away from the key that owns the queue. */
+    uint64_t owner = request->caller->admin ? 0 : access.owner;
+    redrive->commits =
+        (struct esk_offset_fetch){group, request->from, owner, access.admin, .done = on_commits};
     if (progress_fails(redrive, access.is_refused ? ESK_ERR_FORBIDDEN : ESK_OK, error)) {
         finish(redrive);
     } else if (request->is_dry_run) {

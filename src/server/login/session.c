@@ -39,6 +39,9 @@ static void sign(const uint8_t *session_key, const uint8_t *fields, const struct
 struct esk_session_token esk_logins_open_session(const struct esk_logins *logins,
                                                  const struct esk_key *key) {
     struct esk_session_token token = {PREFIX, esk_wall_ms(logins->platform) + LIFETIME_MS};
+    if (esk_key_has_expired(key, token.expires_ms)) {
+        token.expires_ms = key->about.expires_ms;
+    }
     uint8_t fields[FIELDS_BYTES];
     esk_store_u64(fields + AT_KEY_ID, key->about.id);
     esk_store_u64(fields + AT_EXPIRY, (uint64_t)token.expires_ms);

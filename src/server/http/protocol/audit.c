@@ -23,7 +23,7 @@ void eski_audit(struct esk_request *request) {
     const struct esk_log *log = request->shard->http->options.log;
     request->skips_audit = true; /* An error may still replace the response. */
     /* Refusals are limited, and so are the failures that a client without a login can cause. */
-    if (status != 403 && (status < 400 || route->access != ESK_ACCESS_NONE)) {
+    if (!esk_audit_is_refusal(&line) && (status < 400 || route->access != ESK_ACCESS_NONE)) {
         esk_audit_action(&line, log);
     } else {
         esk_audit_refusal(&request->shard->refusals, &line,

@@ -20,8 +20,8 @@ void esk_kafka_audit(struct esk_kafka_call *call, struct esk_slice target, enum 
     const struct esk_audit_line line = line_of(request, &peer, target, err);
     struct eski_kafka_shard *shard = request->client->shard;
     request->is_audited = true;
-    if (err == ESK_ERR_FORBIDDEN) {
-        request->has_audited_refusal = true;
+    request->has_audited_refusal |= err == ESK_ERR_FORBIDDEN;
+    if (esk_audit_is_refusal(&line)) {
         esk_audit_refusal(&shard->refusals, &line, esk_loop_now_ns(shard->loop),
                           call->options->log);
     } else {

@@ -53,19 +53,24 @@ static void summarize(const struct esk_kafka_layout *layout, const uint8_t *body
     }
 }
 
-/* Returns whether a response has no error of its own, and no parts or a part that succeeded. */
+/* Returns whether a response has no error of its own, and either has no list of parts or has a part
+ * that succeeded. A request that names nothing passes without any right, and is no success. */
 static bool has_success(const struct esk_kafka_layout *layout, const uint8_t *body) {
+    bool has_code = false; /* After an error code, an empty list is only a lack of details. */
     bool has_parts = false;
     bool has_good_part = false;
     for (const struct esk_kafka_op *op = layout->ops; op < layout->ops + layout->plain_count;
          op++) {
         uint8_t kind;
         const struct esk_kafka_array values = values_of(op, body, &kind);
-        if (strcmp(op->field->name, "ErrorCode") == 0 && esk_load_u16(body + op->offset) != 0) {
-            return false;
+        if (strcmp(op->field->name, "ErrorCode") == 0) {
+            if (esk_load_u16(body + op->offset) != 0) {
+                return false;
+            }
+            has_code = true;
         }
+        has_parts |= kind == ESK_KAFKA_STRUCT && (values.count > 0 || !has_code);
         for (int32_t i = 0; kind == ESK_KAFKA_STRUCT && i < values.count && !has_good_part; i++) {
-            has_parts = true;
             has_good_part =
                 has_success(op->layout, (const uint8_t *)values.items + (size_t)i * op->stride);
         }

@@ -16,6 +16,7 @@ struct check_call {
     struct esk_slice name;
     struct esk_acl_network client; /* The address is zero if the request names no host. */
     struct esk_caller caller;      /* Stands for the user. */
+    bool has_expired;
     enum esk_rule rule;
     struct esk_buffer acl; /* The deciding ACL in its stored form, if there is one. */
     struct esk_group_description description;
@@ -147,7 +148,7 @@ static enum esk_rule decide(struct check_call *call) {
 static void write_decision(struct check_call *call, struct esk_json_writer *writer) {
     const struct esk_caller *user = &call->caller;
     const enum esk_rule rule = call->rule;
-    const char *reason = rules[rule].reason;
+    const char *reason = call->has_expired ? "The key has expired." : rules[rule].reason;
     esk_json_write_key(writer, "allowed");
     if (rule == ESK_RULE_OWNERSHIP && call->resource == ESK_RESOURCE_TRANSACTIONAL_ID) {
         /* Only the transaction coordinator knows the owner. */
@@ -213,7 +214,9 @@ void eski_acl_check_run(struct esk_request *request) {
     }
     request->clean = clean;
     esk_caller_set_address(&call->caller, call->client.address);
-    call->rule = decide(call);
+    int64_t now_ms = esk_wall_ms(esk_request_options(request)->platform);
+    call->has_expired = call->caller.key != NULL && esk_key_has_expired(call->caller.key, now_ms);
+    call->rule = call->has_expired ? ESK_RULE_NONE : decide(call);
     if (call->rule != ESK_RULE_OWNERSHIP || call->resource != ESK_RESOURCE_GROUP ||
         call->operation == ESK_ACL_DESCRIBE_CONFIGS) {
         respond(call);

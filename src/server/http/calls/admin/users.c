@@ -60,8 +60,10 @@ enum esk_err eski_user_create_read(struct esk_request *request, const struct esk
     err = err ? err : read_text(request, body, "name", &request->target, error);
     if (err == ESK_OK &&
         (esk_key_id_parse(request->target, &id) ||
+         esk_slice_equal(request->target, esk_slice_text("*")) ||
          esk_slice_equal(request->target, esk_slice_text(ESK_PRINCIPAL_ANONYMOUS_NAME)))) {
-        return esk_fail(error, ESK_ERR_INVALID, "name must not be ANONYMOUS or look like a key id");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "name must not be ANONYMOUS or *, or look like a key id");
     }
     return err;
 }
