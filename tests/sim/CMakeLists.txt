@@ -96,6 +96,7 @@ sim_test(transactions transactions --seeds 30 200)
 sim_test(tier_seeds tier --seeds 15 60)
 sim_test(clock_seeds clocks --seeds 6 30)
 sim_test(witness_seeds witness --seeds 3 10)
+sim_test(impaired_seeds impaired --seeds 2 60)
 
 # No test runs these under a sanitizer, and they compile most sources a second time.
 if(ESK_SANITIZE)
