@@ -205,6 +205,11 @@ function(esk_tests)
             add_executable(${program} ${test})
             add_dependencies(${program} esk_generated)
             target_link_libraries(${program} PRIVATE esk_test_support esk_${id} cmocka)
+            if(folder STREQUAL server/http)
+                # The fake broker's functions come first and replace the real ones, so a route that
+                # these tests never call needs no fake.
+                target_link_options(${program} PRIVATE LINKER:--allow-multiple-definition)
+            endif()
             set_target_properties(${program} PROPERTIES
                 RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
             add_test(NAME ${name} COMMAND ${program} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
