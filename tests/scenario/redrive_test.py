@@ -10,7 +10,7 @@ from kafka_compaction_test import compact
 from harness.dead_letters import CONFIG, COPY, counts, enable, letters, wait_for_dead
 from harness.kafka import batch, records_of
 from harness.queues import ack, take
-from harness.recovery import restored
+from harness.recovery import recover, restored
 from harness.transactions import Producer
 
 ROUTE = "/groups/workers/redrive"
@@ -171,6 +171,20 @@ def test_missing_letters_are_named_but_the_gap_of_a_restore_is_not(broker, clien
     assert client.values("jobs") == [*"abcdcd"]
 
 
+def test_a_record_that_reuses_the_offset_of_a_lost_job_is_not_sent(broker, client, make_broker):
+    set_up(client, "saved", copies=False)
+    backup = f"{broker.data_dir}.backup"
+    broker.esk("backup", backup)
+    client.produce("jobs", {"value": "lost", "timestamp_ms": 1})
+    reject_all(client)
+    dead = [{"value": None, "headers": each["headers"]} for each in letters(client)]
+    client = make_broker(data_dir=recover(make_broker, "--restore", backup, "--no-gap")).client()
+    client.produce("dlq.jobs", *dead)  # As if this partition had survived.
+    client.produce("jobs", {"value": "new", "timestamp_ms": 1})
+    assert redrive(client) == (1, {1: "doubtful"})
+    assert client.values("jobs") == ["saved", "new", "saved"]
+
+
 def test_a_cursor_skips_no_letter_and_ends_before_jobs_that_die_again(client):
     set_up(client, *"abc")
     reject_all(client)
@@ -208,6 +222,27 @@ def test_a_redrive_has_only_the_caller_s_rights_and_quota(make_broker):
     assert admin.values("pay") == admin.values("secret") == []
     assert redrive(admin) == (31 - report["sent"], {1: "doubtful", 2: "not_found"})
     assert admin.values("jobs") == jobs
+
+
+@faults_test.pytestmark
+def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, tmp_path):
+    stall = tmp_path / "stall"
+    broker = make_broker(environment={"ESKER_FAULTS": f"write:@{stall}:stall:*.segment"})
+    client = broker.client()
+    client.create_topic("jobs", 2)
+    enable(client)
+    take(client)
+    # Only the large job waits for a segment file.
+    client.produce("dlq.jobs", letter(0, "a"), letter(0, "b" * 200000, partition=1), letter(1, "c"))
+    stall.touch()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        slow = pool.submit(broker.client().post, ROUTE, {"max_letters": 2})
+        assert client.consume("jobs", wait_ms=25000)["records"]
+        commit = {"topic": "dlq.jobs", "partition": 0, "offset": 3}
+        client.post("/groups/workers.redrive/commit", commit)
+        stall.unlink()
+        assert "has moved it" in slow.result().json["error"]
+    assert progress(client)[0] == 3
 
 
 def check_concurrent_redrives(clients):

@@ -27,6 +27,7 @@ struct letters {
     struct esk_produce *produce;
     const struct esk_consume *read; /* NULL if the letters are not copies. */
     struct esk_consume_walk walk;
+    bool copies;
     bool has_record;      /* The walk is at a record. */
     uint64_t batch_bytes; /* An upper bound on the size of the batch so far. */
     uint32_t count;
@@ -136,8 +137,9 @@ static bool copy_record(struct letters *letters, const struct esk_record *record
 
 /* Adds the letter for one record. Returns ESK_ERR_AGAIN if it must wait for the next batch. */
 static enum esk_err add_letter(struct letters *letters, const struct esk_queue_range *range,
-                               uint64_t offset, const struct esk_record *copy) {
-    char numbers[3][NUMBER_BYTES], topic_id[ESK_UUID_TEXT_BYTES];
+                               uint64_t offset, const struct esk_record *record) {
+    char numbers[3][NUMBER_BYTES], topic_id[ESK_UUID_TEXT_BYTES],
+        written[ESKI_LETTER_WRITTEN_BYTES];
     esk_uuid_text(letters->source->uuid.bytes, topic_id);
     letters->headers.size = 0;
     add_header(letters, ESKI_LETTER_TOPIC, esk_slice_text(letters->source->name));
@@ -151,8 +153,13 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
                                   : "Offset delivery count exceeded the threshold."));
     add_header(letters, ESKI_LETTER_TOPIC_ID, esk_slice_text(topic_id));
     struct esk_produce_record letter = {.sequence = ESK_SEQUENCE_NONE};
-    bool is_complete = copy == NULL || copy_record(letters, copy, &letter);
+    bool is_complete = record == NULL || !letters->copies || copy_record(letters, record, &letter);
     uint64_t bytes;
+    if (record != NULL && letter.key.data == NULL && letter.value.data == NULL) {
+        add_header(letters, ESKI_LETTER_WRITTEN, eski_letter_written(&letters->walk, written));
+        letters->headers.size -=
+            close_letter(letters, &letter, &bytes) ? 0 : sizeof *letter.headers;
+    }
     (void)close_letter(letters, &letter, &bytes);
     letters->batch_bytes += bytes;
     if (letters->count > 0 &&
@@ -173,7 +180,9 @@ static enum esk_err add_letter(struct letters *letters, const struct esk_queue_r
 static enum esk_err find_copy(struct letters *letters, uint64_t offset,
                               const struct esk_record **copy) {
     struct esk_consume_walk *walk = &letters->walk;
-    enum esk_err err = ESK_OK;
+    enum esk_err err = letters->count == 0 ? esk_consume_walk_next(walk, &letters->has_record,
+                                                                   &letters->produce->error)
+                                           : ESK_OK;
     while (err == ESK_OK && letters->has_record && walk->record_offset < offset) {
         err = esk_consume_walk_next(walk, &letters->has_record, &letters->produce->error);
     }
@@ -190,6 +199,12 @@ static enum esk_err add_letters(struct letters *letters, struct esk_queue_item *
         for (uint64_t offset = range->first; offset < range->end; offset++) {
             const struct esk_record *copy = NULL;
             enum esk_err err = letters->read != NULL ? find_copy(letters, offset, &copy) : ESK_OK;
+            if (err != ESK_OK && !letters->copies &&
+                (err != ESK_ERR_AGAIN || letters->count == 0)) {
+                letters->read = NULL; /* Only a copy waits for a record that cannot be read. */
+                copy = NULL;
+                err = ESK_OK;
+            }
             err = err ? err : add_letter(letters, range, offset, copy);
             if (err == ESK_ERR_AGAIN && letters->count == 0) {
                 return esk_fail(&letters->produce->error, ESK_ERR_UNAVAILABLE,
@@ -205,6 +220,11 @@ static enum esk_err add_letters(struct letters *letters, struct esk_queue_item *
     return ESK_OK;
 }
 
+bool eski_dead_letters_copy(const struct esk_broker_shard *shard, struct esk_slice group) {
+    return esk_group_setting(&shard->catalogue.group_settings, group,
+                             ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE) != 0;
+}
+
 enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_queue_item *item, const struct esk_consume *source,
                                      struct esk_arena *arena, struct esk_produce *produce) {
@@ -215,13 +235,14 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
                               .source = esk_catalogue_topic(&shard->catalogue, item->topic),
                               .produce = produce,
                               .read = source,
+                              .copies = source != NULL && eski_dead_letters_copy(shard, group),
                               .arena = arena,
                               .batch_bytes = ESK_BATCH_HEADER_BYTES};
     if (letters.source == NULL || letters.source->deleted) {
         return esk_fail(error, ESK_ERR_NOT_FOUND, "the topic of the failed records was deleted");
     }
     enum esk_err err = eski_dead_letters_check(shard, group, error);
-    if (err == ESK_OK && source != NULL) {
+    if (err == ESK_OK && letters.copies) {
         err = check_caller(shard, group, ESK_ACTION_READ, esk_slice_text(letters.source->name),
                            error);
     }
@@ -234,7 +255,6 @@ enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_
     err = esk_produce_open(shard, produce, ESK_KIB, 0);
     if (source != NULL) {
         esk_consume_walk_begin(&letters.walk, source);
-        err = err ? err : esk_consume_walk_next(&letters.walk, &letters.has_record, error);
     }
     err = err ? err : add_letters(&letters, item);
     esk_buffer_fini(&letters.headers);

@@ -130,7 +130,11 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
     struct writer *writer = ESK_CONTAINER(consume, struct writer, consume);
     if (err != ESK_OK) {
         esk_consume_fini(consume);
-        end_round(writer, &consume->error);
+        if (eski_dead_letters_copy(writer->shard, esk_slice_text(writer->group))) {
+            end_round(writer, &consume->error);
+        } else {
+            write_letters(writer, NULL);
+        }
     } else if (esk_consume_is_compressed(consume)) {
         esk_broker_inflate(writer->shard, consume);
     } else {
@@ -147,8 +151,7 @@ static void on_listed(struct esk_group_request *request, enum esk_err err) {
         return;
     }
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, item->topic);
-    if (topic == NULL || !esk_group_setting(&catalogue->group_settings, request->group,
-                                            ESK_GROUP_ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE)) {
+    if (topic == NULL) {
         write_letters(writer, NULL);
         return;
     }

@@ -6,7 +6,7 @@
  * in rounds, and each step is durable before the next step begins:
  *
  *   1. list the archiving records of one partition   (a call, answered after its batch's entry)
- *   2. read them, if the letters are copies
+ *   2. read them
  *   3. check the topic and the rights, and produce   (flushed, whatever the flush setting)
  *   4. finish the records                            (a call)
  *
@@ -35,12 +35,14 @@ void eski_dead_letters_describe(const struct esk_broker_shard *shard, struct esk
 
 /* --- The letters (dead_letter_batch.c) --- */
 
+/* Returns whether the group's letters have copies of their records. */
+bool eski_dead_letters_copy(const struct esk_broker_shard *shard, struct esk_slice group);
 /* Checks the group's dead-letter topic, and that the caller who enabled it may write to it. */
 enum esk_err eski_dead_letters_check(const struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_error *error);
 /* Makes these checks, and builds a sealed produce with the letters for the item's ranges. The
  * ranges are cut down to the records that got a letter. `source` is the read of those records, or
- * NULL for letters without a copy. The produce's topic is allocated in `arena`. After an error,
+ * NULL if they could not be read. The produce's topic is allocated in `arena`. After an error,
  * which is in produce->error, the caller still calls esk_produce_end. */
 enum esk_err eski_dead_letters_build(struct esk_broker_shard *shard, struct esk_slice group,
                                      struct esk_queue_item *item, const struct esk_consume *source,

@@ -5,6 +5,16 @@
 #include "model/names.h"
 #include "queues/redrive_progress.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+struct esk_slice eski_letter_written(const struct esk_consume_walk *walk,
+                                     char text[ESKI_LETTER_WRITTEN_BYTES]) {
+    (void)snprintf(text, ESKI_LETTER_WRITTEN_BYTES, "%" PRId32 ":%" PRId64,
+                   walk->batch.leader_epoch, esk_record_timestamp_ms(&walk->batch, &walk->record));
+    return esk_slice_text(text);
+}
+
 static bool read_number(struct esk_slice text, uint64_t *number) {
     return esk_redrive_take_number(&text, ' ', number) && text.size == 0;
 }
@@ -15,13 +25,10 @@ bool eski_letter_parse(const struct esk_record *record, struct eski_letter *lett
         const char *name;
         struct esk_slice *value;
     } fields[] = {
-        {ESKI_LETTER_GROUP, &letter->group},
-        {ESKI_LETTER_TOPIC, &letter->topic},
-        {ESKI_LETTER_TOPIC_ID, &letter->topic_id},
-        {ESKI_LETTER_PARTITION, &partition},
-        {ESKI_LETTER_OFFSET, &offset},
-        {ESKI_LETTER_KEY, &letter->copy.key},
-        {ESKI_LETTER_HEADERS_OMITTED, &omitted},
+        {ESKI_LETTER_GROUP, &letter->group},       {ESKI_LETTER_TOPIC, &letter->topic},
+        {ESKI_LETTER_TOPIC_ID, &letter->topic_id}, {ESKI_LETTER_WRITTEN, &letter->written},
+        {ESKI_LETTER_PARTITION, &partition},       {ESKI_LETTER_OFFSET, &offset},
+        {ESKI_LETTER_KEY, &letter->copy.key},      {ESKI_LETTER_HEADERS_OMITTED, &omitted},
     };
     const size_t prefix_size = strlen(ESKI_LETTER_HEADER_PREFIX);
     struct esk_record rest = *record;

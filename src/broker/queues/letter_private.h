@@ -4,6 +4,7 @@
 #ifndef ESK_BROKER_QUEUES_LETTER_PRIVATE_H
 #define ESK_BROKER_QUEUES_LETTER_PRIVATE_H
 
+#include "broker/consume/walk.h"
 #include "broker/produce/produce.h"
 #include "model/record_batch.h"
 
@@ -15,6 +16,7 @@
 #define ESKI_LETTER_MESSAGE "__dlq.errors.message"
 /* Kafka's letters do not have the following headers. */
 #define ESKI_LETTER_TOPIC_ID "__dlq.errors.topic.id"
+#define ESKI_LETTER_WRITTEN "__dlq.errors.written"
 #define ESKI_LETTER_KEY "__dlq.errors.key"
 #define ESKI_LETTER_HEADER_PREFIX "__dlq.errors.header."
 #define ESKI_LETTER_HEADERS_OMITTED "__dlq.errors.headers.omitted"
@@ -23,6 +25,7 @@
 struct eski_letter {
     struct esk_slice group, topic;
     struct esk_slice topic_id; /* Empty in the letters of Kafka and of older releases. */
+    struct esk_slice written;  /* See eski_letter_written. It may be empty. */
     uint64_t partition, offset;
     bool has_copy;
     bool lacks_headers;     /* The job's headers did not fit into the letter. */
@@ -31,6 +34,12 @@ struct eski_letter {
 
 /* Returns false if the record is no dead letter. `letter` points into the record's bytes. */
 bool eski_letter_parse(const struct esk_record *record, struct eski_letter *letter);
+
+#define ESKI_LETTER_WRITTEN_BYTES 40
+/* Returns "LEADER_EPOCH:TIMESTAMP" for the walk's record. A recovery without a gap reuses offsets,
+ * and this text tells their records apart. Unlike a hash, it reveals nothing of the content. */
+struct esk_slice eski_letter_written(const struct esk_consume_walk *walk,
+                                     char text[ESKI_LETTER_WRITTEN_BYTES]);
 
 /* Returns a record that is stored with the same key and value as the record of a consume's walk. */
 static inline struct esk_produce_record eski_record_again(const struct esk_record *record) {

@@ -109,6 +109,37 @@ static void on_committed(struct esk_group_request *request, enum esk_err err) {
     next_page(redrive);
 }
 
+static const struct esk_offset_view *find_commit(const struct eski_redrive *redrive) {
+    const struct esk_group_view view = {.offsets = redrive->commits.offsets,
+                                        .offset_count = redrive->commits.count};
+    return esk_group_view_offset(&view, redrive->request->from, redrive->bounds.partition);
+}
+
+/* The lock may have been lost during a slow produce. A commit below the progress of the redrive
+ * that took over would send all its jobs again. */
+static void on_commits_reread(struct esk_offset_fetch *commits, enum esk_err err) {
+    struct eski_redrive *redrive = ESK_CONTAINER(commits, struct eski_redrive, commits);
+    const struct esk_offset_view *commit = err == ESK_OK ? find_commit(redrive) : NULL;
+    if (commit != NULL && commit->offset > redrive->progress.position) {
+        err = esk_fail(&commits->error, ESK_ERR_CONFLICT,
+                       "another redrive or a seek has moved it; run the redrive again");
+    }
+    if (err == ESK_OK) {
+        commit_progress(redrive, false, on_committed);
+    } else {
+        (void)progress_fails(redrive, err, &commits->error);
+        finish(redrive);
+    }
+}
+
+static void reread_commits(struct eski_redrive *redrive) {
+    struct esk_offset_fetch *commits = &redrive->commits;
+    esk_offset_fetch_fini(commits);
+    *commits = (struct esk_offset_fetch){commits->group, commits->topic, commits->owner,
+                                         commits->admin, .done = on_commits_reread};
+    esk_broker_offset_fetch(redrive->shard, commits);
+}
+
 static void add_unsent(struct eski_redrive *redrive, struct esk_redrive_unsent unsent) {
     struct esk_buffer *rows = &redrive->request->unsent;
     struct esk_redrive_unsent *last =
@@ -173,7 +204,7 @@ static void end_page(struct eski_redrive *redrive) {
         eski_redrive_lacks_topic(redrive, request->from, redrive->letter_topic)) {
         next_page(redrive);
     } else {
-        commit_progress(redrive, false, on_committed);
+        reread_commits(redrive);
     }
 }
 
@@ -187,10 +218,7 @@ static bool find_letter(struct eski_redrive *redrive) {
 }
 
 static void load_progress(struct eski_redrive *redrive) {
-    const struct esk_group_view view = {.offsets = redrive->commits.offsets,
-                                        .offset_count = redrive->commits.count};
-    const struct esk_offset_view *commit =
-        esk_group_view_offset(&view, redrive->request->from, redrive->bounds.partition);
+    const struct esk_offset_view *commit = find_commit(redrive);
     esk_redrive_progress_decode(commit != NULL ? commit->offset : 0,
                                 commit != NULL ? commit->metadata : esk_slice(NULL, 0),
                                 &redrive->progress);

@@ -111,9 +111,11 @@ static void make_ready(struct eski_redrive *redrive, struct eski_page_item *item
     redrive->ready_bytes += item->job_bytes;
 }
 
-/* `original` is the record at the job's offset, or NULL if the job's topic has none there. */
+/* `walk` is at the job's offset, or is NULL if the job's topic has no record there. */
 static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item,
-                       const struct esk_record *original) {
+                       const struct esk_consume_walk *walk) {
+    const struct esk_record *original = walk != NULL ? &walk->record : NULL;
+    char written[ESKI_LETTER_WRITTEN_BYTES];
     const struct eski_letter *letter = &item->letter;
     bool has_id = letter->topic_id.size > 0;
     bool uses_original =
@@ -123,6 +125,9 @@ static void choose_job(struct eski_redrive *redrive, struct eski_page_item *item
     const char *doubt = NULL;
     if (uses_original && !has_id && !letter->has_copy) {
         doubt = "its letter has neither a topic id nor a copy, so that record may be another job";
+    } else if (uses_original && letter->written.size > 0 &&
+               !esk_slice_equal(letter->written, eski_letter_written(walk, written))) {
+        doubt = "another record has that offset now, as after a recovery with --no-gap";
     } else if (!uses_original && original != NULL && has_id) {
         doubt = "the copy in its letter differs from that record";
     } else if (!uses_original && letter->lacks_headers) {
@@ -220,8 +225,7 @@ static enum esk_err take_originals(struct eski_redrive *redrive, struct eski_pag
             /* A replica that is behind may have served the read, so the job is not given up. */
             leave_unsent(redrive, alike[i], ESKI_LETTER_NOT_FOUND, "the partition ends before it");
         } else {
-            choose_job(redrive, alike[i],
-                       found && walk.record_offset == offset ? &walk.record : NULL);
+            choose_job(redrive, alike[i], found && walk.record_offset == offset ? &walk : NULL);
         }
     }
     esk_consume_walk_end(&walk);

@@ -25,8 +25,9 @@
 #include "queues/redrive_progress.h"
 
 #define ESKI_REDRIVE_PAGE_LETTERS 200
-#define ESKI_REDRIVE_BYTES (1u << 20) /* The size of a read, and of the jobs that wait in memory.  \
-                                       */
+#define ESKI_REDRIVE_BYTES                                                                         \
+    (1u << 20) /* The size of a read, and of the jobs that wait in memory.                         \
+                */
 
 enum eski_letter_state {
     /* The work on the letter is not finished: */
@@ -77,7 +78,7 @@ struct eski_redrive {
     uint64_t deadline_ns; /* For the lock at first, and then for the start of a page. */
     struct eski_lock_call lock;
     struct esk_group_description share_group;
-    struct esk_offset_fetch commits; /* Of GROUP.redrive, as they were at the start. */
+    struct esk_offset_fetch commits; /* Of GROUP.redrive; read again before each commit. */
     uint64_t letter_topic;           /* The id of the dead-letter topic. */
     uint32_t letters_left;
     struct esk_map seen; /* The identities of the jobs so far, because a letter may exist twice. */
