@@ -125,7 +125,7 @@ def check_retries(client):
     assert end(append(client, 99, "d", sequence=7)) == 4
     assert end(append(client, 3, "d", "more", sequence=7)) == 4
     assert end(append(client, 0, "a", "other", sequence=5)) == 4
-    for change in {"key": "k"}, {"headers": {"h": "1"}}:
+    for change in {"key": "k"}, {"key": ""}, {"headers": {"h": "1"}}:
         record = {"value": "d", "sequence": 7} | change
         assert end(append(client, 3, producer_id="writer", records=[record])) == 4
     assert client.values("log") == ["a", "b", "c", "d"]

@@ -24,6 +24,10 @@ static void refuse(struct esk_partition *partition, struct esk_submit *submit) {
     esk_partition_submit(partition, submit);
 }
 
+static bool is_same(struct esk_slice one, struct esk_slice other) {
+    return (one.data == NULL) == (other.data == NULL) && esk_slice_equal(one, other);
+}
+
 static struct esk_slice headers_of(const struct esk_record *record) {
     return esk_slice(record->headers.at, esk_reader_left(&record->headers));
 }
@@ -46,9 +50,9 @@ static bool matches_batch(struct esk_record_iterator *sent, uint64_t first_offse
         while (delta >= 0 && !is_found && esk_record_next(sent, &record)) {
             is_found = record.offset_delta == delta;
         }
-        if (is_found && !(esk_slice_equal(record.key, original.key) &&
-                          esk_slice_equal(record.value, original.value) &&
-                          esk_slice_equal(headers_of(&record), headers_of(&original)))) {
+        if (is_found &&
+            !(is_same(record.key, original.key) && is_same(record.value, original.value) &&
+              esk_slice_equal(headers_of(&record), headers_of(&original)))) {
             return false;
         }
     }
