@@ -99,6 +99,9 @@ ACCEPTED = [
      {"a": {"sourceContext": {"fileName": "f"}}}),
     ("PROTOBUF", """message M { optional google.type.Month a = 1 [(tags) = ["a", "b"]]; }
      extend google.protobuf.FieldOptions { repeated string tags = 1088; }""", {"a": "MAY"}),
+    *(("PROTOBUF", builtin("google/protobuf/descriptor", f"google.protobuf.{name}"), {"a": value})
+      for name, value in [("FieldDescriptorProto.Type", "TYPE_BOOL"), ("FileDescriptorSet", {
+          "file": [{"messageType": [{"field": [{"number": 0, "options": {"packed": True}}]}]}]})]),
     ("PROTOBUF", 'import public "google/protobuf/duration.proto";', "1s"),
     *(("PROTOBUF", builtin(f"google/type/{file}", f"google.type.{name}"), {"a": value})
       for file, name, value in GOOGLE_TYPES)]

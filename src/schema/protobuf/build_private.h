@@ -121,6 +121,8 @@ enum esk_err eski_proto_normalize_all(struct eski_proto_set *set);
 
 /* Returns whether Confluent's registry knows the type even without an import (builtin_types.c). */
 bool eski_proto_is_builtin_type(struct esk_slice full_name);
+/* Returns whether the name may be that of a type in descriptor.proto. */
+bool eski_proto_is_descriptor_type(struct esk_slice full_name);
 
 /* Returns the file whose messages the indexes in records count (indexes.c). */
 const struct eski_proto_file *eski_proto_indexed_file(const struct eski_proto_set *set);

@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#include "schema/protobuf/descriptor_types.inc"
+
 #define TEXT(literal)                                                                              \
     { (const uint8_t *)(literal), sizeof(literal) - 1 }
 
@@ -86,6 +88,7 @@ static const struct esk_schema_reference common_types[] = {
           "  }"
           "message Option { string name = 1; google.protobuf.Any value = 2; }"
           "enum Syntax { SYNTAX_PROTO2 = 0; SYNTAX_PROTO3 = 1; SYNTAX_EDITIONS = 2; }")},
+    {TEXT("google/protobuf/descriptor"), TEXT(descriptor_types)}, /* This must be the last. */
 };
 static const char well_known[] =
     "syntax = 'proto3'; package google.protobuf;"
@@ -107,8 +110,25 @@ static const char well_known[] =
     "message BoolValue { bool value = 1; } message StringValue { string value = 1; }"
     "message BytesValue { bytes value = 1; }";
 
-const struct esk_schema_source eski_proto_builtin_types = {
-    TEXT(well_known), common_types, sizeof common_types / sizeof common_types[0]};
+struct esk_schema_source eski_proto_builtin_types(bool with_descriptor) {
+    return (struct esk_schema_source){TEXT(well_known), common_types,
+                                      sizeof common_types / sizeof common_types[0] -
+                                          !with_descriptor};
+}
+
+bool eski_proto_is_descriptor_type(struct esk_slice full_name) {
+    static const char package[] = "google.protobuf.";
+    const size_t skipped = sizeof package - 1;
+    char definition[80];
+    if (full_name.size <= skipped || memcmp(full_name.data, package, skipped) != 0) {
+        return false;
+    }
+    const char *name = (const char *)full_name.data + skipped;
+    const char *dot = memchr(name, '.', full_name.size - skipped);
+    (void)snprintf(definition, sizeof definition, " %.*s {",
+                   dot != NULL ? (int)(dot - name) : (int)(full_name.size - skipped), name);
+    return strstr(descriptor_types, definition) != NULL;
+}
 
 bool eski_proto_is_builtin_type(struct esk_slice full_name) {
     const char *name = (const char *)full_name.data;
@@ -120,10 +140,7 @@ bool eski_proto_is_builtin_type(struct esk_slice full_name) {
     (void)snprintf(package, sizeof package, "package %.*s;", (int)(dot - name), name);
     (void)snprintf(definition, sizeof definition, " %.*s {", (int)(name + full_name.size - dot - 1),
                    dot + 1);
-    /* The options messages of descriptor.proto are only extended, so they need no definition. */
-    bool is_found =
-        strstr(well_known, package) != NULL &&
-        (strstr(well_known, definition) != NULL || strstr(definition, "Options {") != NULL);
+    bool is_found = strstr(well_known, package) != NULL && strstr(well_known, definition) != NULL;
     for (size_t i = 0; !is_found && i < sizeof common_types / sizeof common_types[0]; i++) {
         const char *text = (const char *)common_types[i].text.data;
         is_found = strstr(text, package) != NULL && strstr(text, definition) != NULL;

@@ -62,7 +62,7 @@ struct eski_proto_tables {
 };
 
 /* The built-in types (builtin_types.c). The main text has those with JSON forms of their own. */
-extern const struct esk_schema_source eski_proto_builtin_types;
+struct esk_schema_source eski_proto_builtin_types(bool with_descriptor);
 
 /* Returns the first member with this number, or NULL. */
 const struct eski_proto_member *eski_proto_member_of(const struct eski_proto_table *table,

@@ -177,6 +177,7 @@ struct eski_proto_set {
     uint64_t work;         /* The bytes of names built for lookups, counted to limit the work. */
     uint64_t option_steps; /* The number of definitions examined for custom options. */
     bool is_lenient;       /* See esk_schema_identify. Unknown types are compared by name. */
+    bool needs_descriptor; /* The types of descriptor.proto are large, and few schemas use them. */
 };
 
 /* Parses .proto text or a descriptor with its references, resolves types and validates the result.

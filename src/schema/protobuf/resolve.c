@@ -216,6 +216,7 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
     /* The type is unknown. It may be a message or an enum in a file that was not supplied. */
     type->name = name;
     type->kind = ESKI_PROTO_NAMED;
+    set->needs_descriptor = set->needs_descriptor || eski_proto_is_descriptor_type(name);
     return file->lacks_imports || eski_proto_is_builtin_type(name)
                ? ESK_OK
                : eski_proto_refuse_if_strict(set, "unknown type", type->name);

@@ -208,9 +208,9 @@ static enum esk_err create(const struct esk_schema_source *source, void **state,
     struct eski_proto_tables *tables = *state = esk_alloc_zeroed(1, sizeof *tables);
     esk_arena_init(&tables->names, 0);
     esk_map_init(&tables->by_name);
-    enum esk_err known_err =
-        eski_proto_init(&tables->known, &eski_proto_builtin_types, true, error);
     enum esk_err err = eski_proto_init(&tables->own, source, true, error);
+    const struct esk_schema_source known = eski_proto_builtin_types(tables->own.needs_descriptor);
+    enum esk_err known_err = eski_proto_init(&tables->known, &known, true, error);
     if (err || known_err) {
         return err ? err : known_err;
     }
