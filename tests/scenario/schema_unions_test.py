@@ -81,6 +81,30 @@ def test_esk_writes_a_union_back_or_refuses_it(broker, client):
                                    (b"\x02\x02", b"\x02\x02", b"\0\x02\0", b"\0\x02\0")]
 
 
+def test_a_bare_number_is_refused_if_another_branch_prints_it_too(client):
+    client.create_topic("t")
+    date = {"type": "int", "logicalType": "date"}
+    for number, (union, value, status) in enumerate([
+            (["int", "long"], 1, 400), (["int", "long"], 2**32, 200),
+            (["float", "double"], 0.1, 400), (["float", "double"], 0.123456789012, 200),
+            (["long", "double"], 1.5, 200), (["null", "string", "long"], 1, 200),
+            (["long", date], 1, 200), (["long", date], 2**30, 400)]):
+        answer = produce_json(client, "t", value, unions="strict",
+                              schema_id=register(client, f"s{number}", union))
+        assert answer.status == status, (union, value, answer)
+
+
+def test_esk_writes_a_key_back_or_refuses_it(broker, client):
+    client.create_topic("t")
+    register(client, "t-key", ["int", "long", "string"])
+    register(client, "t-value", '"int"')
+    lines, options = '|1\n""|2\n"1"|3\n', ["t", "--key-separator", "|"]
+    broker.esk("produce", *options, "--encode", stdin=lines)
+    refused = broker.esk("produce", *options, "--encode", stdin="1|4\n", check=False)
+    assert "fits both int and long" in refused.stderr
+    assert broker.esk("consume", *options, "--decode").stdout == lines
+
+
 def test_esk_writes_back_the_bytes_of_a_record_that_it_could_not_decode(broker, client):
     client.create_topic("t")
     record = {"key": "/w==", "value": in_base64(framed(99, b"x")), "headers": {"h": "/g=="}}

@@ -50,4 +50,8 @@ bool eski_avro_put_decimal(struct eski_conversion *conversion, struct esk_slice 
 bool eski_avro_append_decimal(struct eski_conversion *conversion, const struct eski_avro *type,
                               const struct esk_json_value *value, int64_t *scale);
 
+/* Appends the JSON of the value at the start of `bytes` (decode.c). */
+bool eski_avro_decode_value(struct eski_conversion *conversion, const struct eski_avro *type,
+                            struct esk_slice bytes);
+
 #endif

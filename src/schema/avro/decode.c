@@ -151,6 +151,12 @@ static bool decode(struct eski_conversion *conversion, const struct eski_avro *t
     return decode_blocks(conversion, type, reader);
 }
 
+bool eski_avro_decode_value(struct eski_conversion *conversion, const struct eski_avro *type,
+                            struct esk_slice bytes) {
+    struct esk_reader reader = esk_reader(bytes);
+    return decode(conversion, type, &reader);
+}
+
 static bool decode_payload(const void *state, struct eski_conversion *conversion,
                            struct esk_slice payload) {
     const struct eski_avro *root = ((const struct eski_avro_schema *)state)->root;

@@ -5,6 +5,8 @@
 #include "schema/avro/codec_private.h"
 #include "wire/json/writer.h"
 
+#include <stdlib.h>
+
 enum { RANK_NATURAL, RANK_CONVERTED, RANK_LOSSY, RANK_COUNT };
 
 /* Orders the branches that might take a value. For example, "abcd" is a string before it is base64,
@@ -51,12 +53,37 @@ static size_t read_named(struct eski_conversion *conversion, const struct eski_a
                : type->branch_count;
 }
 
+/* Returns whether the output from `start` on, which encodes the number, is decoded in the same
+ * form. A date or a decimal takes a number but yields a string, and a float rounds. */
+static bool yields_number(const struct eski_conversion *conversion, const struct eski_avro *branch,
+                          size_t start, const struct esk_json_value *number) {
+    const struct esk_buffer *out = conversion->out;
+    struct esk_buffer json = {0};
+    struct eski_conversion trial = {.workspace = conversion->workspace,
+                                    .out = &json,
+                                    .out_bytes_max = conversion->out_bytes_max,
+                                    .steps_max = conversion->steps_max};
+    bool is_same =
+        branch->kind != ESKI_AVRO_BYTES && branch->kind != ESKI_AVRO_FIXED &&
+        eski_avro_decode_value(&trial, branch, esk_slice(out->data + start, out->size - start));
+    esk_buffer_u8(&json, '\0');
+    const char *text = (const char *)json.data;
+    bool is_real = strpbrk(text, ".eE") != NULL;
+    is_same =
+        is_same && text[0] != '"' &&
+        (number->type == ESK_JSON_REAL ? is_real && strtod(text, NULL) == number->real : !is_real);
+    esk_buffer_fini(&json);
+    return is_same;
+}
+
 /* Sets conversion->rivals if decoding another branch than `chosen` can also yield the value. A
- * decoded record has all its fields, and a number means the same in every branch. */
+ * decoded record has all its fields. */
 static bool find_rival(struct eski_conversion *conversion, const struct eski_avro *type,
                        const struct eski_avro *chosen, const struct esk_json_value *value) {
     size_t size = conversion->out->size;
-    if (value->type != ESK_JSON_STRING && value->type != ESK_JSON_OBJECT) {
+    bool is_number = value->type != ESK_JSON_STRING && value->type != ESK_JSON_OBJECT;
+    if (value->type == ESK_JSON_NULL || value->type == ESK_JSON_BOOL ||
+        value->type == ESK_JSON_ARRAY) {
         return true;
     }
     for (size_t i = 0;
@@ -67,7 +94,8 @@ static bool find_rival(struct eski_conversion *conversion, const struct eski_avr
             (branch->kind == ESKI_AVRO_RECORD && branch->field_count != esk_json_count(value))) {
             continue;
         }
-        bool fits = eski_avro_encode_value(conversion, branch, value, false);
+        bool fits = eski_avro_encode_value(conversion, branch, value, false) &&
+                    (!is_number || yields_number(conversion, branch, size, value));
         conversion->rivals[0] = fits ? eski_avro_name_of(chosen) : esk_slice(NULL, 0);
         conversion->rivals[1] = eski_avro_name_of(branch);
         conversion->out->size = size;

@@ -108,6 +108,19 @@ static enum esk_err check_tombstone(struct eski_schema_encoding *encoding,
     return ESK_OK;
 }
 
+/* Returns whether a key was refused only because it fits several branches of a union. */
+static bool is_ambiguous_key(struct eski_schema_encoding *encoding, struct esk_slice json,
+                             struct esk_buffer *scratch) {
+    if (encoding->unions != ESK_UNIONS_STRICT || json.size == 0) {
+        return false;
+    }
+    encoding->schemas.workspace.unions = ESK_UNIONS_PLAIN;
+    enum esk_err err = esk_schema_set_encode(&encoding->schemas, true, encoding->ids[true], json,
+                                             encoding->messages[true], scratch, NULL);
+    encoding->schemas.workspace.unions = ESK_UNIONS_STRICT;
+    return err == ESK_OK;
+}
+
 /* Encodes a part that the request gave as a string. */
 static enum esk_err append_from_text(struct eski_schema_encoding *encoding, bool is_key,
                                      struct esk_slice text, struct esk_buffer *out,
@@ -128,7 +141,8 @@ static enum esk_err append_from_text(struct eski_schema_encoding *encoding, bool
         err = esk_fail(error, ESK_ERR_SCHEMA_VIOLATION, "invalid JSON at byte %zu: %s",
                        fault.position, fault.reason);
     }
-    if (err && form_of(encoding, is_key) == ESKI_PART_AUTO) {
+    if (err && form_of(encoding, is_key) == ESKI_PART_AUTO &&
+        !is_ambiguous_key(encoding, esk_buffer_slice(&json), out)) {
         /* If both attempts fail, the reason is that of the form which the text looks like. */
         bool looks_like_json = json.size > 0 || (text.size > 0 && text.data[0] == '{');
         struct esk_json_writer writer = esk_json_writer(&json);
@@ -147,6 +161,10 @@ static enum esk_err encode_part(struct eski_schema_encoding *encoding,
     struct esk_request *request = encoding->request;
     struct esk_error *error = &encoding->produce->error;
     bool is_json = form_of(encoding, is_key) == ESKI_PART_JSON;
+    if (form_of(encoding, is_key) == ESKI_PART_AUTO && encoding->ids[is_key] != 0 &&
+        part->size == 0) {
+        part->data = NULL; /* esk prints a missing key like this, and an empty string in quotes. */
+    }
     if (!is_json && (part->data == NULL || encoding->ids[is_key] == 0)) {
         return ESK_OK;
     }
