@@ -2,6 +2,8 @@
 """Schema validation: its budgets and turns, GUIDs in headers, keys and subject name strategies."""
 import hashlib
 import json
+import os
+import signal
 import socket
 import uuid
 
@@ -10,6 +12,7 @@ from schema_records_test import ORDER, PAID, framed, in_base64, produce_json, re
 from schemas_test import make_key
 
 from harness import es01
+from harness.broker import pause
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.waiting import until
@@ -81,6 +84,25 @@ def test_long_validations_take_turns_and_end_with_their_connections(make_broker)
         with each, each.makefile("rb") as answer:
             assert b"the connection ended during" in answer.read()
     assert stored(client, "t") == [value] * 6
+
+
+def test_a_client_with_many_connections_gets_no_more_turns(make_broker):
+    broker = make_broker("--shards", "1")
+    client = broker.client()
+    client.create_topic("t", schema_validation="full")
+    schema_id = register(client, "t-value", {"not": {"pattern": "^(a+)+$"}}, "JSON")
+    turn = framed(schema_id, json.dumps("a" * 16 + "!").encode())
+    other, *many = (broker.kafka() for _ in range(13))
+    with socket.create_connection(other.raw.socket.getpeername(), 30, ("127.0.0.2", 0)) as moved:
+        os.dup2(moved.fileno(), other.raw.socket.fileno())
+    pause(broker.process)  # The requests arrive together.
+    for kafka in many:
+        start_produce(kafka, batch(*[turn] * 3))
+    start_produce(other, batch(*[{"key": "other", "value": turn}] * 6))
+    broker.process.send_signal(signal.SIGCONT)
+    assert client.consume("t", encoding="base64", wait_ms=25000)["records"][0]["key"]
+    for kafka in many:
+        kafka.close()
 
 
 def test_a_guid_is_the_hash_that_confluents_registry_computes(make_broker):

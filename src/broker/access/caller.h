@@ -71,6 +71,9 @@ static inline struct esk_slice esk_caller_groups(const struct esk_caller *caller
 /* Returns User:ANONYMOUS, the caller on a listener that is left open. It gets only what ACLs allow.
  * With authentication off, it may do everything. */
 struct esk_caller esk_broker_caller_anonymous(const struct esk_broker_shard *shard);
+/* Returns the client whose turns on a worker the caller uses: its owner or, if it is anonymous, its
+ * IP address. A NULL caller is the broker itself. */
+uint64_t esk_caller_client_id(const struct esk_caller *caller);
 /* Sets the client's address, as in struct esk_peer. Call it after each function that creates a
  * caller. Without an address, a caller matches the host of every DENY, and only `*` in an ALLOW. */
 static inline void esk_caller_set_address(struct esk_caller *caller,

@@ -4,6 +4,7 @@
 #include "broker/access/caller.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "broker/access/keys_private.h"
 #include "identity/user_groups.h"
 
@@ -62,6 +63,13 @@ void esk_broker_caller_set_groups(const struct esk_broker_shard *shard, struct e
     for (struct esk_slice name; admins != NULL && esk_user_groups_next(&groups, &name);) {
         caller->admin |= esk_comma_list_has(admins, name);
     }
+}
+
+uint64_t esk_caller_client_id(const struct esk_caller *caller) {
+    if (caller == NULL) {
+        return 0;
+    }
+    return caller->owner != 0 ? caller->owner : esk_hash64(caller->address, sizeof caller->address);
 }
 
 struct esk_caller esk_broker_caller_anonymous(const struct esk_broker_shard *shard) {

@@ -97,6 +97,7 @@ struct esk_broker {
     struct esk_file *lock;
     struct esk_storage storage;
     struct esk_executor *helpers;
+    struct esk_fair_queue *schema_turns;    /* Leads to `helpers`. */
     struct eski_tier_manager *tier_manager; /* NULL without tiered storage. */
     bool has_missed_tier; /* Shard 0 has logged the warning that tiered storage is off. */
     struct esk_usage_registry *usages;           /* The usage of each API key. */

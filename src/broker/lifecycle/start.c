@@ -33,6 +33,7 @@
 #include "broker/tier/tier.h"
 #include "platform/descriptors.h"
 #include "platform/disk_timer.h"
+#include "platform/fair_queue.h"
 #include "security/budget_table.h"
 #include "storage/space/pool.h"
 
@@ -158,6 +159,7 @@ static void destroy(struct esk_broker *broker) {
     esk_budget_table_destroy(broker->quota_budgets);
     if (broker->helpers != NULL) {
         esk_worker_destroy(platform, broker->helpers);
+        esk_fair_queue_destroy(broker->schema_turns);
     }
     if (broker->storage.pool != NULL) {
         esk_pool_destroy(broker->storage.pool);
@@ -233,6 +235,7 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->usages = esk_usage_registry_create();
     broker->quota_budgets = esk_budget_table_create();
     broker->helpers = esk_worker_create(broker->guard, "helper", options->helper_threads);
+    broker->schema_turns = esk_fair_queue_create(broker->helpers, options->helper_threads);
     enum esk_err err = eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
     if (err == ESK_OK) {
         err = eski_layout_recover(broker, error);

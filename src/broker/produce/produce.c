@@ -13,6 +13,7 @@
  *   records remain. */
 #include "broker/access/quotas.h"
 #include "broker/produce/produce_private.h"
+#include "platform/fair_queue.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -304,6 +305,18 @@ static void prepared(struct esk_mail *mail) {
 
 static void validate_run(struct esk_mail *mail);
 
+static void run_on_helper(struct preparation *preparation, void (*run)(struct esk_mail *mail)) {
+    const struct esk_broker *broker = preparation->home->broker;
+    const struct esk_produce *produce = preparation->produce;
+    preparation->mail.run = run;
+    if (produce->job->checks_payloads) {
+        esk_fair_queue_post(broker->schema_turns, esk_caller_client_id(produce->caller),
+                            &preparation->mail);
+    } else {
+        esk_post(broker->helpers, &preparation->mail);
+    }
+}
+
 /* Queues the next turn of a validation behind the other work of the helper threads. */
 static void continue_validation(struct esk_mail *mail) {
     struct preparation *preparation = ESK_CONTAINER(mail, struct preparation, mail);
@@ -317,8 +330,7 @@ static void continue_validation(struct esk_mail *mail) {
         return;
     }
     preparation->err = ESK_OK;
-    mail->run = validate_run;
-    esk_post(preparation->home->broker->helpers, mail);
+    run_on_helper(preparation, validate_run);
 }
 
 static void validate_run(struct esk_mail *mail) {
@@ -373,9 +385,7 @@ static enum esk_err prepare(struct esk_broker_shard *shard, struct esk_produce *
     produce->job->is_array = true;
     /* A large request would block the loop for too long. */
     if (produce->record_count > LOOP_RECORDS_MAX || bytes > LOOP_BYTES_MAX) {
-        struct preparation *preparation = preparation_create(shard, produce);
-        preparation->mail.run = prepare_run;
-        esk_post(shard->broker->helpers, &preparation->mail);
+        run_on_helper(preparation_create(shard, produce), prepare_run);
         return ESK_ERR_AGAIN;
     }
     return eski_produce_put_array(produce);
@@ -392,9 +402,7 @@ void esk_broker_produce(struct esk_broker_shard *shard, struct esk_produce *prod
         return;
     }
     if (err == ESK_OK && produce->job != NULL && produce->job->checks_payloads) {
-        struct preparation *preparation = preparation_create(shard, produce);
-        preparation->mail.run = validate_run;
-        esk_post(shard->broker->helpers, &preparation->mail);
+        run_on_helper(preparation_create(shard, produce), validate_run);
     } else if (produce->job == NULL || !send_or_end(shard, produce, &err)) {
         answer_later(shard, produce, err);
     }

@@ -58,6 +58,7 @@ struct eski_kafka_client *eski_kafka_client_create(struct eski_kafka_shard *shar
     client->session.connection = connection;
     client->session.is_admitted = !esk_broker_auth_required(shard->broker);
     client->session.caller.admin = client->session.is_admitted;
+    esk_caller_set_address(&client->session.caller, esk_connection_peer(connection).bytes);
     if (client->session.is_admitted) {
         esk_connection_set_user(connection, esk_caller_name(&client->session.caller));
     }

@@ -4,6 +4,7 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "base/assert.h"
+#include "platform/fair_queue.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -162,5 +163,6 @@ void esk_kafka_defer(struct esk_kafka_call *call, void (*work)(struct esk_kafka_
     request->work = work;
     request->back = back;
     request->mail.run = run_on_helper;
-    esk_post(request->client->shard->kafka->helper, &request->mail);
+    esk_fair_queue_post(request->client->shard->kafka->turns, esk_caller_client_id(call->caller),
+                        &request->mail);
 }

@@ -5,6 +5,7 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "base/assert.h"
+#include "platform/fair_queue.h"
 #include "server/connection/listener.h"
 #include "server/connection/server_name.h"
 #include "server/login/login.h"
@@ -182,6 +183,7 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
                                             ESK_LIMIT_KAFKA_CONNECTIONS_PER_ADDRESS);
     /* One helper per shard, because decompressing batches for validation can occupy every core. */
     kafka->helper = esk_worker_create(options->platform, "kafka", options->shard_count);
+    kafka->turns = esk_fair_queue_create(kafka->helper, options->shard_count);
     kafka->shards = esk_alloc_zeroed(options->shard_count, sizeof *kafka->shards);
     for (uint32_t i = 0; i < options->shard_count; i++) {
         init_shard(kafka, i);
@@ -191,6 +193,7 @@ struct esk_kafka *esk_kafka_create(const struct esk_kafka_options *options) {
 
 void esk_kafka_destroy(struct esk_kafka *kafka) {
     esk_worker_destroy(kafka->options.platform, kafka->helper);
+    esk_fair_queue_destroy(kafka->turns);
     for (uint32_t i = 0; i < kafka->options.shard_count; i++) {
         eski_kafka_pool_fini(&kafka->shards[i]);
         esk_metrics_destroy(kafka->shards[i].metrics);
