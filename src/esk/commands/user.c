@@ -53,7 +53,11 @@ static int read_password(const char *path, struct esk_buffer *password) {
     if (err != ESK_OK) {
         return esk_print_error(ESK_EXIT_FAILED, "%s", error.text);
     }
-    if (password->size == 0 || memchr(password->data, '\n', password->size) != NULL ||
+    if (password->size == 0) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "the password is empty; it must be one line of UTF-8 text");
+    }
+    if (memchr(password->data, '\n', password->size) != NULL ||
         !esk_utf8_valid(esk_buffer_slice(password))) {
         return esk_print_error(ESK_EXIT_FAILED, "the password must be one line of UTF-8 text");
     }
