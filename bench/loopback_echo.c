@@ -106,8 +106,10 @@ int main(int count, char **arguments) {
     close(fd);
     pthread_join(server, NULL);
     qsort(samples, taken, sizeof(*samples), compare);
+    uint64_t median_ns = samples[taken / 2];
+    uint64_t p99_ns = samples[taken - taken / 100 - 1];
     printf("{\"round_trips_per_second\":%.0f,\"p50_ms\":%.4f,\"p99_ms\":%.4f}\n",
-           (double)taken / ((double)(before - began) / 1e9), (double)samples[taken / 2] / 1e6,
-           (double)samples[taken - taken / 100 - 1] / 1e6);
+           (double)taken / ((double)(before - began) / 1e9), (double)median_ns / 1e6,
+           (double)p99_ns / 1e6);
     return 0;
 }

@@ -36,7 +36,7 @@ def check_python() -> bool:
     tools = ROOT / "build" / "python" / "bin"
     if not (tools / "mypy").exists():
         output(sys.executable, "-m", "venv", tools.parent)
-        output(tools / "pip", "-q", "install", "ruff>=0.9", "mypy>=1.14")
+        output(tools / "pip", "-q", "install", "ruff==0.17.8", "mypy==2.5.0")
     files = [pathlib.Path(line).relative_to(ROOT)
              for line in output(tools / "ruff", "check", "--show-files").splitlines()]
     sources = [file for file in files if file.suffix == ".py" and "tests" not in file.parts]

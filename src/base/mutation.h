@@ -138,8 +138,9 @@
     ESK_MUTATION_TABLE(X)                                                                          \
     ESK_WITNESS_MUTATION_TABLE(X)                                                                  \
     ESK_IMPAIRED_MUTATION_TABLE(X)                                                                 \
-    ESK_CLOCK_MUTATION_TABLE(X) ESK_GROUP_MUTATION_TABLE(X) ESK_REPLICA_MUTATION_TABLE(X)          \
-        ESK_CLUSTER_MUTATION_TABLE(X) ESK_TIER_MUTATION_TABLE(X)
+    ESK_CLOCK_MUTATION_TABLE(X)                                                                    \
+    ESK_GROUP_MUTATION_TABLE(X)                                                                    \
+    ESK_REPLICA_MUTATION_TABLE(X) ESK_CLUSTER_MUTATION_TABLE(X) ESK_TIER_MUTATION_TABLE(X)
 #define ESK_ALL_REACHED(X)                                                                         \
     ESK_REACHED_TABLE(X) ESK_CLUSTER_REACHED_TABLE(X) ESK_TIER_REACHED_TABLE(X)
 #define ESK_MUTATION_NAME(name, text) ESK_MUTATION_##name,

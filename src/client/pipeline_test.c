@@ -148,8 +148,8 @@ static bool take_one_of_three(struct fake_broker *broker, int fd, const struct e
     struct esk_buffer rest;
     (void)broker;
     esk_buffer_init(&rest);
-    if (fake_answer_well(fd, head, frame)) {
-        (void)(fake_frame(fd, &more, &rest) && fake_frame(fd, &more, &rest));
+    if (fake_answer_well(fd, head, frame) && fake_frame(fd, &more, &rest)) {
+        (void)fake_frame(fd, &more, &rest);
     }
     esk_buffer_fini(&rest);
     return false;

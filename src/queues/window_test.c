@@ -210,7 +210,7 @@ static void only_its_dead_letter_finishes_an_archiving_record(void **state) {
     acknowledge_all(&window, &rules, 2, ESK_ACK_TYPE_REJECT);
     assert_int_equal(take(&window, &rules, 9), 2);
     acknowledge_all(&window, &rules, 2, ESK_ACK_TYPE_RELEASE);
-    for (uint8_t outcome = ESK_ACK_TYPE_ACCEPT; outcome <= ESK_ACK_TYPE_GAP; outcome++) {
+    for (uint8_t outcome = ESK_ACK_TYPE_ACCEPT; outcome <= (uint8_t)ESK_ACK_TYPE_GAP; outcome++) {
         acknowledge_all(&window, &rules, 2, outcome);
     }
     esk_queue_window_drop_removed(&window, 0, 0, 3);

@@ -110,7 +110,7 @@ static const enum esk_reached cluster_reaches[] = {ESK_CLUSTER_REACHED_TABLE(ESK
 static const enum esk_mutation cluster_notices[] = {
     ESK_REPLICA_MUTATION_TABLE(ESK_MUTATION_NAME) ESK_CLUSTER_MUTATION_TABLE(ESK_MUTATION_NAME)};
 
-#define LIST(array) array, sizeof(array) / sizeof(*array)
+#define LIST(array) array, sizeof(array) / sizeof(*(array))
 static const struct scenario scenarios[] = {
     {"journal", sim_journal_scenario, LIST(journal_reaches), LIST(journal_notices), true},
     {"transactions", sim_transactions_scenario, LIST(transactions_reaches),

@@ -70,7 +70,7 @@ static enum esk_err list_letters(struct eski_redrive *redrive, struct esk_error 
                                cursor->offset)
                     : esk_fail(error, ESK_ERR_CONFLICT,
                                "partition %" PRIu64 " of the dead-letter topic has too many kept "
-                                                    "letters; send or discard them first",
+                               "letters; send or discard them first",
                                cursor->partition);
 }
 

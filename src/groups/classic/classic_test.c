@@ -58,6 +58,7 @@ static struct model {
 static uint64_t now_ms;
 static uint64_t delay_ms;
 
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument names a new variable. */
 #define EACH(m) for (struct member *m = model.members; (m) < model.members + model.count; (m)++)
 
 static int added(void) {
