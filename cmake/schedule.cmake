@@ -3,13 +3,14 @@
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/slow.txt)
 file(STRINGS ${CMAKE_SOURCE_DIR}/tests/slow.txt ESK_SLOW_TESTS REGEX "^[^#]")
-# These tests run few rounds under their own names, and all rounds as NAME.slow.
-set(ESK_TESTS_WITH_ROUNDS crash.kill crash.compaction)
+# These tests run few rounds with small journal files, and run in full as NAME.slow.
+set(ESK_SHORTENED_TESTS crash.kill crash.compaction crash.damage)
 # The longest tests start first, so that none of them runs alone at the end.
 set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.recovery
     scenario.stored_cluster scenario.cluster scenario.producers scenario.esk_tls tools.check_style
     scenario.cold_folder scenario.lost_replica scenario.tls scenario.schemas.slow crash.kill.slow
     further.cluster_history further.kafka_compare further.kafka_frameworks further.packages
+    further.deployment further.openapi server.http.reservation storage.space.ballast
     sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)
 
 # Gives a test its time limit in seconds and its labels.

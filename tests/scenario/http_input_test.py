@@ -9,6 +9,8 @@ import zlib
 
 import pytest
 
+from harness import Broker
+
 MIB = 1024 * 1024
 
 
@@ -16,6 +18,20 @@ MIB = 1024 * 1024
 def orders(client):
     client.create_topic("orders", partitions=2)
     return client
+
+
+@pytest.fixture(scope="module")
+def shared_broker(tmp_path_factory):
+    broker = Broker(tmp_path_factory.mktemp("shared"), "--journal-file-bytes", "4MiB").start()
+    broker.client().create_topic("orders", partitions=2)
+    yield broker
+    assert broker.stop() == 0, broker.log_text()
+
+
+@pytest.fixture
+def unchanged(shared_broker):
+    """Like `orders`, but the many cases that change nothing share one broker."""
+    return shared_broker.client()
 
 
 def is_untouched(client):
@@ -58,9 +74,9 @@ DEEP = '{"records":[{"value":"v","x":' + "[" * 70 + "]" * 70 + "}]}"
     b'{"encoding":"base64","records":[{"value":"dg"}]}',
     b'{"encoding":"latin1","records":[{"value":"v"}]}',
 ])
-def test_a_broken_produce_writes_nothing(orders, body):
-    refused(orders.post("/topics/orders/produce", body))
-    assert is_untouched(orders)
+def test_a_broken_produce_writes_nothing(unchanged, body):
+    refused(unchanged.post("/topics/orders/produce", body))
+    assert is_untouched(unchanged)
 
 
 def test_broken_json_is_located(orders):
@@ -228,9 +244,9 @@ def test_a_chunked_body_over_the_limit_is_413(broker, orders):
     {"name": "t", "config": {"tombstone_retention_ms": -1}},
     {"name": "t", "config": {"partitioner": "random"}},
 ])
-def test_a_wrong_topic_is_not_made(orders, body):
-    refused(orders.post("/topics", body))
-    assert is_untouched(orders)
+def test_a_wrong_topic_is_not_made(unchanged, body):
+    refused(unchanged.post("/topics", body))
+    assert is_untouched(unchanged)
 
 
 def test_misspelt_settings_are_named(orders):
@@ -293,8 +309,8 @@ def test_misspelt_settings_are_named(orders):
     ("GET", "/", 404), ("GET", "/nothing", 404), ("GET", "/topics/orders/nothing", 404),
     ("GET", "/topics/orders/config/more", 404),
 ])
-def test_wrong_paths_and_parameters(orders, method, path, status):
-    refused(orders.request(method, path), status)
+def test_wrong_paths_and_parameters(unchanged, method, path, status):
+    refused(unchanged.request(method, path), status)
 
 
 def test_an_unknown_topic_or_partition_is_404_after_the_fields(orders):
@@ -321,8 +337,8 @@ def test_an_unknown_topic_or_partition_is_404_after_the_fields(orders):
     ("POST", "/healthz", "GET, HEAD"), ("OPTIONS", "/metrics", "GET, HEAD"),
     ("PATCH", "/groups/g/commit", "POST"),
 ])
-def test_a_wrong_method_is_405_with_allow(orders, method, path, allow):
-    answer = orders.request(method, path)
+def test_a_wrong_method_is_405_with_allow(unchanged, method, path, allow):
+    answer = unchanged.request(method, path)
     refused(answer, 405)
     assert answer.headers["allow"] == allow
 
