@@ -46,7 +46,7 @@ inside() {
 
 for suite in "$@"; do
     echo "== $suite: making a minimal system"
-    hook=:
+    hook=true
     [ "${suite%:original}" = "$suite" ] ||
         hook='sed -i "/-security /d; /-updates /d" "$1/etc/apt/sources.list"'
     mmdebstrap --quiet --variant=minbase --setup-hook="$hook" "${suite%:original}" \
