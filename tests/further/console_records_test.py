@@ -245,7 +245,9 @@ def test_a_follow_keeps_the_last_thousand_pauses_and_outlives_a_restart(broker, 
     tab = visit(broker, "/topics/t")
     tab.click("Follow")
     tab.see("Live")
-    client.produce("t", *({"value": str(n), "timestamp_ms": NOON + n} for n in range(1500)))
+    client.produce("t", *({"value": str(n), "timestamp_ms": NOON + n} for n in range(1499)))
+    tab.see("1,499 arrived")  # The partitions' records arrive in any order.
+    client.produce("t", {"value": "1499", "timestamp_ms": NOON + 1499})
     tab.see("1,500 arrived · 500 dropped")
     assert tab.run("all('table')[0].ariaRowCount") == "1001"
     tab.click("Pause")
