@@ -5,7 +5,8 @@ import schemathesis
 # The largest valid value of a field, and the largest value that a run sends to stay short.
 COSTLY = {"wait_ms": (30000, 1), "partitions": (10000, 4)}
 # A produce request ignores these fields, whatever their values, unless its encoding is "schema".
-SCHEMA_FIELDS = {"schema_id", "key_schema_id", "schema_message", "key_schema_message"}
+SCHEMA_FIELDS = {"schema_id", "key_schema_id", "schema_message", "key_schema_message", "unions",
+                 "key_encoding", "value_encoding", "headers_encoding"}
 
 
 @schemathesis.hook

@@ -332,7 +332,7 @@ static bool find_given(const struct esk_json_value *body, const char *name,
 
 static void warn_of_schema_fields(struct esk_request *request, const struct esk_json_value *body) {
     static const char *const names[] = {"schema_id", "key_encoding", "value_encoding",
-                                        "headers_encoding"};
+                                        "headers_encoding", "unions"};
     struct esk_json_value value;
     /* Most requests have only their records. */
     for (size_t i = 0; i < sizeof names / sizeof *names && esk_json_count(body) > 1; i++) {
