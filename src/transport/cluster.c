@@ -76,7 +76,15 @@ void esk_transport_close(struct esk_transport *transport) {
     if (transport->port.index == 0) {
         esk_timer_stop(transport->loop, &cluster->beat);
     }
-    memset(transport->peers, 0, sizeof(transport->peers));
+    for (size_t i = 0; i < ESKI_PEERS_MAX; i++) {
+        struct eski_outbound_channel *peer = &transport->peers[i];
+        memset(&peer->endpoint, 0, sizeof peer->endpoint);
+        memset(&peer->peer_info, 0, sizeof peer->peer_info);
+        /* Shard 0 may still be reading the times. */
+        atomic_store(&peer->ping_ns, 0);
+        atomic_store(&peer->pong_ns, 0);
+        atomic_store(&peer->round_trip_ns, 0);
+    }
     eski_inbound_channels_close(transport, 0);
     eski_relays_close(transport);
     cluster->options.network->ops->port_close(cluster->options.network, &transport->port);
