@@ -8,7 +8,7 @@ set(ESK_SHORTENED_TESTS crash.kill crash.compaction crash.damage)
 # The longest tests start first, so that none of them runs alone at the end.
 set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.recovery
     scenario.stored_cluster scenario.cluster scenario.producers scenario.esk_tls tools.check_style
-    scenario.cold_folder scenario.lost_replica scenario.tls scenario.schemas.slow crash.kill.slow
+    scenario.tier_folder scenario.lost_replica scenario.tls scenario.schemas.slow crash.kill.slow
     further.cluster_history further.kafka_compare further.kafka_frameworks further.packages
     further.deployment further.openapi server.http.reservation storage.space.ballast
     sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)

@@ -4,7 +4,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "broker/cluster/counter_message.h"
+#include "broker/cluster/integrity/counter_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct eski_counter_message message, again;

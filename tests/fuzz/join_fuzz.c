@@ -4,8 +4,8 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "broker/cluster/cluster_file.h"
-#include "broker/cluster/join_message.h"
+#include "broker/cluster/joining/cluster_file.h"
+#include "broker/cluster/joining/join_message.h"
 
 static struct esk_serde decoder(struct esk_slice bytes, struct esk_arena *arena) {
     return (struct esk_serde){.in = esk_reader(bytes), .arena = arena};

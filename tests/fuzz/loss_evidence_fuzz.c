@@ -3,7 +3,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "broker/cluster/node_state.h"
+#include "broker/cluster/integrity/node_state.h"
 #include "journal/evidence_private.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

@@ -7,8 +7,8 @@ import time
 
 import faults_test
 import pytest
-from cold_folder_test import lose
 from kafka_topics_test import BROKER, TOPIC, create, describe, set_configs
+from tier_folder_test import lose
 
 from harness.bucket import COLD, QUICK, freeze
 from harness.kafka import batch, records_of

@@ -64,7 +64,7 @@ endforeach()
 add_executable(sim_replica_rules replica_rules.c mutation.c)
 foreach(path partition/shard/replicas partition/shard/replicas_election
         partition/shard/replicas_disk partition/shard/replicas_repair partition/shard/replicas_loss
-        broker/cluster/replica_inventory broker/cluster/stall_detector)
+        broker/cluster/integrity/replica_inventory broker/cluster/health/stall_detector)
     get_filename_component(test ${path} NAME)
     set(source ${CMAKE_SOURCE_DIR}/src/${path}_test.c)
     set_source_files_properties(${source} PROPERTIES

@@ -4,7 +4,7 @@
 #include "cluster.h"
 
 #include "base/time_units.h"
-#include "broker/cluster/admin.h"
+#include "broker/cluster/placement/admin.h"
 #include "broker/offsets/queries.h"
 
 #define RETRY_LIMIT_NS (90 * ESK_NS_PER_S)

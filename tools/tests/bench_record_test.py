@@ -63,7 +63,7 @@ def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):
 
 def test_the_readme_gets_the_recorded_figures(files):
     row = report.TEXTS["readme"][0]
-    report.record("kafka_door", a_run(0, "") | {"headlines": [
+    report.record("kafka_protocol", a_run(0, "") | {"headlines": [
         {"what": row["what"], "value": 3000, "unit": " records/s", "beside": {"Kafka": 2000}}]})
     text = report.README.read_text(encoding="utf-8")
     assert text.startswith("before\n\n| workload | Esker")

@@ -4,11 +4,11 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
-#include "broker/cluster/balancer_private.h"
-#include "broker/cluster/conditions.h"
-#include "broker/cluster/founding.h"
-#include "broker/cluster/integrity_private.h"
-#include "broker/cluster/readiness.h"
+#include "broker/cluster/health/conditions.h"
+#include "broker/cluster/health/readiness.h"
+#include "broker/cluster/integrity/integrity_private.h"
+#include "broker/cluster/joining/founding.h"
+#include "broker/cluster/placement/balancer_private.h"
 #include "catalogue/node_security.h"
 #include "partition/replicas.h"
 

@@ -4,9 +4,9 @@
 #ifndef ESK_BROKER_CLUSTER_REGISTRATION_PRIVATE_H
 #define ESK_BROKER_CLUSTER_REGISTRATION_PRIVATE_H
 
-#include "broker/cluster/clocks.h"
-#include "broker/cluster/dead_nodes.h"
-#include "broker/cluster/stall_detector.h"
+#include "broker/cluster/health/clocks.h"
+#include "broker/cluster/health/stall_detector.h"
+#include "broker/cluster/placement/dead_nodes.h"
 #include "broker/metadata/changes.h"
 #include "transport/cluster.h"
 

@@ -3,7 +3,7 @@
  * lost and has them rebuilt. A standalone broker has nothing to rebuild from, so it refuses to
  * start unless the operator accepts the loss. Everything blocks and runs in the starting thread. */
 #include "base/hash.h"
-#include "broker/cluster/integrity_private.h"
+#include "broker/cluster/integrity/integrity_private.h"
 #include "broker/lifecycle/start_private.h"
 
 #include <stdlib.h>

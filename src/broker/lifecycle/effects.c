@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The effects of catalogue revisions, which run in each shard of each node. */
 #include "base/mutation.h"
+#include "broker/cluster/placement/replica_reconciler_private.h"
 #include "broker/cluster/registration_private.h"
-#include "broker/cluster/replica_reconciler_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"

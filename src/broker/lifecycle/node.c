@@ -3,9 +3,9 @@
  * steps of a start and a stop that a standalone broker lacks. */
 #include "base/mutation.h"
 #include "base/time_units.h"
-#include "broker/cluster/integrity_private.h"
-#include "broker/cluster/join_private.h"
-#include "broker/cluster/leader_reconciler_private.h"
+#include "broker/cluster/integrity/integrity_private.h"
+#include "broker/cluster/joining/join_private.h"
+#include "broker/cluster/placement/leader_reconciler_private.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/lifecycle/start.h"
 #include "broker/lifecycle/start_private.h"

@@ -3,7 +3,7 @@
  * esker.meta before this node takes part in the cluster. A refounding, which turns the folder into
  * a new cluster of one node, is marked there first and unmarked last, so that a folder whose
  * replicas have become sole voters never contacts its old cluster. */
-#include "broker/cluster/join_private.h"
+#include "broker/cluster/joining/join_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/topics/topics_private.h"
 

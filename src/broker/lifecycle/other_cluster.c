@@ -5,8 +5,8 @@
  *
  * A node that has other members never stops for a caller. Neither does a node whose caller belongs
  * to the cluster that an operator gave up with --new-cluster-from or --restore. */
-#include "broker/cluster/cluster_file.h"
-#include "broker/cluster/integrity_private.h"
+#include "broker/cluster/integrity/integrity_private.h"
+#include "broker/cluster/joining/cluster_file.h"
 #include "broker/lifecycle/start_private.h"
 
 #include <stdio.h>

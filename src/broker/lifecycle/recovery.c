@@ -2,10 +2,10 @@
 /* Recovers the data folder into shards and their partitions. If the shard count has changed,
  * everything is first checkpointed into segments and snapshots, and then continues in the journals
  * of a new layout. The old journals stay valid until esker.meta names the new layout. */
-#include "broker/cluster/cluster_file.h"
-#include "broker/cluster/integrity_private.h"
-#include "broker/cluster/leader_reconciler_private.h"
-#include "broker/cluster/replica_reconciler_private.h"
+#include "broker/cluster/integrity/integrity_private.h"
+#include "broker/cluster/joining/cluster_file.h"
+#include "broker/cluster/placement/leader_reconciler_private.h"
+#include "broker/cluster/placement/replica_reconciler_private.h"
 #include "broker/lifecycle/merge_private.h"
 #include "broker/lifecycle/reconcile_private.h"
 #include "broker/lifecycle/start_private.h"

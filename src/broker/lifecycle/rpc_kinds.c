@@ -2,10 +2,10 @@
 /* The table of every kind of RPC between nodes. A node can send and serve only the kinds that are
  * listed here. */
 #include "broker/backup/rpc_private.h"
-#include "broker/cluster/accept_loss.h"
-#include "broker/cluster/integrity_private.h"
-#include "broker/cluster/majority_check.h"
-#include "broker/cluster/quorum.h"
+#include "broker/cluster/health/majority_check.h"
+#include "broker/cluster/health/quorum.h"
+#include "broker/cluster/integrity/accept_loss.h"
+#include "broker/cluster/integrity/integrity_private.h"
 #include "broker/consume/consume.h"
 #include "broker/groups/forward_private.h"
 #include "broker/lifecycle/start_private.h"

@@ -2,8 +2,8 @@
 /* Creates and destroys the broker's shards, and gives them their copies of the catalogue. */
 #include "broker/access/keys_private.h"
 #include "broker/backup/backup.h"
-#include "broker/cluster/leader_reconciler_private.h"
-#include "broker/cluster/replica_reconciler_private.h"
+#include "broker/cluster/placement/leader_reconciler_private.h"
+#include "broker/cluster/placement/replica_reconciler_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"

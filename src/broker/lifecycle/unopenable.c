@@ -4,7 +4,7 @@
  * Everything blocks and runs in the starting thread. */
 #include "storage/repair/unopenable.h"
 
-#include "broker/cluster/node_state.h"
+#include "broker/cluster/integrity/node_state.h"
 #include "broker/lifecycle/start_private.h"
 
 #include <inttypes.h>

@@ -2,8 +2,8 @@
 /* Writes the cluster's series for /metrics. */
 #include "transport/cluster.h"
 #include "base/time_units.h"
-#include "broker/cluster/clocks.h"
-#include "broker/cluster/overview.h"
+#include "broker/cluster/health/clocks.h"
+#include "broker/cluster/health/overview.h"
 #include "broker/report/health.h"
 #include "broker/report/scrape_private.h"
 #include "observe/exposition.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each reason is one row of `rules`. A reason that only the affected node can detect is a
- * condition; see broker/cluster/conditions.h. */
+ * condition; see broker/cluster/health/conditions.h. */
 #include "broker/report/health.h"
 
-#include "broker/cluster/conditions.h"
+#include "broker/cluster/health/conditions.h"
 #include "broker/core/broker_private.h"
 
 #include <stddef.h>

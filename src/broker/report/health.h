@@ -5,7 +5,7 @@
 #ifndef ESK_BROKER_REPORT_HEALTH_H
 #define ESK_BROKER_REPORT_HEALTH_H
 
-#include "broker/cluster/overview.h"
+#include "broker/cluster/health/overview.h"
 
 #define ESK_HEALTH_REASONS_MAX 24
 #define ESK_HEALTH_TEXT_BYTES 512

@@ -2,7 +2,7 @@
 #ifndef ESK_BROKER_REPORT_SCRAPE_PRIVATE_H
 #define ESK_BROKER_REPORT_SCRAPE_PRIVATE_H
 
-#include "broker/cluster/overview.h"
+#include "broker/cluster/health/overview.h"
 #include "broker/core/broker_private.h"
 #include "broker/report/scrape.h"
 #include "observe/limits.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Cleans up after the catalogue has marked a topic as deleted (its tombstone). Each node removes
- * its replicas (cluster/replica_reconciler_private.h). The catalogue's leader also has the topic's
- * committed offsets dropped, and writes ESK_CATALOGUE_TOPIC_GONE once its own files are gone. The
- * other nodes stand by to take over until then. Every step may be repeated. */
+ * its replicas (cluster/placement/replica_reconciler_private.h). The catalogue's leader also has
+ * the topic's committed offsets dropped, and writes ESK_CATALOGUE_TOPIC_GONE once its own files are
+ * gone. The other nodes stand by to take over until then. Every step may be repeated. */
 #include "base/time_units.h"
-#include "broker/cluster/replica_reconciler_private.h"
+#include "broker/cluster/placement/replica_reconciler_private.h"
 #include "broker/core/visits_private.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/rpc/rpc.h"

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/time_units.h"
-#include "broker/cluster/balancer_private.h"
+#include "broker/cluster/placement/balancer_private.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "observe/limits.h"

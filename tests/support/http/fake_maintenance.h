@@ -3,8 +3,8 @@
 #ifndef ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
 #define ESK_SUPPORT_HTTP_FAKE_MAINTENANCE_H
 
-#include "broker/cluster/readiness.h"
-#include "broker/cluster/stop_check.h"
+#include "broker/cluster/health/readiness.h"
+#include "broker/cluster/health/stop_check.h"
 
 bool esk_broker_has_caught_up(const struct esk_broker *broker, struct esk_group_sample *awaited) {
     (void)broker;

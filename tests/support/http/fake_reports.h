@@ -6,9 +6,9 @@
 
 #include "broker/backup/backup.h"
 #include "broker/browse/browse.h"
-#include "broker/cluster/accept_loss.h"
-#include "broker/cluster/admin.h"
-#include "broker/cluster/overview.h"
+#include "broker/cluster/health/overview.h"
+#include "broker/cluster/integrity/accept_loss.h"
+#include "broker/cluster/placement/admin.h"
 #include "broker/report/connections.h"
 #include "broker/report/health.h"
 #include "broker/report/history.h"

@@ -3,7 +3,7 @@
  * Kafka's metadata log. */
 #include "server/kafka/topics/topics_private.h"
 
-#include "broker/cluster/quorum.h"
+#include "broker/cluster/health/quorum.h"
 #include "catalogue/catalogue.h"
 
 enum { ENDPOINT_OF_BROKERS = 1, ENDPOINT_OF_CONTROLLERS = 2 };

@@ -4,7 +4,7 @@
  * accepted or refused. A move is listed until its new replicas have caught up. */
 #include "server/kafka/topics/topics_private.h"
 
-#include "broker/cluster/admin.h"
+#include "broker/cluster/placement/admin.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
 typedef struct esk_kafka_alter_partition_reassignments_request_reassignable_topic moved_topic;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* POST /cluster/accept-loss, with which an operator lets a partition that has no majority of intact
  * replicas continue from its longest remaining log. */
-#include "broker/cluster/accept_loss.h"
+#include "broker/cluster/integrity/accept_loss.h"
 #include "server/http/calls/calls_private.h"
 
 struct acceptance_call {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /cluster, and the operator commands that drain, resume or remove nodes and move
  * partitions. */
-#include "broker/cluster/admin.h"
-#include "broker/cluster/overview.h"
+#include "broker/cluster/health/overview.h"
+#include "broker/cluster/placement/admin.h"
 #include "broker/report/node_disks.h"
 #include "broker/report/raft.h"
 #include "catalogue/node_listeners.h"

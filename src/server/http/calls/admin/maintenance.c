@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The two questions of rolling maintenance: has this node caught up, and may a node stop? Each has
  * a route without a key, which reveals only yes or no, and a route that names the partitions. */
-#include "broker/cluster/readiness.h"
-#include "broker/cluster/stop_check.h"
+#include "broker/cluster/health/readiness.h"
+#include "broker/cluster/health/stop_check.h"
 #include "server/http/calls/calls_private.h"
 
 static struct esk_json_writer begin_answer(struct esk_request *request, const char *question,

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Determines this node's conditions; see conditions.h. */
+#include "broker/cluster/health/conditions.h"
+
+#include "broker/cluster/health/clocks.h"
+#include "broker/cluster/registration_private.h"
+#include "broker/core/broker_private.h"
+#include "transport/cluster.h"
+
+uint32_t esk_broker_conditions(const struct esk_broker *broker) {
+    uint32_t conditions = broker->registration != NULL
+                              ? atomic_load(&broker->registration->stall_detector.conditions)
+                              : 0;
+    if (esk_broker_clock_is_off(broker)) {
+        conditions |= ESK_CONDITION_CLOCK_OFF;
+    }
+    for (uint32_t i = 0; i < broker->shard_count; i++) {
+        const struct esk_shard_metrics *metrics = esk_shard_metrics(broker->shards[i].log);
+        if (esk_counter_get(&metrics->lost_replicas) > 0) {
+            conditions |= ESK_CONDITION_REPLICAS_LOST;
+        }
+        if (esk_counter_get(&metrics->contradicted_replicas) > 0) {
+            conditions |= ESK_CONDITION_REPLICAS_CONTRADICTED;
+        }
+        if (esk_counter_get(&metrics->stuck_leaders) > 0) {
+            conditions |= ESK_CONDITION_COMMITS_STUCK;
+        }
+        if (esk_counter_get(&metrics->damaged_files) > 0) {
+            conditions |= ESK_CONDITION_DAMAGED_FILES;
+        }
+    }
+    if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
+        conditions |= ESK_CONDITION_RELAYED;
+    }
+    return conditions;
+}

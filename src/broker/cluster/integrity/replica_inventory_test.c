@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/cluster/integrity/replica_inventory.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static struct eski_inventoried_replica voter(bool is_lost, uint64_t end) {
+    return (struct eski_inventoried_replica){is_lost, .votes = true, .voter_count = 3, .end = end};
+}
+
+static void only_sound_voters_make_a_majority(void **state) {
+    (void)state;
+    struct eski_replica_inventory inventory = {0};
+    assert_false(eski_replica_inventory_has_sound_majority(&inventory));
+    eski_replica_inventory_add(&inventory, 1, voter(false, 10));
+    eski_replica_inventory_add(&inventory, 2, voter(true, 10));
+    eski_replica_inventory_add(&inventory, 4,
+                               (struct eski_inventoried_replica){.voter_count = 3, .end = 10});
+    assert_false(eski_replica_inventory_has_sound_majority(&inventory));
+    eski_replica_inventory_add(&inventory, 3, voter(false, 0));
+    assert_true(eski_replica_inventory_has_sound_majority(&inventory));
+}
+
+static void the_longest_log_is_chosen_even_if_it_is_lost(void **state) {
+    (void)state;
+    struct eski_replica_inventory inventory = {0};
+    eski_replica_inventory_add(&inventory, 1, voter(false, 10));
+    eski_replica_inventory_add(&inventory, 2, voter(true, 30));
+    eski_replica_inventory_add(&inventory, 3, voter(true, 20));
+    assert_int_equal(inventory.best_node, 2);
+    assert_int_equal(inventory.best.end, 30);
+}
+
+static void a_sound_replica_is_chosen_among_equal_logs(void **state) {
+    (void)state;
+    struct eski_replica_inventory inventory = {0};
+    eski_replica_inventory_add(&inventory, 1, voter(true, 10));
+    eski_replica_inventory_add(&inventory, 2, voter(false, 10));
+    eski_replica_inventory_add(&inventory, 3, voter(true, 10));
+    assert_int_equal(inventory.best_node, 2);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_sound_voters_make_a_majority),
+        cmocka_unit_test(the_longest_log_is_chosen_even_if_it_is_lost),
+        cmocka_unit_test(a_sound_replica_is_chosen_among_equal_logs),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
