@@ -65,7 +65,8 @@ def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
                  requests=megabytes * MB // RECORD_BYTES)
         for link in links:
             link.round_trip_s, link.bytes_per_s = round_trip_ms / 1000, bytes_per_s
-        before_ms = run.load(url, "produce", **shape)["latency_ms"]["p99"]
+        os.sync()  # The writes of the missed records must not raise the p99 before the return.
+        before_ms = run.load(url, "produce", **shape | {"warmup_seconds": 3})["latency_ms"]["p99"]
         cluster[3].start(ready=False).wait_for_event("node-alive")
         began = time.monotonic()
         load = run.start_load(url, "produce", **shape)
@@ -75,9 +76,11 @@ def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
         during_ms = run.end_load(load)["latency_ms"]["p99"]
         for broker in cluster:
             run.stop(broker)
-    title = f"{round_trip_ms} ms, {partitions} partitions"
-    run.note(f"{title}: {megabytes / taken_s:.1f} MB/s, a plain copy {megabytes / plain_s:.1f}; "
-             f"p99 {during_ms:.1f} ms, before {before_ms:.1f}")
+    title = f"{round_trip_ms} ms, partitions: {partitions}"
+    run.headline(f"catching up at {title}", megabytes / taken_s, "MB/s",
+                 {"a plain copy": megabytes / plain_s})
+    run.headline(f"produce p99 while catching up at {title}", during_ms, "ms", {"before": before_ms})
+    run.note(f"{title}: p99 {during_ms:.1f} ms, before {before_ms:.1f}")
     run.goal(f"{title}, rate over that of a plain copy", plain_s / taken_s, 0.7, at_least=True)
     run.goal(f"{title}, p99 over that before", during_ms / before_ms, 2)
 

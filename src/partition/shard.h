@@ -151,6 +151,7 @@ struct esk_shard_metrics {
     struct esk_counter contradicted_replicas;
     struct esk_counter replicas_awaiting_disk; /* Their next entry is not stored after 1 s. */
     struct esk_counter stuck_leaders;          /* Their next entry is not committed after 5 s. */
+    struct esk_counter unthrottled_copies;     /* Snapshots that arrive as fast as they can. */
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;

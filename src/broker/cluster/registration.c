@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #define START_TICK_MS 5
+#define COPIES_DUE_MS 1000 /* The time that leaders get to offer snapshots to a started node. */
 #define TICK_MS 50
 /* The balancer's interval without a trigger. Some changes, such as freed disk space, cause no
  * event. */
@@ -232,6 +233,17 @@ static void age_new_groups(struct eski_registration *registration, uint64_t now_
     }
 }
 
+static void check_readiness(struct eski_registration *registration, uint64_t now_ns) {
+    struct esk_group_sample awaited;
+    eski_readiness_tick(registration->readiness);
+    if (registration->copies_due_ns == 0) {
+        registration->copies_due_ns = now_ns + COPIES_DUE_MS * ESK_NS_PER_MS;
+    }
+    atomic_store(&registration->knows_its_copies,
+                 now_ns >= registration->copies_due_ns ||
+                     esk_broker_has_caught_up(registration->shard0->broker, &awaited));
+}
+
 static void registration_tick(struct esk_timer *timer) {
     struct eski_registration *registration = ESK_CONTAINER(timer, struct eski_registration, timer);
     struct esk_broker_shard *shard0 = registration->shard0;
@@ -259,7 +271,7 @@ static void registration_tick(struct esk_timer *timer) {
         begin_maintenance(registration, leader, now_ns);
     }
     if (serves && leader != 0 && atomic_load(&registration->is_described)) {
-        eski_readiness_tick(registration->readiness);
+        check_readiness(registration, now_ns);
     }
     if (now_ns >= registration->space_ns) {
         registration->space_ns = UINT64_MAX;

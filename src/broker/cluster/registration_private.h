@@ -35,6 +35,10 @@ struct eski_registration {
     struct eski_dead_nodes dead_nodes;
     struct esk_clock_monitor clocks;
     struct eski_readiness *readiness;
+    /* The node is ready, or its leaders have had until copies_due_ns to offer it snapshots. Any
+     * thread may read it. */
+    atomic_bool knows_its_copies;
+    uint64_t copies_due_ns;
 };
 
 void eski_registration_start(struct esk_broker_shard *shard0);

@@ -92,7 +92,7 @@ enum esk_err esk_consume_walk_next(struct esk_consume_walk *walk, bool *found,
     while (walk->records_left) {
         const uint8_t *start = walk->iterator.at;
         if (!esk_record_next(&walk->iterator, &walk->record)) {
-            bool opened;
+            bool opened = false;
             enum esk_err err = pass_batch(walk, &opened, error);
             if (err || !opened) {
                 return err;

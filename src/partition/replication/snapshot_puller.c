@@ -111,12 +111,20 @@ static void pause_for(struct eski_snapshot_puller *puller, uint64_t ns) {
     }
 }
 
+static void set_unthrottled(struct eski_snapshot_puller *puller, bool is_unthrottled) {
+    struct esk_counter *copies = &puller->partition->shard->metrics.unthrottled_copies;
+    esk_counter_set(copies, esk_counter_get(copies) + is_unthrottled - puller->is_unthrottled);
+    puller->is_unthrottled = is_unthrottled;
+}
+
 /* Returns how many of `size` bytes the replication throttle allows, after the pause that this may
  * begin. */
 static uint64_t granted_bytes(struct eski_snapshot_puller *puller, uint64_t size) {
     struct esk_copy_grant grant = {0};
-    if (puller->granted_bytes == 0 &&
-        !eski_throttle_ask(puller->partition, false, (uint32_t)size, &grant)) {
+    set_unthrottled(puller,
+                    puller->granted_bytes == 0 &&
+                        !eski_throttle_ask(puller->partition, false, (uint32_t)size, &grant));
+    if (puller->is_unthrottled) {
         return size;
     }
     puller->granted_bytes += grant.bytes;
@@ -226,6 +234,7 @@ bool eski_puller_receive(struct eski_snapshot_puller *puller,
 void eski_puller_stop(struct eski_snapshot_puller *puller) {
     esk_timer_stop(puller->partition->shard->loop, &puller->repeat_timer);
     esk_timer_stop(puller->partition->shard->loop, &puller->pause_timer);
+    set_unthrottled(puller, false);
     if (puller->uses_window) {
         puller->uses_window = false;
         window_of(puller)->users--;

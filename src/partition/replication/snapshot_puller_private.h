@@ -25,9 +25,10 @@ struct eski_snapshot_puller {
 
     struct esk_buffer arrived; /* The received bytes that the owner has not taken yet. */
     uint64_t written, received, requested; /* Positions in the snapshot, in ascending order. */
-    uint64_t bytes;    /* The snapshot's size; 0 while its description is being pulled. */
-    bool uses_window;  /* The puller counts as a user of its leader's copy window. */
-    bool is_pipelined; /* Several requests may be in flight. */
+    uint64_t bytes;      /* The snapshot's size; 0 while its description is being pulled. */
+    bool uses_window;    /* The puller counts as a user of its leader's copy window. */
+    bool is_unthrottled; /* The puller counts in the shard's unthrottled_copies. */
+    bool is_pipelined;   /* Several requests may be in flight. */
     struct eski_chunk_request requests[ESKI_WINDOW_CHUNKS_MAX]; /* Those not yet written. */
     uint32_t request_count;
     uint64_t leader_load; /* An enum eski_leader_load. */

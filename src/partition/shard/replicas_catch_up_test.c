@@ -57,6 +57,15 @@ static void chunks_travel_together(void **state) {
     expect_copied_once(0);
 }
 
+static void a_follower_counts_its_running_copies(void **state) {
+    (void)state;
+    const struct esk_counter *copies = &on_node(3)->shard->metrics.unthrottled_copies;
+    begin_copy(30);
+    assert_int_equal(esk_counter_get(copies), 1);
+    finish_copy_ms();
+    assert_int_equal(esk_counter_get(copies), 0);
+}
+
 static void an_older_cluster_pulls_one_chunk_at_a_time(void **state) {
     (void)state;
     static atomic_uint level = ESK_LEVEL_REPAIR;
@@ -149,6 +158,7 @@ static void compaction_waits_for_a_stuck_follower_until_the_log_has_doubled(void
 int main(void) {
     const struct CMUnitTest tests[] = {
         ON_THREE(chunks_travel_together),
+        ON_THREE(a_follower_counts_its_running_copies),
         ON_THREE(an_older_cluster_pulls_one_chunk_at_a_time),
         ON_THREE(late_chunks_are_not_sent_twice),
         ON_THREE(a_lost_chunk_costs_one_window),

@@ -14,6 +14,8 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     if (esk_broker_clock_is_off(broker)) {
         conditions |= ESK_CONDITION_CLOCK_OFF;
     }
+    bool may_copy =
+        broker->registration != NULL && !atomic_load(&broker->registration->knows_its_copies);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         const struct esk_shard_metrics *metrics = esk_shard_metrics(broker->shards[i].log);
         if (esk_counter_get(&metrics->lost_replicas) > 0) {
@@ -25,9 +27,13 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
         if (esk_counter_get(&metrics->stuck_leaders) > 0) {
             conditions |= ESK_CONDITION_COMMITS_STUCK;
         }
+        may_copy |= esk_counter_get(&metrics->unthrottled_copies) > 0;
         if (esk_counter_get(&metrics->damaged_files) > 0) {
             conditions |= ESK_CONDITION_DAMAGED_FILES;
         }
+    }
+    if (may_copy && esk_broker_has_level(broker, ESK_LEVEL_3)) {
+        conditions |= ESK_CONDITION_CATCHING_UP;
     }
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;

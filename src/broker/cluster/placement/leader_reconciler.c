@@ -210,6 +210,7 @@ static bool transfer_to_preferred_leader(struct eski_leader_reconciler *leader_r
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_node_status status = esk_broker_status(shard, preferred);
     if (preferred == shard->broker->node || !status.can_lead ||
+        (status.conditions & ESK_CONDITION_CATCHING_UP) != 0 ||
         (status.is_on_probation && !ESK_MUTATED(PROBATION_IGNORED))) {
         return false;
     }
