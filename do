@@ -17,6 +17,7 @@ usage: ./do COMMAND
   fuzz TARGET [ARGS] fuzz one target of tests/fuzz until it fails or is stopped
   sim [SEED]         simulate: one seed, or seeds 1 to 2,000
   faults [N [NAME]]  Kafka's clients against three nodes, under each fault N times (10); as root
+  soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
   format             format all C sources
   bare [SUITE...]    try run and test in bare systems: Debian 12 and 13 by default; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
@@ -37,6 +38,14 @@ compile() {
 
 run_tests() {
     sh "$root/tools/run_tests.sh" "$@"
+}
+
+# run_with_hooks NAME: runs a further test with the debug build, whose disks can be made to hang.
+run_with_hooks() {
+    packages build test check
+    compile debug esker esk
+    export ESKER_BINARY="$root/build/debug/esker" ESK_BINARY="$root/build/debug/esk"
+    exec /usr/bin/python3 -B -m pytest -qsrs -p no:cacheprovider "$root/tests/further/$1_test.py"
 }
 
 # introduce OPTION...: what someone needs who starts a broker for the first time.
@@ -175,8 +184,6 @@ sim)
     exec "$root/build/release/sim/esk_sim" --seeds 2000
     ;;
 faults)
-    packages build test check
-    compile release esker esk
     rounds=${1:-10}
     case $rounds in
     *[!0-9]* | 0*)
@@ -185,8 +192,18 @@ faults)
         ;;
     esac
     [ $# -eq 0 ] || shift
-    ESKER_FAULT_ROUNDS=$rounds ESKER_FAULT_NAMES="$*" exec /usr/bin/python3 -B -m pytest -qsrs \
-        -p no:cacheprovider "$root/tests/further/cluster_history_test.py"
+    export ESKER_FAULT_ROUNDS="$rounds" ESKER_FAULT_NAMES="$*"
+    run_with_hooks cluster_history
+    ;;
+soak)
+    case ${1:-0}${2:-} in
+    *[!0-9]* | 0*)
+        echo "usage: ./do soak MINUTES [SEED], where both are whole numbers" >&2
+        exit 2
+        ;;
+    esac
+    export ESKER_SOAK_MINUTES="$1" ESKER_SOAK_SEED="${2:-1}"
+    run_with_hooks cluster_soak
     ;;
 format)
     packages check

@@ -6,14 +6,13 @@ ESKER_FAULT_ROUNDS asks for the long run: every fault so many times, or those in
 """
 import contextlib
 import os
-import time
 
 import pytest
 from cluster_hostile_test import SpreadCluster
 
 from harness import namespaces
 from history import clients
-from history.faults import FAULTS
+from history.faults import FAULTS, inflict
 
 ROUNDS = int(os.environ.get("ESKER_FAULT_ROUNDS", "0"))
 NAMES = os.environ.get("ESKER_FAULT_NAMES", "").split() or list(FAULTS)
@@ -30,14 +29,7 @@ def test_clients_are_served_and_see_one_history(make_broker, data_root):
             running.advance()
             for number, name in enumerate(ROUNDS * NAMES or SHORT):
                 victim = cluster.settle().leader("transactional", number % 3)
-                others = [broker for broker in cluster if broker is not victim]
-                with contextlib.closing(FAULTS[name](victim, others, running.advance)) as fault:
-                    for _ in fault:
-                        began = time.monotonic()
-                        running.advance()
-                        print(f"{name}, node {victim.node}: all clients were served after "
-                              f"{time.monotonic() - began:.1f} s", flush=True)
-                cluster.nodes = {broker.node: broker for broker in cluster}
+                inflict(name, cluster, victim, running.advance)
             cluster.settle()
             assert running.finish()[:20] == []
             print(f"{len(running.history)} events make one sound history")

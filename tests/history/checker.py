@@ -109,7 +109,8 @@ class Checker:
         for event in self.events("poll"):
             place = partition_of(event)
             before = highest.get((event["client"], place), -1)
-            following = offsets[place][bisect.bisect_right(offsets[place], before):][:1]
+            index = bisect.bisect_right(offsets[place], before)
+            following = offsets[place][index:index + 1]
             if following and following[0] < event["offset"]:
                 yield "skipped", f"{event['client']} passed over offset {following[0]} of {place}"
             highest[event["client"], place] = max(before, event["offset"])

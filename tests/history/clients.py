@@ -9,7 +9,7 @@ from typing import Any
 
 from harness.broker import TIMEOUT_S
 from harness.registries import required
-from history.checker import Checker, Event, Logs, Problem, partition_of
+from history.checker import Checker, Event, Problem, partition_of
 from interop import clients
 
 DRIVERS = pathlib.Path(__file__).parent / "drivers"
@@ -27,6 +27,19 @@ def prepare(folder: pathlib.Path) -> dict[str, list[Any]]:
     return {"java": [*clients.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
                      "-cp", f"{folder}:{jars}/*", "Recorder"],
             "librdkafka": clients.python(DRIVERS / "recorder.py")}
+
+
+def read_log(cluster: Any, topic: str, partition: int) -> dict[int, str]:
+    client = cluster.running[0].client()
+    log: dict[int, str] = {}
+
+    def has_all() -> bool:
+        page = client.consume(topic, partition, max(log, default=-1) + 1, max_records=10000)
+        log.update({record["offset"]: record["value"] for record in page["records"]})
+        return bool(page["next_offset"] >= page["high_watermark"])
+
+    cluster.until(has_all, f"the end of {topic}/{partition}")
+    return log
 
 
 class Clients:
@@ -65,8 +78,8 @@ class Clients:
 
         with self.changed:
             done = self.changed.wait_for(is_complete, PROGRESS_TIMEOUT_S)
-        errors = [event for event in self.history if event["event"] == "error"]
-        assert done, f"no progress: {sorted(missing)}; the last errors: {errors[-10:]}"
+        errors = (event for event in self.history if event["event"] == "error")
+        assert done, f"no progress: {sorted(missing)}; the last errors: {list(errors)[-10:]}"
 
     def advance(self) -> None:
         """Waits until each client has written to every partition, read that, and committed."""
@@ -85,20 +98,6 @@ class Clients:
         self.wait_for({(name, "committed") for name in self.processes},
                       lambda event: (event["client"], event["event"]), len(self.history))
 
-    def read_logs(self) -> Logs:
-        client = self.cluster.running[0].client()
-        logs: Logs = {}
-        for topic, number in PARTITIONS:
-            log = logs[topic, number] = {}
-
-            def has_all(topic: str = topic, number: int = number, log: Any = log) -> bool:
-                page = client.consume(topic, number, max(log, default=-1) + 1, max_records=10000)
-                log.update({record["offset"]: record["value"] for record in page["records"]})
-                return bool(page["next_offset"] >= page["high_watermark"])
-
-            self.cluster.until(has_all, f"the end of {topic}/{number}")
-        return logs
-
     def finish(self) -> list[Problem]:
         """Ends the producers, lets the consumers read to the end, and judges the history."""
         first = len(self.history)
@@ -110,7 +109,7 @@ class Clients:
                       lambda event: (event["client"], event["event"], event.get("topic")), first)
         client = self.cluster.running[0].client()
         self.cluster.until(lambda: not client.get("/admin/transactions").json["transactions"])
-        logs = self.read_logs()
+        logs = {place: read_log(self.cluster, *place) for place in PARTITIONS}
         self.wait_for({(name, "poll", log[max(log)])
                        for name in self.processes for log in logs.values()},
                       lambda event: (event["client"], event["event"], event.get("value")), 0)

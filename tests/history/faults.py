@@ -7,12 +7,15 @@ and then ends it. Its arguments are the faulty node, the two others, and a funct
 that waits until all clients have made progress.
 """
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -21,6 +24,7 @@ from harness.broker import pause
 from harness.damage import journal_files
 from harness.name_server import NAME, NameServer
 from harness.waiting import until
+from history.clients import DRIVERS
 
 Advance = Callable[[], None]
 Fault = Callable[[Any, list[Any], Advance], Iterator[None]]
@@ -107,6 +111,24 @@ def narrow_link(victim: Any, _others: list[Any], _advance: Advance) -> Iterator[
     victim.machine.slow_down(1000)
     yield
     victim.machine.heal()
+
+
+def at_a_distance(fault: Fault) -> Fault:
+    """Runs another fault with a round trip of 30 ms between all nodes."""
+    def distant(victim: Any, others: list[Any], advance: Advance) -> Iterator[None]:
+        machines = [broker.machine for broker in (victim, *others)]
+        with contextlib.ExitStack() as stack:
+            for machine in machines:
+                delay = stack.enter_context(subprocess.Popen(
+                    [*machine.wrapper, sys.executable, DRIVERS / "delay.py", "15"],
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+                assert delay.stdout is not None and delay.stdout.readline() == b"\n"
+                peers = ",".join(peer.host for peer in machines if peer is not machine)
+                machine.run(f"iptables -w -A INPUT -s {peers} -j NFQUEUE")
+                stack.callback(machine.heal)
+            yield
+            yield from fault(victim, others, advance)
+    return distant
 
 
 def await_address(observers: list[Any], node: int, address: str) -> None:
@@ -301,5 +323,19 @@ FAULTS: dict[str, Fault] = {
     "wrong_clock": wrong_clock,
     "rolling_restart": rolling_restart,
     "rolling_replacement": rolling_replacement,
+    "distant": at_a_distance(narrow_link),
+    "distant_restart": at_a_distance(rolling_restart),
+    "distant_replacement": at_a_distance(rolling_replacement),
     "many_partitions": many_partitions,
 }
+
+
+def inflict(name: str, cluster: Any, victim: Any, advance: Advance) -> None:
+    others = [broker for broker in cluster if broker is not victim]
+    with contextlib.closing(FAULTS[name](victim, others, advance)) as fault:
+        for _ in fault:
+            began = time.monotonic()
+            advance()
+            print(f"{name}, node {victim.node}: all clients were served after "
+                  f"{time.monotonic() - began:.1f} s", flush=True)
+    cluster.nodes = {broker.node: broker for broker in cluster}
