@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates the OpenAPI description of the HTTP API, as a JSON file and as a C string.
+"""Generates the OpenAPI description of the HTTP API, as JSON, a C string and manual pages.
 
 A route that definitions/openapi does not describe is listed without schemas, so that the broker
 still builds. The test tools.generate_openapi reports such a route.
@@ -12,6 +12,7 @@ import re
 import tomllib
 
 from generate_console import literal
+from openapi_pages import pages
 from openapi_types import (
     REFERENCE,
     Field,
@@ -27,7 +28,7 @@ from openapi_types import (
 JSON = "application/json"
 SECTIONS = ("operation", "object", "strict", "fields", "type", "path")
 OPERATION_KEYS = {"request", "strict", "example", "response", "status", "empty", "content",
-                  "errors", "query", "header", "path"}
+                  "errors", "query", "header", "path", "about"}
 INTRODUCTION = (
     "The HTTP API of Esker, an event-streaming broker. An API key is needed only if the broker "
     "runs with `--auth required`. Later releases may add fields to responses.")
@@ -147,6 +148,8 @@ class Description:
         result = {"operationId": route["operation"], "summary": route["summary"],
                   "tags": [self.definitions["tag"].get(route["operation"], "common")],
                   "parameters": self.parameters(route, entry)}
+        if "about" in entry:  # Its links lead to pages of the manual, so only their text is kept.
+            result["description"] = re.sub(r"\[([^][]*)\]\([^)]*\)", r"\1", entry["about"].strip())
         if route["body"]:
             schema = self.body(name + "Request", entry.get("request", "any"),
                                entry.get("strict", False))
@@ -197,9 +200,10 @@ def main() -> None:
     arguments = parser.parse_args()
     version = re.findall(r"project\(esker VERSION (\S+)", arguments.project.read_text("utf-8"))[0]
     try:
-        document = describe(version, tomllib.loads(arguments.routes.read_text("utf-8"))["route"],
-                            tomllib.loads(arguments.settings.read_text("utf-8"))["setting"],
-                            load({path.name: path.read_text("utf-8") for path in arguments.files}))
+        routes = tomllib.loads(arguments.routes.read_text("utf-8"))["route"]
+        settings = tomllib.loads(arguments.settings.read_text("utf-8"))["setting"]
+        definitions = load({path.name: path.read_text("utf-8") for path in arguments.files})
+        document = describe(version, routes, settings, definitions)
     except (Invalid, tomllib.TOMLDecodeError) as problem:
         raise SystemExit(f"definitions/openapi: {problem}") from None
     text = json.dumps(document, separators=(",", ":")).encode("ascii")
@@ -207,6 +211,9 @@ def main() -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     target.write_text("".join(literal(text[at:at + 1000]) for at in range(0, len(text), 1000)))
     (arguments.out / "openapi.json").write_bytes(text + b"\n")
+    for name, page in pages(routes, definitions).items():
+        (arguments.out / name).parent.mkdir(parents=True, exist_ok=True)
+        (arguments.out / name).write_text(page, "utf-8")
 
 
 if __name__ == "__main__":

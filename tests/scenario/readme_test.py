@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The sessions of README.md work word for word, answers included."""
+"""The sessions of README.md and the tutorial work word for word, and the manual's links hold."""
 import os
 import pathlib
 import re
@@ -8,14 +8,21 @@ import subprocess
 import pytest
 
 from harness.broker import esk_binary
+from harness.registries import required
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
+def console_blocks(text):
+    return re.findall(r"```console\n(.*?)```", text, re.DOTALL)
+
+
 def session(number):
-    """[(command, expected output)] of one of README's console blocks."""
-    text = (ROOT / "README.md").read_text(encoding="utf-8")
-    block = re.findall(r"```console\n(.*?)```", text, re.DOTALL)[number]
+    return steps_of(console_blocks((ROOT / "README.md").read_text(encoding="utf-8"))[number])
+
+
+def steps_of(block):
+    """[(command, expected output)] of a console block."""
     steps = []
     for part in block.split("\n\n"):
         for step in re.split(r"^\$ ", part, flags=re.MULTILINE)[1:]:
@@ -56,7 +63,39 @@ def test_the_tool_s_session_goes_on_from_there(broker):
             assert result.stdout.strip() == expected, command
 
 
+def test_the_tutorial_prints_what_it_shows(broker):
+    required("kcat")
+
+    def follow(text):
+        steps = steps_of("\n".join(console_blocks(text)))
+        assert steps
+        for command, expected in steps:
+            command = command.replace("localhost:9000", broker.address)
+            result = subprocess.run(
+                ["sh", "-c", command.replace("localhost:9092", broker.door("kafka"))],
+                env={**os.environ, "ESK_SERVER": broker.url,
+                     "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"},
+                capture_output=True, text=True, timeout=60, check=True)
+            assert result.stdout.strip() == expected, command
+
+    page = (ROOT / "docs/guides/tutorial.md").read_text(encoding="utf-8")
+    before, after = page.split("`kill -9`")
+    follow(before)
+    broker.kill9()
+    broker.start()
+    follow(after)
+
+
+# The pages in docs/ that each release's programs, chart and alerts name. None names an anchor.
+PRINTED = {
+    "0.1": "groups kafka kafka-apis",
+    "0.2": "backup format-export kafka kafka-apis kafka-clients topic-settings",
+    "0.3": "guides/backup guides/containers guides/kafka guides/kafka-clients guides/lost-data "
+           "guides/recovery guides/repair reference/format-export reference/kafka-apis "
+           "reference/limits reference/topic-settings",
+}
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")),
+         *sorted(ROOT.glob("tests/*/README.md")), ROOT / "src/README.md",
          ROOT / "bench/peers/README.md"]
 
 
@@ -107,4 +146,21 @@ def test_a_missing_file_or_anchor_is_found(tmp_path):
 
 def test_the_index_lists_every_page():
     index = ROOT / "docs/README.md"
-    assert set(ROOT.glob("docs/**/*.md")) - {file for file, _ in links(index)} <= {index}
+    unlisted = set(ROOT.glob("docs/**/*.md")) - {file for file, _ in links(index)} - {index}
+    assert [page for page in unlisted if not prose(page).startswith("This page has moved")] == []
+
+
+@pytest.mark.parametrize("release", PRINTED)
+def test_the_pages_that_a_release_names_still_exist(release):
+    assert [name for name in PRINTED[release].split()
+            if not (ROOT / f"docs/{name}.md").is_file()] == []
+
+
+def test_the_pages_that_the_sources_name_exist():
+    patterns = ["src/**/*.[ch]", "definitions/*.toml", "console/*.js", "monitoring/*.*",
+                "packaging/**/*.yaml"]
+    named = {found for pattern in patterns for file in ROOT.glob(pattern) for found in
+             re.findall(r"(docs/[\w/-]+\.md)(?:#([\w-]+))?", file.read_text(encoding="utf-8"))}
+    assert named
+    assert [(path, anchor) for path, anchor in named if not (ROOT / path).is_file()
+            or (anchor and anchor not in anchors(ROOT / path))] == []

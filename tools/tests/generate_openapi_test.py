@@ -8,6 +8,7 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
 import generate_openapi
+import openapi_pages
 import openapi_types
 
 DEFINITIONS = pathlib.Path(__file__).parents[2] / "definitions"
@@ -82,3 +83,24 @@ def test_a_type_is_translated(text, schema):
 def test_a_bad_definition_is_refused(text, part):
     with pytest.raises(openapi_types.Invalid, match=part):
         describe(text)
+
+
+def test_the_manual_and_the_description_come_from_one_definition():
+    text = """
+        type.Order = "'up'|'down'"
+        fields.sorted.order = "optional Order: The direction."
+        object.Row.cells = "[Cell]"
+        object.Cell.row = "Row|null"
+        [operation.look_up]
+        about = "See [the guide](guide.md)."
+        request.include = ["sorted"]
+        response = "Row"
+        errors.409 = "Cell: It is taken."
+    """
+    assert describe(text)["paths"]["/a/{b}"]["post"]["description"] == "See the guide."
+    pages = openapi_pages.pages([ROUTE], generate_openapi.load({"new.toml": text}))
+    lines = pages["docs/reference/http-operations.md"].splitlines()
+    for line in ["- [`POST /a/:b`](#post-ab)", "See [the guide](guide.md).", "### Row", "### Cell",
+                 "| `order` | optional `up` or `down` | The direction. |",
+                 "| `row` | [Row](#row) or null |  |", "| 409 | [Cell](#cell): It is taken. |"]:
+        assert lines.count(line) == 1, line

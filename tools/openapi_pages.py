@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the manual's pages about HTTP requests from definitions/openapi and routes.toml.
+
+A page shows the fields of a named object after the first route that uses it, and links to that
+table from then on.
+"""
+import json
+import re
+
+from openapi_types import FIELD, TOKEN, Table
+
+HEAD = """\
+<!-- Made from definitions/openapi by tools/openapi_pages.py; do not edit. -->
+# {title}
+
+[The HTTP API](http-api.md) has the rules and errors that all routes share, and
+[the list of routes](http-routes.md) has the rights that each route needs. In a type, `count` is an
+integer that is not negative, `1..100` is a range of integers, [T] is an array, and {{T}} is an
+object with arbitrary keys.
+"""
+TITLES = {"records": "HTTP requests for records, topics and groups",
+          "schemas": "HTTP requests of the schema registry",
+          "operations": "HTTP requests for operators"}
+# The page for each file of definitions/openapi. All other files are on the page for operators.
+PAGE_OF_FILE = {"records": "records", "topics": "records", "groups": "records",
+                "schemas": "schemas"}
+PARTS = {"query": "query parameter", "header": "request header", "request": "request field",
+         "response": "response field"}
+
+
+def route_title(route: Table) -> str:
+    return f"{route['method']} {route['path']}"
+
+
+def route_link(route: Table) -> str:
+    anchor = re.sub(r"[^\w\- ]", "", route_title(route).lower()).replace(" ", "-")
+    return f"[`{route_title(route)}`](#{anchor})"
+
+
+class Page:
+    """Remembers which objects and lists of parameters one page has shown."""
+
+    def __init__(self, definitions: dict[str, Table]) -> None:
+        self.definitions = definitions
+        self.objects = definitions["object"] | definitions["strict"]
+        self.mentioned: list[str] = []
+        self.first_route: dict[str, Table] = {}  # by the text of a table
+
+    def token(self, token: str) -> str:
+        alias = self.definitions["type"].get(token)
+        if alias is not None:
+            return self.kind(alias if isinstance(alias, str) else alias.get("type", "any"))
+        if token.startswith("TopicSettings"):
+            return "[topic settings](topic-settings.md)"
+        if token not in self.objects:
+            return {"|": " or ", "[": r"\[", "]": r"\]"}.get(token, token.replace("'", "`"))
+        if not self.objects[token]:
+            return "`{}`"
+        if token not in self.mentioned:
+            self.mentioned.append(token)
+        return f"[{token}](#{token.lower()})"
+
+    def kind(self, text: str) -> str:
+        return "".join(map(self.token, TOKEN.findall(text)))
+
+    def rows(self, fields: Table) -> dict[str, str]:
+        rows: dict[str, str] = {}
+        for name, text in fields.items():
+            if name == "include":
+                for included in text:
+                    rows |= self.rows((self.objects | self.definitions["fields"])[included])
+            elif field := FIELD.fullmatch(text):
+                meaning = (field[4] or "").replace("|", r"\|")
+                rows[name] = f"| `{name}` | {field[1] or ''}{self.kind(field[2])} | {meaning} |"
+        return rows
+
+    def table(self, heading: str, fields: Table) -> str:
+        return "\n".join([f"| {heading} | type | meaning |", "|---|---|---|",
+                          *self.rows(fields).values()])
+
+    def part(self, route: Table, key: str, value: str | Table) -> str:
+        if isinstance(value, str):
+            return f"The {key} body is {self.kind(value)}."
+        table = self.table(PARTS[key], value)
+        first = self.first_route.setdefault(table, route)
+        if first is route or table.count("\n") < 6:
+            return table
+        return f"The {PARTS[key]}s are those of {route_link(first)}."
+
+    def section(self, route: Table) -> list[str]:
+        entry = self.definitions["operation"].get(route["operation"], {})
+        shown = len(self.mentioned)
+        blocks = [f"## `{route_title(route)}`", route["summary"]]
+        if "example" in entry:
+            blocks.append(f"```json\n{json.dumps(entry['example'])}\n```")
+        if "about" in entry:
+            blocks.append(entry["about"].strip())
+        blocks += [self.part(route, key, entry[key]) for key in PARTS if key in entry]
+        if "content" in entry:
+            blocks.append(f"The response can be `{'` or `'.join(entry['content'])}`.")
+        if (statuses := entry.get("status", [200]) + entry.get("empty", [])) != [200]:
+            blocks.append(f"A successful request gets {' or '.join(map(str, statuses))}.")
+        if "errors" in entry:
+            blocks.append("| status | cause |\n|---|---|" + "".join(
+                f"\n| {status} | " + re.sub(r"^\w+(?=: )", lambda name: self.kind(name[0]), cause)
+                + " |" for status, cause in entry["errors"].items()))
+        while shown < len(self.mentioned):  # an object's fields can mention further objects
+            name = self.mentioned[shown]
+            blocks += [f"### {name}", self.table("field", self.objects[name])]
+            shown += 1
+        return blocks
+
+
+def pages(routes: list[Table], definitions: dict[str, Table]) -> dict[str, str]:
+    """Returns the text of each page, by its path."""
+    by_file: dict[str, list[Table]] = {}
+    for route in routes:
+        by_file.setdefault(definitions["tag"].get(route["operation"], "common"), []).append(route)
+    texts = {}
+    for name, title in TITLES.items():
+        listed = [route for file, members in by_file.items() for route in members
+                  if PAGE_OF_FILE.get(file, "operations") == name]
+        page = Page(definitions)
+        blocks = ["\n".join(f"- {route_link(route)}" for route in listed),
+                  *(block for route in listed for block in page.section(route))]
+        texts[f"docs/reference/http-{name}.md"] = (
+            HEAD.format(title=title) + "\n" + "\n\n".join(blocks) + "\n")
+    return texts
