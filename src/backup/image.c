@@ -82,7 +82,7 @@ static enum esk_err add_entry(void *context, const char *name, bool is_folder) {
         err = esk_folder_list(image->platform, path, add_entry, &inner, walk->error);
     } else if (linkat(AT_FDCWD, path, AT_FDCWD, link_path, AT_SYMLINK_FOLLOW) != 0) {
         err = esk_fail_errno(walk->error, errno == ENOSPC ? ESK_ERR_NO_SPACE : ESK_ERR_CONFLICT,
-                             errno, "a backup needs hard links within the data folder: %s",
+                             errno, "a backup needs hard links within the data directory: %s",
                              entry->name);
     } else {
         entry->inode = status.st_ino;

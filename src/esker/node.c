@@ -28,7 +28,7 @@ static enum esk_err check_survivor(const struct esk_option_value *values, struct
     return is_data_folder(folder)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_INVALID,
-                          "--new-cluster-from %.300s: no data folder can be read there", folder);
+                          "--new-cluster-from %.300s: no data directory can be read there", folder);
 }
 
 enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error) {

@@ -52,7 +52,7 @@ enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
             *lock = NULL;
         }
         if (err == ESK_ERR_CONFLICT) {
-            esk_fail(error, err, "data folder %s is in use by another broker", folder);
+            esk_fail(error, err, "data directory %s is in use by another broker", folder);
         }
     }
     free(path);

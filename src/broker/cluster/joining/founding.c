@@ -85,10 +85,11 @@ enum esk_err eski_promise_check(struct esk_uuid promised, struct esk_uuid cluste
     }
     char id[ESK_UUID_TEXT_BYTES];
     esk_uuid_text(promised.bytes, id);
-    return esk_fail(error, ESK_ERR_CONFLICT,
-                    "the data folder is promised to another cluster, %s; if that cluster is gone "
-                    "for good, remove the file " ESKI_PROMISED_CLUSTER_FILE " and start again",
-                    id);
+    return esk_fail(
+        error, ESK_ERR_CONFLICT,
+        "the data directory is promised to another cluster, %s; if that cluster is gone "
+        "for good, remove the file " ESKI_PROMISED_CLUSTER_FILE " and start again",
+        id);
 }
 
 enum esk_err eski_founding_answer(struct eski_founding *founding,

@@ -141,7 +141,7 @@ static void log_waiting(struct joining *joining, const struct esk_error *refusal
     ESK_LOG(options->log, ESK_LOG_INFO, "join-waits",
             joining->founding.is_listed
                 ? "no member has accepted this node yet. A new cluster forms when all nodes of "
-                  "--join run with empty data folders and the same list"
+                  "--join run with empty data directories and the same list"
                 : "no member has accepted this node yet; it keeps trying for a minute. --join "
                   "names the --cluster-bind of a member",
             esk_field_text("detail", refusal->text));

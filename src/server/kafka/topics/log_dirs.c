@@ -105,7 +105,7 @@ static void move_topic(struct esk_kafka_call *call, struct esk_slice path, const
     struct eski_outcome outcome = eski_require_cluster(call);
     if (outcome.code == 0 && !esk_slice_equal(path, esk_slice_text(data_folder(call)))) {
         outcome =
-            eski_outcome_refused(call, ESK_KAFKA_ERR_LOG_DIR_NOT_FOUND, "not the data folder");
+            eski_outcome_refused(call, ESK_KAFKA_ERR_LOG_DIR_NOT_FOUND, "not the data directory");
     }
     partition_move *moves = ESKI_ITEMS(call, move->partitions, topic->partitions.count);
     move->topic_name = topic->name;
