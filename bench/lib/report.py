@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates docs/reference/performance.md, and the table of figures in README.md.
+"""Generates docs/reference/performance.md, and the table and the chart of README.md.
 
 bench/benchmarks.toml has the text. bench/results.json has the latest recorded run of each
 benchmark, with these fields:
@@ -13,12 +13,18 @@ import pathlib
 import re
 import tomllib
 from collections.abc import Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING or __package__:
+    from . import chart
+else:  # This file runs as a script.
+    import chart
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench" / "results.json"
 PAGE = ROOT / "docs/reference/performance.md"
 README = ROOT / "README.md"
+CHART = ROOT / "docs/images/mixed-load.svg"
 TEXTS = tomllib.loads((ROOT / "bench" / "benchmarks.toml").read_text(encoding="utf-8"))
 README_TABLE = re.compile(r"^\| workload \|.*\n(?:\|.*\n)*", re.MULTILINE)
 
@@ -152,6 +158,8 @@ def make_pages() -> None:
     results = json.loads(RESULTS.read_text(encoding="utf-8"))
     PAGE.write_text(page(results), encoding="utf-8")
     README.write_text(readme(README.read_text(encoding="utf-8"), results), encoding="utf-8")
+    if "mixed_load" in results:
+        CHART.write_text(chart.svg(results["mixed_load"]), encoding="utf-8")
 
 
 def record(name: str, run: dict[str, Any]) -> None:

@@ -2,13 +2,14 @@
 """--record of a benchmark replaces its last run and makes docs/reference/performance.md anew."""
 import json
 import pathlib
+import re
 import sys
 
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
-from lib import Run, report
+from lib import Run, chart, report
 
 
 def a_run(rate, text):
@@ -25,6 +26,7 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr(report, "RESULTS", results)
     monkeypatch.setattr(report, "PAGE", page)
     monkeypatch.setattr(report, "README", tmp_path / "README.md")
+    monkeypatch.setattr(report, "CHART", tmp_path / "chart.svg")
     report.README.write_text("before\n\n| workload | old |\n|---|---|\n\nafter\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
@@ -72,6 +74,20 @@ def test_the_readme_gets_the_recorded_figures(files):
 
 def test_the_readme_repeats_only_figures_for_kafkas_protocol():
     assert all(row["what"].startswith("Kafka protocol") for row in report.TEXTS["readme"])
+
+
+def test_the_chart_has_a_bar_to_scale_for_each_series(files):
+    report.record("mixed_load", a_run(0, "") | {"headlines": [
+        {"what": chart.PREFIX + what, "value": 1, "unit": " ms", "beside": {"a": 5, "<b>": 2}}
+        for what, _, _ in chart.PANELS]})
+    text = report.CHART.read_text(encoding="utf-8")
+    assert re.findall(r'<rect x.* width="(.*?)"', text) == ["35.0", "175.0", "70.0"] * 3
+    assert ">&lt;b&gt;<" in text and ">5.0 ms<" in text
+
+
+def test_the_chart_is_made_of_the_results():
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["mixed_load"]
+    assert report.CHART.read_text("utf-8") == chart.svg(run), "python3 -B bench/lib/report.py"
 
 
 def test_every_benchmark_has_a_description():
