@@ -29,6 +29,7 @@
 #include "server/kafka/apis.h"
 #include "server/login/login.h"
 #include "server/login/session.h"
+#include "server/outbound/dialer.h"
 #include "server/peers/peers.h"
 #include "server/telemetry/telemetry.h"
 #include "server/trace/trace.h"
@@ -72,6 +73,7 @@ struct startup {
     char *node_address;
     char *security_settings;
     struct esk_rescue rescue;
+    struct esk_dialer *dialer; /* NULL in a run that only converts the data directory. */
     struct esk_broker *broker;
     struct esk_http *http;
     struct esk_es01 *es01;                    /* NULL if disabled */
@@ -270,6 +272,17 @@ static enum esk_err open_network(struct startup *startup, struct esk_error *erro
     return err;
 }
 
+static enum esk_err make_dialer(struct startup *startup, struct esk_error *error) {
+    const char *path = startup->options->values[ESK_OPTION_MIRROR_CREDENTIALS].text;
+    struct stat status;
+    if (path != NULL && (stat(path, &status) != 0 || !S_ISDIR(status.st_mode))) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--mirror-credentials %.300s: it is not a directory", path);
+    }
+    startup->dialer = esk_dialer_create();
+    return ESK_OK;
+}
+
 static enum esk_err start_broker(struct startup *startup, struct esk_error *error) {
     struct esk_broker_options options;
     esk_broker_options_init(&options);
@@ -305,6 +318,8 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.auth_required = requires_auth(startup);
     options.bootstrap_key_file = startup->options->values[ESK_OPTION_BOOTSTRAP_KEY_FILE].text;
     options.network = startup->network;
+    options.dialer = startup->dialer;
+    options.mirror_credentials = startup->options->values[ESK_OPTION_MIRROR_CREDENTIALS].text;
     startup->security_settings = esk_security_settings(startup->options, startup->listeners);
     options.security_settings = startup->security_settings;
     options.has_strict_acls = number(startup, ESK_OPTION_STRICT_ACLS) != 0;
@@ -497,6 +512,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
         err = esk_oidc_start(startup->options, startup->platform, startup->log, &startup->oidc,
                              error);
         err = err == ESK_OK ? open_network(startup, error) : err;
+        err = err == ESK_OK ? make_dialer(startup, error) : err;
     }
     /* A run that only restores a backup must not open the object store, because that would mark the
      * data there as this broker's own. */
@@ -588,6 +604,7 @@ static void end(struct startup *startup) {
     }
     esk_backups_destroy(startup->backups);
     esk_peers_destroy(startup->network);
+    esk_dialer_destroy(startup->dialer);
     free(startup->node_address);
     free(startup->security_settings);
     stop_loops(startup);

@@ -49,16 +49,22 @@ void esk_scram_from_salted(enum esk_scram_hash hash, struct esk_slice salted, st
     hmac(hash, salted.data, esk_slice_text("Server Key"), verifier->server_key);
 }
 
-static void derive(enum esk_scram_hash hash, struct esk_slice password, struct esk_slice salt,
-                   uint32_t iterations, struct esk_scram_verifier *verifier) {
+static struct esk_slice salt_password(enum esk_scram_hash hash, struct esk_slice password,
+                                      struct esk_slice salt, uint32_t iterations, uint8_t *salted) {
     const gnutls_datum_t key = {(unsigned char *)password.data, (unsigned)password.size};
     const gnutls_datum_t seed = {(unsigned char *)salt.data, (unsigned)salt.size};
-    uint8_t salted[ESK_SCRAM_DIGEST_BYTES_MAX];
     size_t size = hashes[hash].bytes;
     int result = gnutls_pbkdf2(hashes[hash].mac, &key, &seed, iterations, salted, size);
     ESK_ASSERT(result == GNUTLS_E_SUCCESS);
-    esk_scram_from_salted(hash, esk_slice(salted, size), salt, iterations, verifier);
-    esk_secret_wipe(salted, size);
+    return esk_slice(salted, size);
+}
+
+static void derive(enum esk_scram_hash hash, struct esk_slice password, struct esk_slice salt,
+                   uint32_t iterations, struct esk_scram_verifier *verifier) {
+    uint8_t salted[ESK_SCRAM_DIGEST_BYTES_MAX];
+    esk_scram_from_salted(hash, salt_password(hash, password, salt, iterations, salted), salt,
+                          iterations, verifier);
+    esk_secret_wipe(salted, sizeof(salted));
 }
 
 void esk_scram_from_password(struct esk_platform *platform, struct esk_slice password,
@@ -100,4 +106,21 @@ bool esk_scram_is_proof(enum esk_scram_hash hash, const struct esk_scram_verifie
 void esk_scram_sign(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,
                     struct esk_slice transcript, uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX]) {
     hmac(hash, verifier->server_key, transcript, signature);
+}
+
+void esk_scram_prove(enum esk_scram_hash hash, struct esk_slice password,
+                     struct esk_slice transcript, struct esk_scram_verifier *verifier,
+                     uint8_t proof[ESK_SCRAM_DIGEST_BYTES_MAX]) {
+    const struct esk_scram_verifier given = *verifier;
+    const struct esk_slice salt = esk_slice(given.salt, given.salt_bytes);
+    uint8_t salted[ESK_SCRAM_DIGEST_BYTES_MAX];
+    uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX];
+    esk_scram_from_salted(hash, salt_password(hash, password, salt, given.iterations, salted), salt,
+                          given.iterations, verifier);
+    hmac(hash, salted, esk_slice_text("Client Key"), proof);
+    hmac(hash, verifier->stored_key, transcript, signature);
+    for (size_t i = 0; i < hashes[hash].bytes; i++) {
+        proof[i] ^= signature[i];
+    }
+    esk_secret_wipe(salted, sizeof(salted));
 }

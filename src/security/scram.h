@@ -43,5 +43,10 @@ bool esk_scram_is_proof(enum esk_scram_hash hash, const struct esk_scram_verifie
                         struct esk_slice transcript, struct esk_slice proof);
 void esk_scram_sign(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,
                     struct esk_slice transcript, uint8_t signature[ESK_SCRAM_DIGEST_BYTES_MAX]);
+/* Computes a client's proof with the verifier's salt and iterations, and fills in the verifier's
+ * keys. This takes milliseconds, so do not call it on an event loop. */
+void esk_scram_prove(enum esk_scram_hash hash, struct esk_slice password,
+                     struct esk_slice transcript, struct esk_scram_verifier *verifier,
+                     uint8_t proof[ESK_SCRAM_DIGEST_BYTES_MAX]);
 
 #endif

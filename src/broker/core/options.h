@@ -43,6 +43,10 @@ struct esk_broker_options {
     /* A broker without peers starts with what is left of a damaged folder. */
     bool accepts_data_loss;
 
+    /* Reaches the sources of mirrors (platform/stream.h). If NULL, all are unreachable. */
+    struct esk_dialer *dialer;
+    const char *mirror_credentials; /* A directory. Borrowed; may be NULL. */
+
     bool is_restored; /* The folder was just unpacked from a backup. */
     /* --no-gap: after a restore or an accepted data loss, partitions continue at their end offsets
      * instead of skipping the offsets that lost records may have had. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client side of TLS on a non-blocking socket, shared by libesker and esk's HTTP client. A
+/* The client side of TLS on a non-blocking socket, shared by libesker, esk and the broker. A
  * session has a single owner, and none of these functions blocks.
  *
  * GnuTLS's output is buffered until esk_tls_client_flush sends it. A partly sent record would be

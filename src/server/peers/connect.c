@@ -39,7 +39,7 @@ static void on_connected(struct esk_poll *poll, uint32_t events);
  * previous attempt, or 0. */
 static void dial_next(struct eski_peer_connection *connection, int number) {
     while (connection->tried < connection->found.count) {
-        const struct eski_address *to = &connection->found.items[connection->tried++];
+        const struct esk_host_address *to = &connection->found.items[connection->tried++];
         int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (fd >= 0) {
             eski_peer_connection_attach(connection, fd);
@@ -77,9 +77,9 @@ static void await_addresses(struct esk_timer *timer) {
         ESK_CONTAINER(timer, struct eski_peer_connection, lookup);
     uint64_t now_ns = esk_loop_now_ns(connection->port->loop);
     uint64_t waited_ns = now_ns - connection->dialled_ns;
-    if (eski_resolver_poll(connection->port->peers->resolver, connection->address,
-                           &connection->lookup_id, waited_ns >= STALE_AFTER_NS,
-                           &connection->found)) {
+    if (esk_resolver_poll(connection->port->peers->resolver, connection->address,
+                          &connection->lookup_id, waited_ns >= STALE_AFTER_NS,
+                          &connection->found)) {
         dial_next(connection, 0);
     } else {
         esk_timer_start(connection->port->loop, timer, now_ns + LOOKUP_POLL_NS_MIN + waited_ns / 4);

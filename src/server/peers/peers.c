@@ -111,7 +111,7 @@ enum esk_err esk_peers_create(const struct esk_peers_options *options, struct es
         esk_peers_destroy(&peers->network);
         return err;
     }
-    peers->resolver = eski_resolver_create(esk_endpoint_look_up);
+    peers->resolver = esk_resolver_create(esk_endpoint_look_up);
     peers->port_count = options->loop_count;
     peers->ports = esk_alloc_zeroed(peers->port_count, sizeof *peers->ports);
     for (uint32_t i = 0; i < peers->port_count; i++) {
@@ -141,7 +141,7 @@ void esk_peers_destroy(struct esk_network *network) {
         free(peers->ports[i].scratch);
     }
     if (peers->resolver != NULL) {
-        eski_resolver_release(peers->resolver);
+        esk_resolver_release(peers->resolver);
     }
     if (peers->client != NULL) {
         gnutls_psk_free_client_credentials(peers->client);

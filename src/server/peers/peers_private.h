@@ -9,8 +9,8 @@
 #include "runtime/poll.h"
 #include "security/cluster_key/keys.h"
 #include "server/connection/endpoint.h"
+#include "server/connection/resolver.h"
 #include "server/peers/peers.h"
-#include "server/peers/resolver.h"
 
 #include <gnutls/gnutls.h>
 
@@ -25,7 +25,7 @@ struct eski_peer_listener {
 struct eski_peer_network {
     struct esk_network network;
     struct esk_platform *platform;
-    struct eski_resolver *resolver;
+    struct esk_resolver *resolver;
     struct esk_cluster_keys keys;
     gnutls_priority_t priority;
     gnutls_psk_client_credentials_t client;
@@ -90,7 +90,7 @@ struct eski_peer_connection {
     struct esk_timer lookup; /* Polls the resolver until the address's host name is resolved. */
     uint64_t dialled_ns;
     uint64_t lookup_id;
-    struct eski_addresses found;
+    struct esk_host_addresses found;
     size_t tried; /* How many addresses of `found` were tried. */
     uint8_t preamble[ESKI_PREAMBLE_BYTES];
     size_t preamble_size;

@@ -3,7 +3,7 @@
  * lookup at a time, on its own detached thread, and a slow name delays neither other names nor a
  * stop. The last addresses of a name are cached, and are used while its lookups are slow or
  * fail. */
-#include "server/peers/resolver.h"
+#include "server/connection/resolver.h"
 
 #include "base/list.h"
 #include "base/memory.h"
@@ -19,24 +19,24 @@
 
 struct name {
     struct esk_link link;
-    struct eski_resolver *resolver;
+    struct esk_resolver *resolver;
     char *address;
     bool is_running;
     uint64_t lookups; /* The number of completed lookups. */
-    struct eski_addresses found;
+    struct esk_host_addresses found;
 };
 
-struct eski_resolver {
-    eski_look_up_function *look_up;
+struct esk_resolver {
+    esk_look_up_function *look_up;
     pthread_mutex_t mutex; /* Guards the fields below, and every struct name. */
     struct esk_link names; /* Least recently used first. */
     size_t name_count;
     size_t holders; /* References: the creator and each running lookup. */
 };
 
-struct eski_resolver *eski_resolver_create(eski_look_up_function *look_up) {
-    struct eski_resolver *resolver = esk_alloc(sizeof(*resolver));
-    *resolver = (struct eski_resolver){.look_up = look_up, .holders = 1};
+struct esk_resolver *esk_resolver_create(esk_look_up_function *look_up) {
+    struct esk_resolver *resolver = esk_alloc(sizeof(*resolver));
+    *resolver = (struct esk_resolver){.look_up = look_up, .holders = 1};
     pthread_mutex_init(&resolver->mutex, NULL);
     esk_list_init(&resolver->names);
     return resolver;
@@ -47,7 +47,7 @@ static void free_name(struct name *name) {
     free(name);
 }
 
-void eski_resolver_release(struct eski_resolver *resolver) {
+void esk_resolver_release(struct esk_resolver *resolver) {
     pthread_mutex_lock(&resolver->mutex);
     bool is_last = --resolver->holders == 0;
     pthread_mutex_unlock(&resolver->mutex);
@@ -64,11 +64,11 @@ void eski_resolver_release(struct eski_resolver *resolver) {
 }
 
 /* Copies the addresses out of the list, and frees the list. */
-static struct eski_addresses take_addresses(struct addrinfo *list) {
-    struct eski_addresses found = {0};
-    for (const struct addrinfo *at = list; at != NULL && found.count < ESKI_ADDRESSES_MAX;
+static struct esk_host_addresses take_addresses(struct addrinfo *list) {
+    struct esk_host_addresses found = {0};
+    for (const struct addrinfo *at = list; at != NULL && found.count < ESK_HOST_ADDRESSES_MAX;
          at = at->ai_next) {
-        struct eski_address *item = &found.items[found.count];
+        struct esk_host_address *item = &found.items[found.count];
         if (at->ai_addrlen <= sizeof(item->largest)) {
             memcpy(&item->largest, at->ai_addr, at->ai_addrlen);
             item->size = at->ai_addrlen;
@@ -81,9 +81,9 @@ static struct eski_addresses take_addresses(struct addrinfo *list) {
 
 static void *run_lookup(void *context) {
     struct name *name = context;
-    struct eski_resolver *resolver = name->resolver;
+    struct esk_resolver *resolver = name->resolver;
     struct addrinfo *list = NULL;
-    struct eski_addresses found = {0};
+    struct esk_host_addresses found = {0};
     pthread_setname_np(pthread_self(), "resolver");
     if (resolver->look_up(name->address, &list, NULL) == ESK_OK) {
         found = take_addresses(list);
@@ -95,12 +95,12 @@ static void *run_lookup(void *context) {
     name->lookups++;
     name->is_running = false;
     pthread_mutex_unlock(&resolver->mutex);
-    eski_resolver_release(resolver);
+    esk_resolver_release(resolver);
     return NULL;
 }
 
 /* Finds or creates the name's entry. The mutex must be held. */
-static struct name *obtain_name(struct eski_resolver *resolver, const char *address) {
+static struct name *obtain_name(struct esk_resolver *resolver, const char *address) {
     struct name *name = NULL;
     for (struct esk_link *link = resolver->names.next; link != &resolver->names;) {
         struct name *known = ESK_CONTAINER(link, struct name, link);
@@ -136,8 +136,8 @@ static void start_lookup(struct name *name) {
     }
 }
 
-bool eski_resolver_poll(struct eski_resolver *resolver, const char *address, uint64_t *lookup_id,
-                        bool takes_stale, struct eski_addresses *found) {
+bool esk_resolver_poll(struct esk_resolver *resolver, const char *address, uint64_t *lookup_id,
+                       bool takes_stale, struct esk_host_addresses *found) {
     struct addrinfo *list = NULL;
     if (*lookup_id == 0 && esk_endpoint_parse(address, &list)) {
         *found = take_addresses(list);

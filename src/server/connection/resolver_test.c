@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the resolver with a fake lookup: "slow" resolves when the test allows it, "missing" never,
  * and any other name at once. */
-#include "server/peers/resolver.h"
+#include "server/connection/resolver.h"
 
 #include "server/connection/endpoint.h"
 
@@ -30,9 +30,9 @@ static enum esk_err look_up(const char *address, struct addrinfo **found, struct
     return err;
 }
 
-static size_t await_count(struct eski_resolver *resolver, const char *address, uint64_t lookup_id) {
-    struct eski_addresses found;
-    while (!eski_resolver_poll(resolver, address, &lookup_id, false, &found)) {
+static size_t await_count(struct esk_resolver *resolver, const char *address, uint64_t lookup_id) {
+    struct esk_host_addresses found;
+    while (!esk_resolver_poll(resolver, address, &lookup_id, false, &found)) {
         sched_yield();
     }
     return found.count;
@@ -40,47 +40,47 @@ static size_t await_count(struct eski_resolver *resolver, const char *address, u
 
 static void a_slow_name_has_one_lookup_and_delays_no_other(void **state) {
     (void)state;
-    struct eski_resolver *resolver = eski_resolver_create(look_up);
-    struct eski_addresses found;
+    struct esk_resolver *resolver = esk_resolver_create(look_up);
+    struct esk_host_addresses found;
     uint64_t lookup_ids[20] = {0};
     for (size_t i = 1; i < 20; i++) {
-        assert_false(eski_resolver_poll(resolver, "slow:1", &lookup_ids[i], true, &found));
+        assert_false(esk_resolver_poll(resolver, "slow:1", &lookup_ids[i], true, &found));
     }
-    assert_true(eski_resolver_poll(resolver, "[::1]:9", &lookup_ids[0], false, &found));
+    assert_true(esk_resolver_poll(resolver, "[::1]:9", &lookup_ids[0], false, &found));
     assert_int_equal(found.items[0].any.sa_family, AF_INET6);
     assert_int_equal(await_count(resolver, "quick:1", 0), 1);
     assert_int_equal(await_count(resolver, "missing:1", 0), 0);
     sem_post(&may_answer);
     assert_int_equal(await_count(resolver, "slow:1", lookup_ids[19]), 1);
     assert_int_equal(slow_lookups, 1);
-    eski_resolver_release(resolver);
+    esk_resolver_release(resolver);
 }
 
 static void earlier_addresses_serve_while_lookups_are_slow_or_fail(void **state) {
     (void)state;
-    struct eski_resolver *resolver = eski_resolver_create(look_up);
-    struct eski_addresses found;
+    struct esk_resolver *resolver = esk_resolver_create(look_up);
+    struct esk_host_addresses found;
     uint64_t lookup_id = 0;
     sem_post(&may_answer);
     assert_int_equal(await_count(resolver, "slow:1", 0), 1);
-    assert_false(eski_resolver_poll(resolver, "slow:1", &lookup_id, false, &found));
-    assert_true(eski_resolver_poll(resolver, "slow:1", &lookup_id, true, &found));
+    assert_false(esk_resolver_poll(resolver, "slow:1", &lookup_id, false, &found));
+    assert_true(esk_resolver_poll(resolver, "slow:1", &lookup_id, true, &found));
     assert_int_equal(found.count, 1);
     is_server_down = true;
     sem_post(&may_answer);
     assert_int_equal(await_count(resolver, "slow:1", lookup_id), 1);
-    eski_resolver_release(resolver);
+    esk_resolver_release(resolver);
 }
 
 static void a_release_does_not_wait_for_a_lookup(void **state) {
     (void)state;
-    struct eski_resolver *resolver = eski_resolver_create(look_up);
-    struct eski_addresses found;
+    struct esk_resolver *resolver = esk_resolver_create(look_up);
+    struct esk_host_addresses found;
     uint64_t lookup_id = 0;
     unsigned ended = lookups_ended;
     is_server_down = true;
-    assert_false(eski_resolver_poll(resolver, "slow:1", &lookup_id, true, &found));
-    eski_resolver_release(resolver);
+    assert_false(esk_resolver_poll(resolver, "slow:1", &lookup_id, true, &found));
+    esk_resolver_release(resolver);
     assert_int_equal(lookups_ended, ended);
     sem_post(&may_answer);
     while (lookups_ended == ended) {
