@@ -208,8 +208,7 @@ static bool send_request(struct eski_rpc_call *call, enum eski_rpc_target target
 }
 
 static bool is_dead(const struct esk_broker_shard *home, uint32_t node) {
-    return node != esk_broker_node(home) &&
-           esk_transport_status(home->transport, node).liveness == ESK_NODE_DEAD;
+    return esk_broker_status(home, node).liveness == ESK_NODE_DEAD;
 }
 
 /* Sets call->node, to 0 if no node is available now, and returns the kind of target. */
