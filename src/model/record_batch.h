@@ -67,6 +67,11 @@ static inline enum esk_codec esk_batch_codec(const struct esk_batch_header *head
     return (enum esk_codec)(header->attributes & ESK_BATCH_CODEC_MASK);
 }
 
+/* Returns the offset after the batch's last offset. */
+static inline uint64_t esk_batch_end_offset(const struct esk_batch_header *header) {
+    return (uint64_t)header->base_offset + (uint32_t)header->last_offset_delta + 1;
+}
+
 /* Returns the maximum timestamp from the batch's header. */
 static inline int64_t esk_batch_largest_ms(const uint8_t *batch) {
     return (int64_t)esk_load_u64(batch + ESK_BATCH_AT_MAX_TIMESTAMP);

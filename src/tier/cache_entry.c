@@ -42,8 +42,7 @@ static bool accept_block(const struct eski_cache_entry *entry, struct esk_block 
             esk_batch_patch(block->data + at, header.base_offset, 0);
         }
     }
-    return (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1 ==
-           point->end_offset;
+    return esk_batch_end_offset(&header) == point->end_offset;
 }
 
 static bool receive_blocks(struct esk_store_call *call, struct esk_slice bytes) {

@@ -125,7 +125,7 @@ void esk_object_add(struct esk_object_builder *builder, const uint8_t *batch,
     item->batch_bytes += header->size_bytes;
     item->checksum = esk_crc32c(item->checksum, batch, header->size_bytes);
     item->largest_ms = esk_tier_later_ms(item->largest_ms, header->max_timestamp_ms);
-    point->end_offset = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
+    point->end_offset = esk_batch_end_offset(header);
     point->size += header->size_bytes;
     point->checksum = esk_crc32c(point->checksum, batch, header->size_bytes);
     point->largest_ms = esk_tier_later_ms(point->largest_ms, header->max_timestamp_ms);

@@ -9,7 +9,7 @@
 #include "tier/transfer.h"
 
 #include "base/mutation.h"
-#include "model/limits.h"
+#include "model/batch_cursor.h"
 #include "storage/header_check.h"
 #include "tier/object.h"
 
@@ -26,7 +26,6 @@ struct sending {
     bool has_gaps;
     bool is_all_sent;
     uint64_t next_offset;
-    uint64_t counted_offset; /* The next batch's offset, if its segment was never compacted. */
     struct esk_header_check headers;
     const struct esk_upload_source *open; /* The one source whose file is open. */
     struct esk_segment *file;
@@ -88,31 +87,27 @@ static void leave_cache(struct sending *sending) {
 
 /* --- First pass: validate the batches, and compute the index and the checksum --- */
 
-/* Validates a batch and adds it to the object. Returns NULL, or a description of the fault. */
+/* Adds a batch, whose header the cursor has accepted, to the object. Returns NULL, or a description
+ * of the fault. */
 static const char *index_batch(struct sending *sending, struct esk_upload_source *source,
-                               const uint8_t *batch, const struct esk_batch_header *header) {
+                               struct esk_batch_cursor *cursor, const uint8_t *batch) {
+    uint64_t base = (uint64_t)cursor->header.base_offset;
     const struct esk_manifest_item *item = &sending->upload->item;
-    uint64_t base = (uint64_t)header->base_offset;
-    uint64_t end = base + (uint64_t)header->last_offset_delta + 1;
-    if (source->revision == 0 && base != sending->counted_offset) {
-        return "a batch out of place";
-    }
-    sending->counted_offset = end;
-    if (end <= item->name.base_offset && item->batch_bytes == 0) {
+    if (esk_batch_end_offset(&cursor->header) <= item->name.base_offset && item->batch_bytes == 0) {
         /* Compaction gave this replica other segment boundaries. */
-        source->skipped_bytes += header->size_bytes;
+        esk_batch_cursor_skip(cursor);
+        source->skipped_bytes = cursor->position;
         return NULL;
     }
-    if (base < sending->next_offset || (base > sending->next_offset && !sending->has_gaps) ||
-        end > item->end_offset) {
-        return "a batch out of place";
+    if (base < sending->next_offset || (base > sending->next_offset && !sending->has_gaps)) {
+        return "a batch out of place"; /* The segment does not continue the object. */
     }
-    if (!esk_batch_crc_valid(batch, header)) {
-        return "a batch whose checksum is wrong";
+    const char *fault = esk_batch_cursor_take(cursor, batch);
+    if (fault == NULL) {
+        sending->next_offset = cursor->next_offset;
+        esk_object_add(&sending->builder, batch, &cursor->header);
     }
-    sending->next_offset = end;
-    esk_object_add(&sending->builder, batch, header);
-    return NULL;
+    return fault;
 }
 
 static enum esk_err read_checked(struct sending *sending, const struct esk_upload_source *source,
@@ -128,8 +123,11 @@ static enum esk_err read_checked(struct sending *sending, const struct esk_uploa
 
 static enum esk_err scan_source(struct sending *sending, struct esk_upload_source *source,
                                 struct esk_buffer *held) {
+    struct esk_batch_cursor cursor = {.end_position = source->bytes,
+                                      .next_offset = source->base_offset,
+                                      .end_offset = sending->upload->item.end_offset,
+                                      .allows_gaps = source->revision > 0};
     source->skipped_bytes = 0;
-    sending->counted_offset = source->base_offset;
     record_caching(sending, source);
     for (uint64_t position = 0; position < source->bytes;) {
         size_t size = source->bytes - position < SCAN_BYTES ? source->bytes - position : SCAN_BYTES;
@@ -140,17 +138,16 @@ static enum esk_err scan_source(struct sending *sending, struct esk_upload_sourc
         }
         position += size;
         held->size += size;
-        struct esk_batch_header header;
         const uint8_t *at = held->data;
-        for (; held->size >= ESK_BATCH_HEADER_BYTES; at += header.size_bytes) {
-            const char *fault = esk_batch_parse_stored(at, ESK_ENTRY_BYTES_MAX, &header);
-            if (fault == NULL && header.size_bytes > held->size) {
+        for (; held->size >= ESK_BATCH_HEADER_BYTES; at += cursor.header.size_bytes) {
+            const char *fault = esk_batch_cursor_peek(&cursor, at);
+            if (fault == NULL && cursor.header.size_bytes > held->size) {
                 break;
             }
-            if (fault != NULL || (fault = index_batch(sending, source, at, &header)) != NULL) {
+            if (fault != NULL || (fault = index_batch(sending, source, &cursor, at)) != NULL) {
                 return report_segment(sending, fault);
             }
-            held->size -= header.size_bytes;
+            held->size -= cursor.header.size_bytes;
         }
         memmove(held->data, at, held->size);
     }

@@ -111,7 +111,7 @@ static enum esk_err deliver_batches(struct eski_delivery *delivery) {
                 delivery->lacks_room = true;
                 break;
             }
-            end = (uint64_t)head.base_offset + (uint32_t)head.last_offset_delta + 1;
+            end = esk_batch_end_offset(&head);
             if (!(head.attributes & ESK_BATCH_CONTROL) && head.record_count > 0 &&
                 pass_records(delivery, (uint64_t)head.base_offset, end) > 0) {
                 esk_buffer_append(&take->records, batch, head.size_bytes);

@@ -25,26 +25,22 @@ static bool is_same_batch(const uint8_t *local, const uint8_t *copy, size_t size
 static bool match_batches(void *context, struct esk_slice copy) {
     struct eski_repair_attempt *attempt = context;
     const struct eski_segment_read *io = attempt->io;
-    bool has_gaps = io->revision > 0;
+    struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
     uint8_t *local = esk_alloc_zeroed(copy.size + 1, 1);
-    uint64_t offset = io->due_offset;
     size_t got, proven = 0;
-    struct esk_batch_header header;
     (void)esk_segment_read(io->file, local, copy.size, io->position, io->bytes_end, 0, &got, NULL);
-    for (size_t at = 0; copy.size - at >= ESK_BATCH_HEADER_BYTES; at += header.size_bytes) {
+    for (size_t at = 0; copy.size - at >= ESK_BATCH_HEADER_BYTES; at += cursor.header.size_bytes) {
         const uint8_t *batch = copy.data + at;
-        if (esk_batch_parse_stored(batch, copy.size - at, &header) != NULL ||
-            !esk_batch_crc_valid(batch, &header)) {
+        if (esk_batch_cursor_peek(&cursor, batch) != NULL ||
+            cursor.header.size_bytes > copy.size - at ||
+            esk_batch_cursor_take(&cursor, batch) != NULL) {
             break;
         }
-        uint64_t base = (uint64_t)header.base_offset;
-        bool is_same = is_same_batch(local + at, batch, header.size_bytes);
-        if ((has_gaps ? base < offset || !is_same : base != offset) ||
-            io->position + at + header.size_bytes > io->bytes_end) {
+        bool is_same = is_same_batch(local + at, batch, cursor.header.size_bytes);
+        if (cursor.allows_gaps && !is_same) {
             break;
         }
-        offset = base + (uint64_t)header.last_offset_delta + 1;
-        proven = is_same ? at + header.size_bytes : proven;
+        proven = is_same ? at + cursor.header.size_bytes : proven;
     }
     free(local);
     if (proven > 0) {

@@ -7,7 +7,7 @@
 #include "partition/repair/repair_private.h"
 
 #include "base/time_units.h"
-#include "model/record_batch.h"
+#include "model/batch_cursor.h"
 
 #define NEXT_SOURCE_NS (1000 * ESK_NS_PER_MS)
 /* The timeout of a repair read. It is shorter than another node's timeout for a forwarded read. */
@@ -64,25 +64,24 @@ static void finish(struct eski_repair_read *read, enum esk_err err) {
  * means that the source has no records before `gap_end`. Returns false if the response is invalid
  * or makes no progress. */
 static bool take_batches(struct eski_repair_read *read, struct esk_slice bytes, uint64_t gap_end) {
-    struct esk_batch_header header;
-    uint64_t next_offset = bytes.size == 0 ? gap_end : 0;
-    size_t from = 0;
-    size_t at = 0;
-    for (; at < bytes.size; at += header.size_bytes) {
-        if (bytes.size - at < ESK_BATCH_HEADER_BYTES ||
-            esk_batch_parse_stored(bytes.data + at, bytes.size - at, &header) != NULL ||
-            (uint64_t)header.base_offset < next_offset) {
+    struct esk_batch_cursor cursor = {
+        .end_position = bytes.size, .end_offset = UINT64_MAX, .allows_gaps = true};
+    uint64_t next_offset = gap_end;
+    size_t from = 0, at = 0;
+    for (; at < bytes.size; at = cursor.position) {
+        if (esk_batch_cursor_peek(&cursor, bytes.data + at) != NULL) {
             return false;
         }
-        if ((uint64_t)header.base_offset >= read->end_offset) {
+        next_offset = esk_batch_end_offset(&cursor.header);
+        if ((uint64_t)cursor.header.base_offset >= read->end_offset) {
             next_offset = read->end_offset;
             break;
         }
-        next_offset = (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1;
-        if (next_offset > read->end_offset || !esk_batch_crc_valid(bytes.data + at, &header)) {
+        if (next_offset > read->end_offset ||
+            esk_batch_cursor_take(&cursor, bytes.data + at) != NULL) {
             return false;
         }
-        from = next_offset <= read->offset ? at + header.size_bytes : from;
+        from = next_offset <= read->offset ? cursor.position : from;
     }
     if (next_offset <= read->offset) {
         return false;

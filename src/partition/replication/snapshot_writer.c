@@ -17,9 +17,11 @@ static void begin_verifier(struct eski_snapshot_writer *writer) {
     if (!eski_snapshot_writer_is_whole(writer)) {
         const struct esk_segment_summary *segment = &writer->snapshot.segments[writer->segment];
         writer->verifier =
-            (struct eski_batch_verifier){.next_offset = segment->base_offset,
-                                         .end_offset = segment->end_offset,
-                                         .bytes = segment->bytes - writer->segment_position};
+            (struct esk_batch_stream){.cursor = {.position = writer->segment_position,
+                                                 .end_position = segment->bytes,
+                                                 .next_offset = segment->base_offset,
+                                                 .end_offset = segment->end_offset,
+                                                 .allows_gaps = true}};
     }
 }
 
@@ -48,7 +50,7 @@ bool eski_snapshot_writer_init(struct eski_snapshot_writer *writer,
     }
     const struct eski_segment *open = eski_active_segment(partition);
     writer->has_first_file = open->on_disk;
-    writer->verifier.next_offset = partition->next_offset;
+    writer->verifier.cursor.next_offset = partition->next_offset;
     return open->base_offset == snapshot->segments[0].base_offset &&
            open->bytes == snapshot->held_bytes;
 }
@@ -132,14 +134,14 @@ static enum esk_err write_chunk(struct eski_snapshot_writer *writer, struct esk_
     ESK_ASSERT(bytes.size <=
                writer->snapshot.segments[writer->segment].bytes - writer->segment_position);
     bool was_sound = writer->verifier.fault == NULL;
-    eski_batch_verifier_feed(&writer->verifier, bytes);
+    esk_batch_stream_feed(&writer->verifier, bytes);
     writer->damage = was_sound ? writer->verifier.fault : NULL;
-    writer->damage_offset = writer->verifier.next_offset;
+    writer->damage_offset = writer->verifier.cursor.next_offset;
     if (writer->damage != NULL) {
         writer->damaged =
             esk_realloc(writer->damaged, (writer->damaged_count + 1) * sizeof(*writer->damaged));
         writer->damaged[writer->damaged_count++] =
-            (struct eski_damaged_range){writer->damage_offset, writer->verifier.end_offset};
+            (struct eski_damaged_range){writer->damage_offset, writer->verifier.cursor.end_offset};
     }
     if (writer->is_dry_run) {
         writer->segment_position += bytes.size;

@@ -3,7 +3,7 @@
 #ifndef ESK_PARTITION_REPLICATION_SNAPSHOT_WRITER_PRIVATE_H
 #define ESK_PARTITION_REPLICATION_SNAPSHOT_WRITER_PRIVATE_H
 
-#include "partition/replication/batch_verifier.h"
+#include "model/batch_cursor.h"
 #include "partition/replication/replication_private.h"
 #include "storage/repair/set_aside.h"
 
@@ -31,7 +31,7 @@ struct eski_snapshot_writer {
     struct esk_segment *file;
     struct esk_slice chunk; /* The borrowed bytes to write next, all of the current segment. */
     uint8_t *stage;         /* A borrowed buffer for writes that bypass the page cache, or NULL. */
-    struct eski_batch_verifier verifier; /* Verifies the segment being written. */
+    struct esk_batch_stream verifier; /* Verifies the segment being written. */
     const char *damage; /* The fault that the last chunk revealed in the leader's files, or NULL. */
     uint64_t damage_offset;             /* The offset at which that damage starts. */
     struct eski_damaged_range *damaged; /* One range for each damaged segment so far. */

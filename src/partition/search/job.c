@@ -82,8 +82,7 @@ bool eski_read_walk_next(struct eski_read_walk *walk, const struct esk_read *rea
     const uint8_t *at = part->block->data + part->position + walk->position;
     ESK_ASSERT(esk_batch_parse_stored(at, part->size - walk->position, &walk->header) == NULL);
     walk->batch = esk_slice(at, walk->header.size_bytes);
-    walk->end_offset =
-        (uint64_t)walk->header.base_offset + (uint64_t)walk->header.last_offset_delta + 1;
+    walk->end_offset = esk_batch_end_offset(&walk->header);
     walk->position += walk->header.size_bytes;
     if (walk->position == part->size) {
         walk->part++;

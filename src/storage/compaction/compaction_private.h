@@ -3,23 +3,21 @@
 #ifndef ESK_STORAGE_COMPACTION_COMPACTION_PRIVATE_H
 #define ESK_STORAGE_COMPACTION_COMPACTION_PRIVATE_H
 
+#include "model/batch_cursor.h"
 #include "model/limits.h"
 #include "storage/compaction/compaction.h"
 
 /* A segment being read from its first batch to its last. */
 struct eski_scan {
-    const struct esk_compaction_input *input;
+    struct esk_batch_cursor cursor;
     struct esk_segment *segment;
     struct esk_compaction_pace *pace;
     uint8_t *buffer;
     size_t capacity;
-    size_t held;          /* The number of bytes in `buffer`. */
-    size_t at;            /* How many of those bytes were already returned. */
-    uint64_t position;    /* The segment position of the buffer's first byte. */
-    uint64_t next_offset; /* The lowest valid base offset of the next batch. */
-    uint64_t unpaced;     /* The bytes read since the last pause. */
-    uint64_t bytes;       /* The batch bytes to read; with to_end_mark, all up to the file's end. */
-    bool to_end_mark;     /* The input's size is unknown, so the scan stops at the end mark. */
+    size_t held;      /* The number of bytes in `buffer`. */
+    size_t at;        /* How many of those bytes were already returned. */
+    uint64_t unpaced; /* The bytes read since the last pause. */
+    bool to_end_mark; /* The input's size is unknown, so the scan stops at the end mark. */
     /* Loaded only for a compacted segment, for its batch header checksums. */
     struct esk_index index;
     size_t entry;      /* The index entry that covers the next batch. */

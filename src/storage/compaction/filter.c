@@ -112,7 +112,7 @@ static enum esk_err mark_kept_records(struct esk_compaction_filter *filter,
     if (iterator.failed) {
         return malformed(header, error);
     }
-    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
+    uint64_t end = esk_batch_end_offset(header);
     verdict->stamp &= verdict->tombstones && end <= filter->map_end;
     return ESK_OK;
 }
@@ -209,7 +209,7 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
         .timestamp_ms = header->max_timestamp_ms,
         .horizon_ms = ESK_HORIZON_NONE,
     };
-    uint64_t end = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
+    uint64_t end = esk_batch_end_offset(header);
     if ((header->attributes & ESK_BATCH_CONTROL) != 0) {
         bool aborts = !esk_marker_batch_commits(outcome->batch) && !ESK_MUTATED(ABORT_MARKER_GOES);
         if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && !aborts && end != filter->log_end) {

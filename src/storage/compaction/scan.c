@@ -60,12 +60,12 @@ static enum esk_err bytes_in_file(struct esk_segment *segment, uint64_t *bytes,
 /* Loads the batch header checksums. Without a readable index, the scan only checks that offsets
  * ascend. */
 static void load_head_crcs(struct eski_scan *scan, const struct esk_storage *storage,
-                           uint64_t group_id) {
+                           uint64_t group_id, const struct esk_compaction_input *input) {
     struct esk_segment_summary summary;
     scan->entry = scan->head_crc = 0;
-    if (eski_index_load(storage, group_id, scan->input->base_offset, &summary, &scan->index,
-                        NULL) != ESK_OK ||
-        summary.revision != scan->input->revision) {
+    if (eski_index_load(storage, group_id, input->base_offset, &summary, &scan->index, NULL) !=
+            ESK_OK ||
+        summary.revision != input->revision) {
         esk_index_fini(&scan->index);
     }
 }
@@ -77,10 +77,10 @@ static bool check_head(struct eski_scan *scan, struct esk_slice batch) {
     if (scan->entry >= index->head_count) {
         return true;
     }
-    uint64_t end =
-        scan->entry + 1 < index->count ? index->entries[scan->entry + 1].position : scan->bytes;
+    uint64_t end = scan->entry + 1 < index->count ? index->entries[scan->entry + 1].position
+                                                  : scan->cursor.end_position;
     scan->head_crc = esk_index_head_crc(scan->head_crc, batch.data);
-    if (scan->position + scan->at + batch.size < end) {
+    if (scan->cursor.position + batch.size < end) {
         return true;
     }
     bool matches = scan->head_crc == index->head_crcs[scan->entry++];
@@ -91,23 +91,23 @@ static bool check_head(struct eski_scan *scan, struct esk_slice batch) {
 enum esk_err eski_scan_begin(struct eski_scan *scan, const struct esk_storage *storage,
                              uint64_t group_id, const struct esk_compaction_input *input,
                              struct esk_compaction_pace *pace, struct esk_error *error) {
-    scan->input = input;
+    scan->cursor = (struct esk_batch_cursor){.end_position = input->bytes,
+                                             .next_offset = input->base_offset,
+                                             .end_offset = input->end_offset,
+                                             .allows_gaps = input->revision > 0};
     scan->pace = pace;
     scan->held = scan->at = 0;
-    scan->position = 0;
-    scan->next_offset = input->base_offset;
     if (scan->buffer == NULL) {
         scan->capacity = READ_BYTES;
         scan->buffer = esk_alloc(scan->capacity);
     }
     enum esk_err err = esk_segment_open_revision(storage, group_id, input->base_offset,
                                                  input->revision, &scan->segment, error);
-    scan->bytes = input->bytes;
     if (err == ESK_OK && input->revision > 0 && !scan->to_end_mark) {
-        load_head_crcs(scan, storage, group_id);
+        load_head_crcs(scan, storage, group_id, input);
     }
     if (err == ESK_OK && scan->to_end_mark) {
-        err = bytes_in_file(scan->segment, &scan->bytes, error);
+        err = bytes_in_file(scan->segment, &scan->cursor.end_position, error);
     }
     return unreadable(err, error);
 }
@@ -127,7 +127,7 @@ void eski_scan_fini(struct eski_scan *scan) {
 static enum esk_err damaged(const struct eski_scan *scan, const char *what,
                             struct esk_error *error) {
     return esk_fail(error, ESK_ERR_CORRUPT, "%s: %s at batch byte %" PRIu64, scan->segment->path,
-                    what, scan->position + scan->at);
+                    what, scan->cursor.position);
 }
 
 /* Ensures that the buffer has at least `needed` unread bytes. */
@@ -137,7 +137,6 @@ static enum esk_err fill(struct eski_scan *scan, size_t needed, struct esk_error
         return ESK_OK;
     }
     memmove(scan->buffer, scan->buffer + scan->at, left);
-    scan->position += scan->at;
     scan->at = 0;
     scan->held = left;
     if (needed > scan->capacity) {
@@ -146,9 +145,9 @@ static enum esk_err fill(struct eski_scan *scan, size_t needed, struct esk_error
     }
     while (scan->held < needed) {
         size_t got = 0;
-        enum esk_err err =
-            esk_segment_read(scan->segment, scan->buffer + scan->held, scan->capacity - scan->held,
-                             scan->position + scan->held, scan->bytes, 0, &got, error);
+        enum esk_err err = esk_segment_read(
+            scan->segment, scan->buffer + scan->held, scan->capacity - scan->held,
+            scan->cursor.position + scan->held, scan->cursor.end_position, 0, &got, error);
         if (err != ESK_OK) {
             return unreadable(err, error);
         }
@@ -173,9 +172,8 @@ static enum esk_err meets_end_mark(struct eski_scan *scan, bool *end, struct esk
 
 enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
                             struct esk_batch_header *header, struct esk_error *error) {
-    uint64_t left = scan->bytes - scan->position - scan->at;
     *batch = esk_slice(NULL, 0);
-    if (left == 0) {
+    if (scan->cursor.position == scan->cursor.end_position) {
         return ESK_OK;
     }
     if (scan->to_end_mark) {
@@ -185,35 +183,23 @@ enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
             return err;
         }
     }
-    if (left < ESK_BATCH_HEADER_BYTES) {
-        return damaged(scan, "half a batch", error);
-    }
     enum esk_err err = fill(scan, ESK_BATCH_HEADER_BYTES, error);
     if (err != ESK_OK) {
         return err;
     }
-    const char *fault = esk_batch_parse_stored(scan->buffer + scan->at, left, header);
-    if (fault != NULL) {
-        return damaged(scan, fault, error);
-    }
-    err = fill(scan, header->size_bytes, error);
+    const char *fault = esk_batch_cursor_peek(&scan->cursor, scan->buffer + scan->at);
+    *header = scan->cursor.header;
+    err = fault == NULL ? fill(scan, header->size_bytes, error) : damaged(scan, fault, error);
     if (err != ESK_OK) {
         return err;
     }
     struct esk_slice found = esk_slice(scan->buffer + scan->at, header->size_bytes);
-    if ((uint64_t)header->base_offset < scan->next_offset ||
-        (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta >=
-            scan->input->end_offset) {
-        return damaged(scan, "a batch out of place", error);
+    fault = check_head(scan, found) ? esk_batch_cursor_take(&scan->cursor, found.data)
+                                    : "batch headers whose checksum is wrong";
+    if (fault != NULL) {
+        return damaged(scan, fault, error);
     }
-    if (!esk_batch_crc_valid(found.data, header)) {
-        return damaged(scan, "a batch whose checksum is wrong", error);
-    }
-    if (!check_head(scan, found)) {
-        return damaged(scan, "batch headers whose checksum is wrong", error);
-    }
-    scan->next_offset = (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta + 1;
-    scan->at += header->size_bytes;
+    scan->at += found.size;
     *batch = found;
     return ESK_OK;
 }
@@ -265,7 +251,7 @@ static enum esk_err map_segment(struct eski_scan *scan, uint64_t from,
         bool control = (header.attributes & ESK_BATCH_CONTROL) != 0;
         bool is_aborted = aborted != NULL && esk_aborted_has_batch(aborted, &header) &&
                           !ESK_MUTATED(ABORTED_COUNTS_AS_NEWEST);
-        if (!control && !is_aborted && scan->next_offset > from) {
+        if (!control && !is_aborted && scan->cursor.next_offset > from) {
             err = map_batch(map, batch, &header, from, scratch, full, map_end, error);
         }
     }

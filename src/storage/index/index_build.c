@@ -6,7 +6,7 @@
  * read. The index then covers the batches before the damage, and those from which an unbroken chain
  * of headers reaches exactly the segment's end. A weaker test would be unsafe, because a record's
  * value may contain batches. Reads of the part in between fail. */
-#include "model/record_batch.h"
+#include "model/batch_cursor.h"
 #include "storage/segment/segment_private.h"
 
 #include <stdlib.h>
@@ -29,8 +29,9 @@ struct walk {
     bool met_damage;
 };
 
-/* Reads the header at `position`, and returns whether it is plausible for this segment. */
-static bool read_head(struct walk *walk, uint64_t position, struct esk_batch_header *header) {
+/* Reads the header at the cursor's position, and returns whether the cursor accepts it. */
+static bool read_head(struct walk *walk, struct esk_batch_cursor *cursor) {
+    uint64_t position = cursor->position;
     if (walk->bytes_end - position < ESK_BATCH_HEADER_BYTES) {
         return false;
     }
@@ -44,9 +45,7 @@ static bool read_head(struct walk *walk, uint64_t position, struct esk_batch_hea
         }
     }
     return walk->err == ESK_OK &&
-           esk_batch_parse_stored(walk->buffer + (position - walk->start),
-                                  walk->bytes_end - position, header) == NULL &&
-           (uint64_t)header->base_offset + (uint64_t)header->last_offset_delta < walk->end_offset;
+           esk_batch_cursor_peek(cursor, walk->buffer + (position - walk->start)) == NULL;
 }
 
 /* Indexes consecutive batches from `position`, and returns true if they reach the segment's end.
@@ -54,42 +53,43 @@ static bool read_head(struct walk *walk, uint64_t position, struct esk_batch_hea
  * segment and directly after damage. */
 static bool add_run(struct walk *walk, uint64_t position, uint64_t offset) {
     bool has_gaps = walk->segment->revision > 0;
-    bool may_skip = has_gaps || position > 0;
-    struct esk_batch_header header;
+    struct esk_batch_cursor cursor = {.position = position,
+                                      .end_position = walk->bytes_end,
+                                      .next_offset = offset,
+                                      .end_offset = walk->end_offset,
+                                      .allows_gaps = has_gaps || position > 0};
     walk->last = position;
-    while (read_head(walk, position, &header) &&
-           (may_skip ? (uint64_t)header.base_offset >= offset
-                     : (uint64_t)header.base_offset == offset)) {
-        offset = (uint64_t)header.base_offset;
-        esk_index_add(walk->index, offset - walk->segment->base_offset, position,
-                      header.max_timestamp_ms);
+    for (; read_head(walk, &cursor); esk_batch_cursor_skip(&cursor)) {
+        walk->last = cursor.position;
+        walk->last_offset = (uint64_t)cursor.header.base_offset;
+        esk_index_add(walk->index, walk->last_offset - walk->segment->base_offset, walk->last,
+                      cursor.header.max_timestamp_ms);
         if (has_gaps && !walk->met_damage) {
-            esk_index_add_head(walk->index, walk->buffer + (position - walk->start));
+            esk_index_add_head(walk->index, walk->buffer + (walk->last - walk->start));
         }
-        walk->last = position;
-        walk->last_offset = offset;
-        offset += (uint64_t)header.last_offset_delta + 1;
-        position += header.size_bytes;
-        may_skip = has_gaps;
+        cursor.allows_gaps = has_gaps;
     }
-    walk->stop = position;
-    walk->stop_offset = offset;
-    return position == walk->bytes_end;
+    walk->stop = cursor.position;
+    walk->stop_offset = cursor.next_offset;
+    return walk->stop == walk->bytes_end;
 }
 
 /* Returns whether the run's last batch fails its CRC, which means that its wrong length or last
  * offset ended the run. */
 static bool is_last_damaged(struct walk *walk) {
-    struct esk_batch_header header;
-    if (walk->last == walk->stop || !read_head(walk, walk->last, &header)) {
+    struct esk_batch_cursor cursor = {.position = walk->last,
+                                      .end_position = walk->stop,
+                                      .next_offset = walk->last_offset,
+                                      .end_offset = walk->stop_offset};
+    if (walk->last == walk->stop || !read_head(walk, &cursor)) {
         return false;
     }
-    uint8_t *batch = esk_alloc(header.size_bytes);
-    size_t got;
-    walk->err = esk_segment_read(walk->segment, batch, header.size_bytes, walk->last,
-                                 walk->bytes_end, 0, &got, walk->error);
+    size_t size = cursor.header.size_bytes, got;
+    uint8_t *batch = esk_alloc(size);
+    walk->err = esk_segment_read(walk->segment, batch, size, walk->last, walk->bytes_end, 0, &got,
+                                 walk->error);
     bool is_sound =
-        walk->err == ESK_OK && got == header.size_bytes && esk_batch_crc_valid(batch, &header);
+        walk->err == ESK_OK && got == size && esk_batch_cursor_take(&cursor, batch) == NULL;
     free(batch);
     return !is_sound;
 }

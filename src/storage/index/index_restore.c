@@ -71,10 +71,6 @@ static enum esk_err read_all(struct eski_scan *scan, struct esk_segment_summary 
             return err;
         }
         uint64_t base_offset = (uint64_t)header.base_offset;
-        if (summary->revision == 0 && base_offset != summary->end_offset) {
-            return esk_fail(error, ESK_ERR_CORRUPT, "records before offset %" PRIu64 " are missing",
-                            base_offset);
-        }
         esk_index_add(index, base_offset - summary->base_offset, summary->bytes,
                       header.max_timestamp_ms);
         if (summary->revision > 0) {
@@ -86,7 +82,7 @@ static enum esk_err read_all(struct eski_scan *scan, struct esk_segment_summary 
             summary->horizon_ms = header.base_timestamp_ms < 0 ? 0 : header.base_timestamp_ms;
         }
         summary->bytes += batch.size;
-        summary->end_offset = base_offset + (uint64_t)header.last_offset_delta + 1;
+        summary->end_offset = scan->cursor.next_offset;
         summary->largest_ms = index->timestamp_ms;
         /* Records do not store their write time. Startup replaces a future time with the next
          * segment's time, so nothing expires early. */

@@ -21,11 +21,11 @@ enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t gr
         struct esk_slice batch;
         struct esk_batch_header header;
         err = eski_scan_next(&scan, &batch, &header, error);
-        if (err != ESK_OK || batch.size == 0 || (uint64_t)header.base_offset != end->next_offset) {
+        if (err != ESK_OK || batch.size == 0) {
             break;
         }
         end->bytes += batch.size;
-        end->next_offset += (uint64_t)header.last_offset_delta + 1;
+        end->next_offset = scan.cursor.next_offset;
         end->leader_epoch = header.leader_epoch > 0 ? (uint64_t)header.leader_epoch : 0;
     }
     eski_scan_fini(&scan);

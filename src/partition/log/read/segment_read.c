@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
-#include "model/record_batch.h"
 
 #include <stdlib.h>
 
@@ -34,78 +33,65 @@ static uint64_t records_from(const struct esk_batch_header *header, uint64_t off
     return count > before ? count - before : 0;
 }
 
-/* Verifies and consumes the batch at position `at` of the block. Sets *size to 0 if the batch
- * extends beyond the `got` bytes that were read; io->size is then the size to read next. */
-static enum esk_err take_batch(struct eski_segment_read *io, uint64_t at, uint64_t got,
-                               uint64_t *size) {
-    const uint8_t *data = io->block->data + at;
-    struct esk_batch_header header;
-    *size = 0;
-    if (got - at < ESK_BATCH_HEADER_BYTES) {
-        io->size = ESKI_SEGMENT_READ_BYTES_MIN;
-        return ESK_OK;
-    }
-    const char *fault = esk_batch_parse_stored(data, io->bytes_end - io->position - at, &header);
-    if (fault != NULL) {
-        return damaged(io, io->position + at, fault);
-    }
-    uint64_t whole = header.size_bytes;
-    if (whole > got - at) {
-        io->size = whole;
-        return ESK_OK;
-    }
-    /* The CRC does not cover the base offset, so the expected offset is counted from the index
-     * entry. In a compacted segment, that count is only a lower bound. */
-    uint64_t base = io->revision == 0 ? io->due_offset : (uint64_t)header.base_offset;
-    uint64_t end = base + (uint64_t)header.last_offset_delta + 1;
-    bool wanted = end > io->offset || io->to > io->from;
-    if (base < io->due_offset ||
-        (wanted && (base != (uint64_t)header.base_offset || end > io->end_offset))) {
-        return damaged(io, io->position + at, "a batch out of place");
-    }
+struct esk_batch_cursor eski_segment_read_cursor(const struct eski_segment_read *io) {
+    return (struct esk_batch_cursor){.position = io->position,
+                                     .end_position = io->bytes_end,
+                                     .next_offset = io->due_offset,
+                                     .end_offset = io->end_offset,
+                                     .allows_gaps = io->revision > 0};
+}
+
+/* Passes the batch at position `at` of the block, whose header the cursor has accepted, and adds it
+ * to the result if it is wanted. Returns NULL, or a description of the fault. */
+static const char *take_batch(struct eski_segment_read *io, struct esk_batch_cursor *cursor,
+                              uint64_t at) {
+    const struct esk_batch_header *header = &cursor->header;
+    bool wanted = esk_batch_end_offset(header) > io->offset;
     /* Unless the index has verified the header, a wrong length or last offset in a skipped batch
      * would look like a compaction gap. */
-    bool may_hide_records = io->revision > 0 && io->index.head_count == 0;
-    if ((wanted || may_hide_records) && !ESK_MUTATED(NO_CRC_CHECK) &&
-        !esk_batch_crc_valid(data, &header)) {
-        return damaged(io, io->position + at, "a batch whose checksum is wrong");
+    bool may_hide_records = cursor->allows_gaps && io->index.head_count == 0;
+    const char *fault = NULL;
+    if ((wanted || may_hide_records) && !ESK_MUTATED(NO_CRC_CHECK)) {
+        fault = esk_batch_cursor_take(cursor, io->block->data + at);
+    } else {
+        esk_batch_cursor_skip(cursor);
     }
-    if (wanted) {
-        if (io->to == io->from) {
-            io->from = io->to = at;
-        }
-        io->to = at + whole;
-        io->next_offset = end;
-        uint64_t records = records_from(&header, io->offset);
+    if (wanted && fault == NULL) {
+        uint64_t records = records_from(header, io->offset);
+        io->from = io->to == io->from ? at : io->from;
+        io->to = at + header->size_bytes;
+        io->next_offset = cursor->next_offset;
         io->records += records;
-        io->content += eski_read_content(whole, (uint64_t)header.record_count, records);
+        io->content +=
+            eski_read_content(header->size_bytes, (uint64_t)header->record_count, records);
     }
-    io->due_offset = end;
-    *size = whole;
-    return ESK_OK;
+    return fault;
 }
 
 /* Scans the bytes that were read. Returns ESK_ERR_AGAIN if they hold no complete wanted batch;
  * io->position and io->size are then set for the next read. */
 static enum esk_err take_batches(struct eski_segment_read *io, uint64_t got) {
-    uint64_t at = 0;
-    while (at < got) {
-        uint64_t size;
-        enum esk_err err = take_batch(io, at, got, &size);
-        if (err != ESK_OK && io->to == io->from) {
-            io->position += at;
-            return err;
-        }
-        if (size == 0) {
+    struct esk_batch_cursor cursor = eski_segment_read_cursor(io);
+    const char *fault = NULL;
+    cursor.wanted_offset = io->offset;
+    for (uint64_t at = 0; fault == NULL && at < got; at = cursor.position - io->position) {
+        if (got - at < ESK_BATCH_HEADER_BYTES) {
+            io->size = ESKI_SEGMENT_READ_BYTES_MIN;
             break;
         }
-        at += size;
+        fault = esk_batch_cursor_peek(&cursor, io->block->data + at);
+        if (fault == NULL && cursor.header.size_bytes > got - at) {
+            io->size = cursor.header.size_bytes;
+            break;
+        }
+        fault = fault == NULL ? take_batch(io, &cursor, at) : fault;
     }
+    io->due_offset = cursor.next_offset;
     if (io->to > io->from) {
-        return ESK_OK;
+        return ESK_OK; /* The next read reports any damage after these batches. */
     }
-    io->position += at;
-    return ESK_ERR_AGAIN;
+    io->position = cursor.position;
+    return fault == NULL ? ESK_ERR_AGAIN : damaged(io, io->position, fault);
 }
 
 /* Returns the position after the batches of an entry of the read's index. */

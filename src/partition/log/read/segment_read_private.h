@@ -4,6 +4,7 @@
 #ifndef ESK_PARTITION_LOG_READ_SEGMENT_READ_PRIVATE_H
 #define ESK_PARTITION_LOG_READ_SEGMENT_READ_PRIVATE_H
 
+#include "model/batch_cursor.h"
 #include "partition/log/log.h"
 
 /* The smallest file read, which matches a disk's read-ahead. */
@@ -103,5 +104,7 @@ bool eski_read_from_segment(struct esk_read *read);
 /* Continues a read whose `io` is set by copying from the page cache, in the loop that currently has
  * the read. Returns like eski_read_from_segment. */
 bool eski_read_copy(struct esk_read *read);
+/* Returns a cursor at the read's position in the segment. */
+struct esk_batch_cursor eski_segment_read_cursor(const struct eski_segment_read *io);
 
 #endif

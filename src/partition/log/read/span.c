@@ -6,8 +6,7 @@
  * read. */
 #include "partition/span.h"
 
-#include "base/hash.h"
-#include "model/record_batch.h"
+#include "model/batch_cursor.h"
 #include "partition/log/log.h"
 #include "storage/segment/loan.h"
 
@@ -37,53 +36,42 @@ bool esk_partition_watch(struct esk_partition *partition, struct esk_watch *watc
     return !partition->shard->no_waits;
 }
 
-/* Reads from the page cache without blocking. Returns the number of bytes read. */
-static size_t read_cached(const struct eski_segment *segment, uint64_t position, void *bytes,
-                          size_t size) {
-    size_t got;
-    enum esk_err err = esk_segment_read(segment->file, bytes, size, position, segment->written,
-                                        ESK_READ_NOWAIT, &got, NULL);
-    return err == ESK_OK ? got : 0;
-}
-
-/* Returns whether the batch at `position` is in the page cache and has a valid CRC. For an uncached
- * batch, sendfile would block the event loop on the disk. */
-static bool is_batch_sound(const struct eski_segment *segment, uint64_t position,
-                           const struct esk_batch_header *header) {
+/* Returns whether the stream's next `size` bytes are in the page cache and show no fault. For
+ * uncached bytes, sendfile would block the event loop on the disk. */
+static bool feed_cached(const struct eski_segment *segment, struct esk_batch_stream *stream,
+                        size_t size) {
     uint8_t bytes[CHECK_BYTES];
-    uint32_t crc = 0;
-    for (size_t at = ESK_BATCH_AT_ATTRIBUTES; at < header->size_bytes; at += sizeof(bytes)) {
-        size_t size =
-            header->size_bytes - at < sizeof(bytes) ? header->size_bytes - at : sizeof(bytes);
-        if (read_cached(segment, position + at, bytes, size) < size) {
+    for (size_t got; size > 0; size -= got) {
+        size_t asked = size < sizeof(bytes) ? size : sizeof(bytes);
+        if (esk_segment_read(segment->file, bytes, asked,
+                             stream->cursor.position + stream->fed_bytes, segment->written,
+                             ESK_READ_NOWAIT, &got, NULL) != ESK_OK ||
+            got < asked) {
             return false;
         }
-        crc = esk_crc32c(crc, bytes, size);
+        esk_batch_stream_feed(stream, esk_slice(bytes, got));
     }
-    return crc == header->crc;
+    return stream->fault == NULL;
 }
 
 /* Returns whether the first batch holds `offset` and valid batches follow up to the span's end. */
 static bool are_batches_sound(const struct eski_segment *segment, uint64_t offset,
                               struct esk_index_entry first, uint64_t end, uint64_t end_offset) {
-    uint64_t due = segment->base_offset + first.offset_delta;
-    uint64_t position = first.position;
-    for (uint64_t count = 0; position < end; count++) {
-        uint8_t head[ESK_BATCH_HEADER_BYTES];
-        struct esk_batch_header header;
-        if (count > SMALL_BATCHES + (position - first.position) / BATCH_BYTES_MIN ||
-            read_cached(segment, position, head, sizeof head) < sizeof head ||
-            esk_batch_parse_stored(head, end - position, &header) != NULL ||
-            (uint64_t)header.base_offset != due) {
+    struct esk_batch_stream stream = {
+        .cursor = {.position = first.position,
+                   .end_position = end,
+                   .next_offset = segment->base_offset + first.offset_delta,
+                   .end_offset = end_offset}};
+    const struct esk_batch_cursor *cursor = &stream.cursor;
+    for (uint64_t count = 0; cursor->position < end; count++) {
+        if (count > SMALL_BATCHES + (cursor->position - first.position) / BATCH_BYTES_MIN ||
+            !feed_cached(segment, &stream, ESK_BATCH_HEADER_BYTES) ||
+            esk_batch_end_offset(&cursor->header) <= offset ||
+            !feed_cached(segment, &stream, cursor->header.size_bytes - ESK_BATCH_HEADER_BYTES)) {
             return false;
         }
-        due += (uint64_t)header.last_offset_delta + 1;
-        if (due <= offset || !is_batch_sound(segment, position, &header)) {
-            return false;
-        }
-        position += header.size_bytes;
     }
-    return due == end_offset;
+    return cursor->next_offset == end_offset;
 }
 
 /* Returns the last position at or below `limit` at which a batch is known to begin, and sets
