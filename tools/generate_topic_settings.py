@@ -30,7 +30,8 @@ enum esk_setting_id {{
 /* The settings that have an effect. Plain data. */
 struct esk_topic_config {{
     uint64_t given; /* ESK_SETTING_BIT of those that were set; the others have their default */
-{fields}}};
+{fields}    uint8_t mirror_phase; /* enum esk_mirror_phase, which the catalogue sets */
+}};
 
 #endif
 """

@@ -20,6 +20,7 @@ void esk_catalogue_fini(struct esk_catalogue *catalogue) {
     esk_producers_fini(&catalogue->producers);
     esk_keys_fini(&catalogue->keys);
     esk_acls_fini(&catalogue->acls);
+    esk_mirrors_fini(&catalogue->mirrors);
     esk_tier_state_fini(&catalogue->tier_state);
     esk_schemas_fini(&catalogue->schemas);
 }
@@ -60,18 +61,6 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
                                  const struct esk_catalogue_change *change,
                                  struct esk_topic_cursor *cursor, struct esk_error *error) {
     switch (change->kind) {
-    case ESK_CATALOGUE_REVISED:
-    case ESK_CATALOGUE_NODE_DESCRIBED:
-    case ESK_CATALOGUE_NODE_LISTENERS:
-    case ESK_CATALOGUE_NODE_NAMED:
-    case ESK_CATALOGUE_NODE_SECURITY:
-    case ESK_CATALOGUE_CLUSTER_FOUNDED:
-    case ESK_CATALOGUE_NODE_REMOVED:
-    case ESK_CATALOGUE_REVISION_REACHED:
-    case ESK_CATALOGUE_LEVEL_RAISED:
-    case ESK_CATALOGUE_GROUPS_PLACED:
-    case ESK_CATALOGUE_CLUSTER_REFOUNDED:
-        return apply_to_cluster(catalogue, change, error);
     case ESK_CATALOGUE_TOPIC_CREATED:
     case ESK_CATALOGUE_TOPIC_CONFIGURED:
     case ESK_CATALOGUE_TOPIC_DEFINED:
@@ -83,6 +72,11 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_NEXT_GROUP:
     case ESK_CATALOGUE_BROKER_SETTINGS:
         return eski_topics_apply(catalogue, change, cursor, error);
+    case ESK_CATALOGUE_MIRROR_DEFINED:
+    case ESK_CATALOGUE_MIRROR_TOPIC:
+    case ESK_CATALOGUE_MIRROR_SWITCHED:
+    case ESK_CATALOGUE_MIRROR_DELETED:
+        return esk_mirrors_apply(catalogue, change, cursor, error);
     case ESK_CATALOGUE_GROUP_OWNED:
         return esk_owners_apply_owned(&catalogue->owners, &change->group_owned, error);
     case ESK_CATALOGUE_GROUP_RELEASED:
@@ -121,8 +115,9 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_SCHEMA_CONFIG:
     case ESK_CATALOGUE_SCHEMA_NEXT_ID:
         return esk_schemas_apply(&catalogue->schemas, change, error);
+    default:
+        return apply_to_cluster(catalogue, change, error);
     }
-    return ESK_OK;
 }
 
 struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
@@ -207,6 +202,7 @@ static void machine_snapshot(struct esk_state_machine *machine,
     struct esk_catalogue *catalogue = ESK_CONTAINER(machine, struct esk_catalogue, machine);
     eski_topics_snapshot(catalogue, emit, context);
     eski_cluster_snapshot(catalogue, emit, context);
+    esk_mirrors_snapshot(catalogue, emit, context);
     esk_owners_snapshot(&catalogue->owners, emit, context);
     esk_group_settings_snapshot(&catalogue->group_settings, emit, context);
     esk_broker_settings_snapshot(&catalogue->broker_settings, emit, context);

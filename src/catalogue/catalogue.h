@@ -13,6 +13,7 @@
 #include "catalogue/client_quotas.h"
 #include "catalogue/group_settings.h"
 #include "catalogue/keys.h"
+#include "catalogue/mirrors.h"
 #include "catalogue/nodes.h"
 #include "catalogue/owners.h"
 #include "catalogue/placement.h"
@@ -54,6 +55,8 @@ struct esk_topic {
     struct esk_block *settings;     /* The explicitly set settings, in their stored form. */
     struct esk_topic_config config; /* Derived from `settings` and the cluster's defaults. */
     struct esk_topic_cursor *cursor;
+    uint64_t mirror_id; /* The mirror that created the topic, which may be deleted; 0 if none. */
+    struct esk_uuid source_uuid; /* The topic's id on that mirror's source, if it has one. */
     size_t name_size;
     char name[]; /* NUL-terminated. */
 };
@@ -67,6 +70,11 @@ struct esk_node_load {
 
 static inline struct esk_slice esk_topic_stored_settings(const struct esk_topic *topic) {
     return esk_slice(topic->settings->data, topic->settings->size);
+}
+
+/* Returns whether a mirror still copies the topic. */
+static inline bool esk_topic_is_following(const struct esk_topic *topic) {
+    return topic->config.mirror_phase == ESK_MIRROR_FOLLOWING && !topic->deleted;
 }
 
 struct esk_catalogue {
@@ -98,6 +106,7 @@ struct esk_catalogue {
     struct esk_producers producers;
     struct esk_keys keys;
     struct esk_acls acls;
+    struct esk_mirrors mirrors;
     struct esk_tier_state tier_state;
     struct esk_schemas schemas;
     struct esk_subscriptions subscriptions;

@@ -2,6 +2,7 @@
 /* Applies the entries that change the cluster's members and feature level; see nodes.h. */
 #include "catalogue/nodes.h"
 
+#include "base/assert.h"
 #include "platform/network.h"
 #include "transport/kinds.h"
 
@@ -203,6 +204,7 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
     if (change->kind == ESK_CATALOGUE_NODE_REMOVED) {
         return apply_removed(nodes, change->node_removed.node, error);
     }
+    ESK_ASSERT(change->kind == ESK_CATALOGUE_LEVEL_RAISED);
     if (change->level_raised.level > esk_feature_level()) {
         return esk_fail(error, ESK_ERR_VERSION,
                         "the cluster has feature level %u; this program knows level %u",

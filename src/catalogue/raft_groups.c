@@ -9,11 +9,6 @@
 
 #define SNAPSHOT_PART_BYTES (64u << 10)
 
-struct esk_raft_group_block {
-    uint64_t first;
-    struct esk_topic *topic;
-};
-
 /* Returns how many id ranges begin at or before group_id. */
 static size_t blocks_up_to(const struct esk_catalogue *catalogue, uint64_t group_id) {
     size_t low = 0, high = catalogue->block_count;

@@ -5,6 +5,11 @@
 
 #include "catalogue/catalogue.h"
 
+struct esk_raft_group_block {
+    uint64_t first;
+    struct esk_topic *topic;
+};
+
 /* The first function registers a topic's range of group ids that begins at `first`. The second
  * removes all of a topic's ranges, with their placements. */
 void eski_raft_group_block_add(struct esk_catalogue *catalogue, uint64_t first,

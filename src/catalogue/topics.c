@@ -53,6 +53,12 @@ static enum esk_err fail_inconsistent(struct esk_error *error, const char *what,
                     (unsigned long long)id);
 }
 
+static void resolve_config(struct esk_topic *topic, struct esk_slice defaults) {
+    uint8_t mirror_phase = topic->config.mirror_phase;
+    esk_topic_config_resolve(&topic->config, defaults, esk_topic_stored_settings(topic));
+    topic->config.mirror_phase = mirror_phase;
+}
+
 static enum esk_err replace_settings(const struct esk_catalogue *catalogue, struct esk_topic *topic,
                                      struct esk_slice settings, struct esk_error *error) {
     struct esk_setting_values values;
@@ -61,10 +67,9 @@ static enum esk_err replace_settings(const struct esk_catalogue *catalogue, stru
         esk_wrap(error, "the catalogue's entry of topic %s", topic->name);
         return err;
     }
-    esk_topic_config_resolve(&topic->config, esk_topic_defaults(&catalogue->broker_settings),
-                             settings);
     esk_block_release(topic->settings);
     topic->settings = esk_block_copy(settings);
+    resolve_config(topic, esk_topic_defaults(&catalogue->broker_settings));
     return ESK_OK;
 }
 
@@ -144,9 +149,7 @@ static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
     void *value;
     while (err == ESK_OK && entry->node == ESK_WHOLE_CLUSTER &&
            esk_u64_map_next(&catalogue->by_id, &position, NULL, &value)) {
-        struct esk_topic *topic = value;
-        esk_topic_config_resolve(&topic->config, entry->topic_defaults,
-                                 esk_topic_stored_settings(topic));
+        resolve_config(value, entry->topic_defaults);
     }
     return err;
 }
@@ -203,6 +206,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
     if (topic == NULL || topic->deleted) {
         return fail_inconsistent(error, "no such topic to delete", id);
     }
+    eski_mirrors_count_topic(&catalogue->mirrors, topic, -1);
     topic->deleted = true;
     catalogue->partition_count -= topic->groups.count;
     catalogue->serving_count -= topic->serving;

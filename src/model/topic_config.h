@@ -17,6 +17,16 @@ enum esk_cleanup_policy {
     ESK_CLEANUP_COMPACT = 2, /* With both bits set, the policy is "compact,delete". */
 };
 
+/* A mirrored topic follows its source until it takes one of the later phases, which is final. The
+ * numbers are stored. */
+enum esk_mirror_phase {
+    ESK_MIRROR_NONE,
+    ESK_MIRROR_FOLLOWING,
+    ESK_MIRROR_PROMOTED,
+    ESK_MIRROR_FAILED_OVER,
+    ESK_MIRROR_FAILED_OVER_NO_GAP,
+};
+
 enum esk_timestamp_type {
     ESK_TIMESTAMP_CREATE = 0,
     ESK_TIMESTAMP_APPEND = 1,

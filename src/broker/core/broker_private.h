@@ -82,10 +82,11 @@ struct esk_broker {
     bool is_refounding;           /* This start turns the folder into a new cluster of one node. */
     struct esk_cluster *cluster;  /* NULL in a standalone broker. */
     struct eski_changes *changes; /* Owned by shard 0. */
-    struct eski_registration *registration; /* Owned by shard 0. */
-    struct eski_integrity *integrity;       /* NULL in a standalone broker. */
-    struct esk_platform *disk_timer;        /* NULL in a standalone broker. */
-    atomic_bool can_lead;                   /* This node currently accepts leaderships. */
+    struct eski_registration *registration;     /* Owned by shard 0. */
+    struct eski_mirror_control *mirror_control; /* Owned by shard 0. */
+    struct eski_integrity *integrity;           /* NULL in a standalone broker. */
+    struct esk_platform *disk_timer;            /* NULL in a standalone broker. */
+    atomic_bool can_lead;                       /* This node currently accepts leaderships. */
 
     /* Set only in the first start after a restore or data loss (lifecycle/reconcile_private.h). */
     struct eski_reconciliation *reconciliation;

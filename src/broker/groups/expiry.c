@@ -36,8 +36,7 @@ static uint64_t round_ms(const struct esk_broker_shard *shard) {
 static bool is_expired(const struct sweep *sweep, const struct esk_consumer_group_state *state,
                        const struct esk_committed *commit) {
     if (commit->retention_ms != ESK_COMMIT_EXPIRES) {
-        return commit->retention_ms != ESK_COMMIT_KEPT &&
-               sweep->now_ms - commit->time_ms >= commit->retention_ms;
+        return commit->retention_ms > 0 && sweep->now_ms - commit->time_ms >= commit->retention_ms;
     }
     int64_t since_ms = state->metadata_ms > commit->time_ms ? state->metadata_ms : commit->time_ms;
     return sweep->now_ms - since_ms >= (int64_t)sweep->shard->broker->options.offsets_retention_ms;

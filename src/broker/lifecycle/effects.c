@@ -17,7 +17,8 @@ static void begin_effect(struct eski_effect *effect) {
     bool is_about_nodes = effect->entry.kind == ESK_CATALOGUE_NODE_DESCRIBED ||
                           effect->entry.kind == ESK_CATALOGUE_NODE_REMOVED ||
                           effect->entry.kind == ESK_CATALOGUE_LEVEL_RAISED;
-    if (is_about_groups || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS) {
+    if (is_about_groups || effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS ||
+        effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED) {
         eski_replica_reconciler_apply(effect);
     }
     esk_broker_tier_warn_if_off(shard);

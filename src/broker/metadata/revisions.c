@@ -150,6 +150,11 @@ static uint64_t read_entry(struct revision *revision, const struct esk_catalogue
     if (outer.revised.change.size > 0) {
         ESK_ASSERT(esk_catalogue_decode(outer.revised.change, &effect->entry, NULL) == ESK_OK);
     }
+    if (effect->entry.kind == ESK_CATALOGUE_MIRROR_TOPIC) {
+        /* A mirrored topic's creation has the effects of any other. */
+        const struct esk_slice creation = effect->entry.mirror_topic.creation;
+        ESK_ASSERT(esk_catalogue_decode(creation, &effect->entry, NULL) == ESK_OK);
+    }
     const struct esk_topic *topic = esk_catalogue_topic(catalogue, topic_of_entry(&effect->entry));
     if (topic != NULL) {
         effect->groups = topic->groups;

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/time_units.h"
 #include "broker/cluster/placement/balancer_private.h"
+#include "broker/topics/mirrored.h"
 #include "model/limits.h"
 #include "model/names.h"
 #include "observe/limits.h"
@@ -36,7 +37,7 @@ struct topic_job {
     uint32_t led;
     struct esk_timer timer;
     uint64_t deadline_ns;
-    struct esk_buffer settings; /* Borrowed by the entry. */
+    struct esk_buffer settings, creation; /* Borrowed by the entry. */
 };
 
 /* --- Building the catalogue entry for each kind of topic change --- */
@@ -323,6 +324,9 @@ static enum esk_err decide_job(struct esk_change *change, const struct esk_catal
     job->made.count = 0;
     enum esk_err err = job->decide(job, topic, entry, error);
     err = err == ESK_OK ? check_tiered_storage(job, &catalogue->tier_state, topic, error) : err;
+    if (err == ESK_OK) {
+        err = esk_mirrored_topic_decide(catalogue, operation, entry, &job->creation, error);
+    }
     if (err == ESK_OK && job->made.count > 0) {
         err = place_partitions(job, topic != NULL ? &topic->config : &operation->resolved, error);
     }
@@ -340,6 +344,7 @@ static void answer_job(struct esk_change *change, enum esk_err err) {
     *operation = job->operation;
     operation->error = change->error;
     esk_buffer_fini(&job->settings);
+    esk_buffer_fini(&job->creation);
     free(job);
     operation->done(operation, err);
 }

@@ -59,8 +59,11 @@ struct esk_topic_operation {
     bool is_dry_run;                          /* Only validates, and changes nothing. */
     /* For create: the topic is restored from tiered storage, with the given uuid. */
     bool is_restored;
-    struct esk_uuid uuid; /* Output. If set on input, the named topic must have this uuid. */
-    bool is_pending;      /* Output: the change succeeded, but a new partition has no leader yet. */
+    /* Not 0 if this mirror makes the change. It fails unless the mirror follows the topic. */
+    uint64_t mirror_id;
+    struct esk_uuid source_uuid; /* For a mirror's create. */
+    struct esk_uuid uuid;        /* Output. If set on input, the named topic must have this uuid. */
+    bool is_pending; /* Output: the change succeeded, but a new partition has no leader yet. */
     uint32_t partition_count_before; /* Output. */
     void (*done)(struct esk_topic_operation *operation, enum esk_err err);
     struct esk_topic_config resolved; /* Output of create and configure. */

@@ -135,6 +135,19 @@ void esk_commits_drop_topic(struct esk_commits *commits, uint64_t topic) {
     remove_marked(commits);
 }
 
+size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_committed *changes,
+                              size_t count) {
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct esk_committed *old =
+            esk_commits_find(commits, changes[i].topic, changes[i].partition);
+        if (old == NULL || old->retention_ms == ESK_COMMIT_COPIED) {
+            changes[kept++] = changes[i];
+        }
+    }
+    return kept;
+}
+
 /* --- Encoding and decoding changes to commits --- */
 
 void esk_commits_encode(const struct esk_committed *changes, size_t count, struct esk_buffer *out) {
@@ -184,7 +197,7 @@ static bool read_change(struct esk_reader *reader, struct esk_committed *change)
     change->retention_ms = esk_read_varint(reader);
     change->metadata = esk_read_bytes(reader, esk_read_uvarint(reader));
     return !reader->failed && leader_epoch == change->leader_epoch && change->time_ms >= 0 &&
-           change->retention_ms >= ESK_COMMIT_EXPIRES &&
+           change->retention_ms >= ESK_COMMIT_COPIED &&
            change->metadata.size <= ESK_COMMIT_METADATA_BYTES_MAX;
 }
 

@@ -12,6 +12,7 @@
 #define ESK_NO_COMMIT UINT64_MAX
 #define ESK_COMMIT_KEPT 0       /* As retention_ms: the committed offset never expires. */
 #define ESK_COMMIT_EXPIRES (-1) /* As retention_ms: the broker's offset retention applies. */
+#define ESK_COMMIT_COPIED (-2)  /* As retention_ms: a mirror copied it, and it never expires. */
 
 struct esk_committed {
     uint64_t topic;
@@ -19,7 +20,7 @@ struct esk_committed {
     int32_t leader_epoch; /* The leader epoch of the last record consumed, or -1 if unknown. */
     uint64_t offset;
     int64_t time_ms; /* The commit time by the offset partition's clock, or 0 if unknown. */
-    /* ESK_COMMIT_KEPT, ESK_COMMIT_EXPIRES, or a positive duration counted from time_ms. */
+    /* One of the three constants above, or a positive duration counted from time_ms. */
     int64_t retention_ms;
     struct esk_slice metadata; /* Owned inside a struct esk_commits, and borrowed elsewhere. */
     /* If below 0, a Kafka client committed this value, and `offset` is 0. Only OffsetFetch shows
@@ -57,6 +58,9 @@ void esk_commits_change(struct esk_commits *commits, const struct esk_committed 
 void esk_commits_remove(struct esk_commits *commits, const struct esk_committed *named,
                         size_t count);
 void esk_commits_drop_topic(struct esk_commits *commits, uint64_t topic);
+/* Removes the changes that would replace a commit that no mirror copied. Returns the new count. */
+size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_committed *changes,
+                              size_t count);
 
 /* Appends the encoding of `changes`, which must be sorted and name each partition once. */
 void esk_commits_encode(const struct esk_committed *changes, size_t count, struct esk_buffer *out);

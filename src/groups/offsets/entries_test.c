@@ -268,6 +268,15 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("offsets.commits_reset");
 }
 
+static void the_entries_of_mirrors_round_trip(void **state) {
+    (void)state;
+    check("catalogue.mirror_defined");
+    check("catalogue.mirror_topic");
+    check("catalogue.mirror_switched");
+    check("catalogue.mirror_deleted");
+    check("offsets.offsets_copied");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(topic_created_has_its_golden_bytes),
@@ -275,6 +284,7 @@ int main(void) {
         cmocka_unit_test(offset_committed_has_its_golden_bytes),
         cmocka_unit_test(a_window_has_its_golden_bytes),
         cmocka_unit_test(a_patch_changes_only_the_window_that_it_was_made_for),
+        cmocka_unit_test(the_entries_of_mirrors_round_trip),
         cmocka_unit_test(every_kind_round_trips_and_malformed_payloads_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

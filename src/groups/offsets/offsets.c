@@ -191,6 +191,26 @@ static enum esk_err apply_override(struct esk_offsets *offsets,
     return err;
 }
 
+/* The check for local commits happens here, because a client's commit may have been in flight when
+ * the entry was submitted. */
+static enum esk_err apply_copied(struct esk_offsets *offsets,
+                                 const struct esk_offsets_offsets_copied *change,
+                                 struct esk_error *error) {
+    const struct esk_consumer_group_state *group = esk_offsets_group(offsets, change->group);
+    struct esk_committed *changes;
+    size_t count;
+    enum esk_err err = esk_commits_decode(change->commits, &changes, &count, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    if (group != NULL) {
+        count = group->is_queue ? 0 : esk_commits_omit_local(&group->commits, changes, count);
+    }
+    err = change_commits(offsets, change->group, changes, count, error);
+    free(changes);
+    return err;
+}
+
 static enum esk_err apply_topic_started(struct esk_offsets *offsets,
                                         const struct esk_offsets_share_topic_started *change,
                                         struct esk_error *error) {
@@ -413,6 +433,9 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
             commit->offset = esk_load_u64(change->starts.data + (size_t)commit->partition * 8);
             commit->leader_epoch = -1;
             commit->negative_offset = 0;
+            if (commit->retention_ms == ESK_COMMIT_COPIED) {
+                commit->retention_ms = ESK_COMMIT_KEPT;
+            }
             report_commits(offsets, group, commit, 1);
         }
     }
@@ -473,6 +496,8 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
         return ESK_OK;
     case ESK_OFFSETS_OFFSETS_OVERRIDDEN:
         return apply_override(offsets, &change.offsets_overridden, error);
+    case ESK_OFFSETS_OFFSETS_COPIED:
+        return apply_copied(offsets, &change.offsets_copied, error);
     case ESK_OFFSETS_SHARE_TOPIC_STARTED:
         return apply_topic_started(offsets, &change.share_topic_started, error);
     case ESK_OFFSETS_COMMITS_RESET:

@@ -23,6 +23,27 @@ groups:
       severity: warning
     annotations:
       summary: "A damaged file was repaired. Check this node's disk."
+  - alert: EskerMirrorLags
+    expr: "esker_mirror_lag_seconds > 60 or esker_mirror_metadata_age_seconds > 60"
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "A mirror is more than a minute behind its source. esk mirror status shows the cause."
+  - alert: EskerMirrorFailed
+    expr: "esker_mirror_failed_partitions > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "A mirror can no longer copy a partition. esk mirror status shows the cause."
+  - alert: EskerMirrorSourceWritten
+    expr: "esker_mirror_diverged_partitions > 0"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "A producer still writes to the source of a promoted topic. Its records are not copied."
   - alert: EskerRefusesProduces
     expr: "esker_accepts_produces == 0"
     for: 1m

@@ -297,6 +297,15 @@ void eski_replica_reconciler_apply(struct eski_effect *effect) {
         add_everything(reconciliation_pass);
     } else if (effect->groups.count > 0) {
         add_topic(reconciliation_pass, &effect->groups);
+    } else if (effect->entry.kind == ESK_CATALOGUE_MIRROR_SWITCHED) {
+        struct esk_reader ids = esk_reader(effect->entry.mirror_switched.topics);
+        while (esk_reader_left(&ids) > 0) {
+            const struct esk_topic *topic =
+                esk_catalogue_topic(&effect->shard->catalogue, esk_read_u64(&ids));
+            if (topic != NULL) {
+                add_topic(reconciliation_pass, &topic->groups);
+            }
+        }
     } else if (effect->entry.kind == ESK_CATALOGUE_BROKER_SETTINGS) {
         size_t position = 0;
         void *topic; /* The cluster's defaults may change the configuration of any topic. */

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One step of a mirror's metadata round, such as the copying of ACLs. Steps run one at a time for
+ * each mirror, in shard 0 of the catalogue's leader. A step keeps nothing between rounds that it
+ * could not rebuild, because the leader can change. */
+#ifndef ESK_BROKER_MIRROR_STEP_H
+#define ESK_BROKER_MIRROR_STEP_H
+
+#include "base/error.h"
+#include "base/memory.h"
+
+struct esk_broker_shard;
+struct esk_source;
+
+struct esk_mirror_step {
+    struct esk_broker_shard *shard;
+    uint64_t mirror_id; /* The mirror may be changed or deleted while the step runs. */
+    struct esk_source *source;
+    struct esk_arena *arena; /* Lives until the round ends. */
+    bool is_final;           /* The round belongs to a promotion, so nothing may be put off. */
+    /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
+    void (*warn)(struct esk_mirror_step *step, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+    /* Called once, also inside the starting call. An error becomes a warning and prevents a
+     * promotion, with 409 for ESK_ERR_CONFLICT and otherwise with 503. */
+    void (*done)(struct esk_mirror_step *step, enum esk_err err);
+    /* A step sets this while it waits for the source. The round calls it at most once, when the
+     * broker stops or the mirror changes. The step must then call `done` at once or soon. */
+    void (*cancel)(struct esk_mirror_step *step);
+    void *state; /* For the step's own use. Both members are NULL when a step begins. */
+    struct esk_error error;
+};
+
+#endif

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides the changes to mirrored topics, in shard 0's queue of catalogue changes. */
+#include "broker/topics/mirrored.h"
+
+#include "base/assert.h"
+
+const enum esk_setting_copy esk_setting_copies[ESK_SETTING_COUNT] = {
+    [ESK_SETTING_RETENTION_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_RETENTION_BYTES] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_CLEANUP_POLICY] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_TOMBSTONE_RETENTION_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_MIN_COMPACTION_LAG_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_MAX_COMPACTION_LAG_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_MIN_CLEANABLE_DIRTY_RATIO] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_COMPRESSION_TYPE] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_MAX_MESSAGE_BYTES] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_TIMESTAMP_TYPE] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_TIMESTAMP_BEFORE_MAX_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_TIMESTAMP_AFTER_MAX_MS] = ESK_COPY_ALWAYS,
+    [ESK_SETTING_SEGMENT_BYTES] = ESK_COPY_UNLESS_DEFAULT,
+    [ESK_SETTING_SEGMENT_MS] = ESK_COPY_UNLESS_DEFAULT,
+    [ESK_SETTING_COMPRESSION_GZIP_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
+    [ESK_SETTING_COMPRESSION_LZ4_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
+    [ESK_SETTING_COMPRESSION_ZSTD_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
+};
+
+static bool is_equal(enum esk_setting_id id, const struct esk_setting_values *left,
+                     const struct esk_setting_values *right) {
+    if (!(left->given & right->given & ESK_SETTING_BIT(id))) {
+        return !((left->given | right->given) & ESK_SETTING_BIT(id));
+    }
+    return esk_topic_settings[id].type == ESK_SETTING_TYPE_RATIO
+               ? left->of[id].ratio == right->of[id].ratio
+               : left->of[id].number == right->of[id].number;
+}
+
+enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
+                                                const struct esk_setting_values *values) {
+    struct esk_setting_values old;
+    ESK_ASSERT(esk_setting_values_read(stored, &old, NULL) == ESK_OK);
+    enum esk_setting_id id = 0;
+    while (id < ESK_SETTING_COUNT &&
+           (esk_setting_copies[id] == ESK_COPY_NEVER || is_equal(id, &old, values))) {
+        id++;
+    }
+    return id;
+}
+
+static enum esk_err check_client(const struct esk_topic *topic,
+                                 const struct esk_catalogue_change *entry,
+                                 struct esk_error *error) {
+    const char *copied = entry->kind == ESK_CATALOGUE_PARTITIONS_ADDED ? "partition count" : NULL;
+    if (entry->kind == ESK_CATALOGUE_TOPIC_SETTINGS) {
+        struct esk_setting_values values;
+        ESK_ASSERT(esk_setting_values_read(entry->topic_settings.settings, &values, NULL) ==
+                   ESK_OK);
+        enum esk_setting_id id =
+            esk_copied_settings_compare(esk_topic_stored_settings(topic), &values);
+        copied = id < ESK_SETTING_COUNT ? esk_topic_settings[id].name : NULL;
+    }
+    return copied == NULL ? ESK_OK
+                          : esk_fail(error, ESK_ERR_POLICY,
+                                     "topic '%s' is mirrored; change its %s on the source, or "
+                                     "promote the topic first",
+                                     topic->name, copied);
+}
+
+enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
+                                       const struct esk_topic_operation *operation,
+                                       struct esk_catalogue_change *entry,
+                                       struct esk_buffer *creation, struct esk_error *error) {
+    const struct esk_topic *topic = esk_catalogue_find(catalogue, operation->name);
+    bool is_following = topic != NULL && esk_topic_is_following(topic);
+    if (operation->mirror_id == 0) {
+        return is_following ? check_client(topic, entry, error) : ESK_OK;
+    }
+    if (is_following && topic->mirror_id == operation->mirror_id) {
+        return ESK_OK;
+    }
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&catalogue->mirrors, operation->mirror_id);
+    if (topic != NULL || mirror == NULL || mirror->settings.phase != ESK_MIRROR_FOLLOWING ||
+        mirror->settings.topics.size == 0) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "the mirror no longer follows the topic");
+    }
+    creation->size = 0;
+    esk_catalogue_encode(creation, entry);
+    *entry = (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_MIRROR_TOPIC,
+        .mirror_topic = {.first_group = entry->topic_defined.first_group,
+                         .mirror = operation->mirror_id,
+                         .phase = ESK_MIRROR_FOLLOWING,
+                         .source_uuid_high = esk_uuid_high(operation->source_uuid),
+                         .source_uuid_low = esk_uuid_low(operation->source_uuid),
+                         .creation = esk_buffer_slice(creation)}};
+    return ESK_OK;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules for changes to mirrored topics: until a topic is promoted, only its mirror may change
+ * its partition count and the settings that are copied. */
+#ifndef ESK_BROKER_TOPICS_MIRRORED_H
+#define ESK_BROKER_TOPICS_MIRRORED_H
+
+#include "broker/topics/topics.h"
+#include "catalogue/catalogue.h"
+
+enum esk_setting_copy {
+    ESK_COPY_NEVER,
+    ESK_COPY_ALWAYS,
+    ESK_COPY_UNLESS_DEFAULT, /* The source's built-in default is no better than Esker's. */
+};
+/* Says for each setting whether a mirror copies its effective value. */
+extern const enum esk_setting_copy esk_setting_copies[ESK_SETTING_COUNT];
+
+/* Returns the first copied setting that differs, or ESK_SETTING_COUNT. `stored` must be valid. */
+enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
+                                                const struct esk_setting_values *values);
+
+/* Checks the entry that was built for the operation, and returns ESK_ERR_POLICY or ESK_ERR_CONFLICT
+ * if it breaks a rule. A mirror's creation becomes an entry mirror_topic that borrows `creation`.
+ */
+enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
+                                       const struct esk_topic_operation *operation,
+                                       struct esk_catalogue_change *entry,
+                                       struct esk_buffer *creation, struct esk_error *error);
+
+#endif
