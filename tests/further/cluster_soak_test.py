@@ -53,7 +53,11 @@ def test_mixed_faults_leave_one_history_and_leak_nothing(make_broker, data_root)
             running.advance()
             for name in dice.sample(list(faults.FAULTS), len(faults.FAULTS)):
                 faults.inflict(name, cluster, dice.choice(list(cluster.settle())), running.advance)
-            steady, *others = cluster
+            steady, *others = cluster.settle()
+            # These topics keep all records. Tiny segments would fill the cache of open files.
+            for topic in clients.TOPICS:
+                answer = steady.client().put(f"/topics/{topic}/config", {"segment_bytes": 1 << 26})
+                assert answer.status == 200, answer
             while time.monotonic() < end or len(samples) < 8:
                 name = dice.choice(RESTART_NOBODY + RESTART_THE_VICTIM)
                 victim = dice.choice([steady, *others] if name in RESTART_NOBODY else others)
