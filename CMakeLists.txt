@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The libraries and programs are those of definitions/layers.toml; their sources are found by glob.
 cmake_minimum_required(VERSION 3.25)
-project(esker VERSION 0.1.0 LANGUAGES C)
+file(STRINGS VERSION ESK_VERSION)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS VERSION)
+project(esker VERSION ${ESK_VERSION} LANGUAGES C)
 if(NOT PROJECT_IS_TOP_LEVEL)
     include(cmake/embedded.cmake) # another project wants the client library, and nothing else
     return()

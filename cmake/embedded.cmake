@@ -18,7 +18,7 @@ add_library(esker_client ${sources} ${ESK_GENERATED}/base/errors.h)
 add_library(esker::client ALIAS esker_client)
 target_include_directories(esker_client BEFORE PUBLIC include PRIVATE src ${ESK_GENERATED})
 target_compile_definitions(esker_client PRIVATE _GNU_SOURCE ESK_VERSION="${PROJECT_VERSION}")
-target_compile_options(esker_client PRIVATE -fno-strict-aliasing -w)
+target_compile_options(esker_client PRIVATE -fno-strict-aliasing -fsigned-char -w)
 target_link_libraries(esker_client PRIVATE GnuTLS::GnuTLS ZLIB::ZLIB)
 target_link_options(esker_client PRIVATE
     LINKER:--version-script=${PROJECT_SOURCE_DIR}/src/client/libesker.map)

@@ -20,6 +20,9 @@ target_compile_options(esk_flags INTERFACE
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND CMAKE_C_COMPILER_ID STREQUAL GNU)
     # gcc would copy some tens of bytes by `rep movs`, whose start costs more than the call.
     target_compile_options(esk_flags INTERFACE -mstringop-strategy=libcall)
+elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+    # Characters and floating-point results are as on x86-64, so the nodes of a cluster agree.
+    target_compile_options(esk_flags INTERFACE -fsigned-char -ffp-contract=off)
 endif()
 target_compile_definitions(esk_flags INTERFACE _GNU_SOURCE _FILE_OFFSET_BITS=64
     ESK_VERSION="${PROJECT_VERSION}")
@@ -55,7 +58,7 @@ function(esk_generate script inputs outputs)
     add_custom_command(OUTPUT ${files}
         COMMAND Python3::Interpreter -B ${CMAKE_SOURCE_DIR}/${script} --out ${ESK_GENERATED}
             ${inputs}
-        DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${inputs} VERBATIM)
+        DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${CMAKE_SOURCE_DIR}/VERSION ${inputs} VERBATIM)
     string(SHA1 hash "${script} ${outputs}")
     string(SUBSTRING ${hash} 0 12 hash)
     add_custom_target(generate_${hash} DEPENDS ${files})
@@ -159,6 +162,24 @@ function(esk_library folder deps system)
     set(ESK_LIBRARIES esk_${id} ${ESK_LIBRARIES} CACHE INTERNAL "")
 endfunction()
 
+# Every build looks up the commit, and compiles it if it has changed.
+add_custom_target(esk_commit_lookup BYPRODUCTS commit.c COMMENT "Looking up the commit" VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)
+add_library(esk_commit OBJECT ${CMAKE_BINARY_DIR}/commit.c)
+
+# The folder from which the Python tests start the programs. In a cross build, it holds scripts that
+# start the emulator.
+set(ESK_TESTED_PROGRAMS ${CMAKE_BINARY_DIR})
+if(CMAKE_CROSSCOMPILING_EMULATOR)
+    string(APPEND ESK_TESTED_PROGRAMS /emulated)
+    list(JOIN CMAKE_CROSSCOMPILING_EMULATOR "' '" emulator)
+    foreach(name esker esk)
+        file(GENERATE OUTPUT ${ESK_TESTED_PROGRAMS}/${name}
+            CONTENT "#!/bin/sh\nexec '${emulator}' '${CMAKE_BINARY_DIR}/${name}' \"$@\"\n"
+            FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+    endforeach()
+endif()
+
 # A program's folder holds NAME_main.c; its other sources become the library esk_NAME.
 function(esk_program name deps system)
     esk_library(${name} "${deps}" "${system}")
@@ -166,7 +187,7 @@ function(esk_program name deps system)
     set(ESK_LIBRARIES ${ESK_LIBRARIES} CACHE INTERNAL "")
     add_executable(${name} ${CMAKE_SOURCE_DIR}/src/${name}/${name}_main.c)
     add_dependencies(${name} esk_generated)
-    target_link_libraries(${name} PRIVATE esk_${name})
+    target_link_libraries(${name} PRIVATE esk_commit esk_${name})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
     install(TARGETS ${name} RUNTIME DESTINATION bin)
 endfunction()
@@ -223,8 +244,8 @@ endfunction()
 function(esk_pytest name kind)
     add_test(NAME ${name} COMMAND Python3::Interpreter -m pytest -q -p no:cacheprovider ${ARGN}
         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${CMAKE_BINARY_DIR}/esker
-        ESK_BINARY=${CMAKE_BINARY_DIR}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}
+    set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${ESK_TESTED_PROGRAMS}/esker
+        ESK_BINARY=${ESK_TESTED_PROGRAMS}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}
         PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/bytecode PYTHONDONTWRITEBYTECODE=)
     esk_schedule(${name} 900 ${kind})
 endfunction()

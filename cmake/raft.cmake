@@ -14,9 +14,11 @@ else()
     set(raft_library ${CMAKE_BINARY_DIR}/libesk_raft.a)
     file(GLOB crate_sources CONFIGURE_DEPENDS ${crate}/Cargo.* ${crate}/src/*.rs)
     add_custom_command(OUTPUT ${raft_library}
-        COMMAND ${CARGO_PROGRAM} build --quiet --release --locked
+        COMMAND ${CMAKE_COMMAND} -E env ${ESK_CARGO_ENVIRONMENT}
+            ${CARGO_PROGRAM} build --quiet --release --locked
             --manifest-path ${crate}/Cargo.toml --target-dir ${ESK_CARGO_TARGET}
-        COMMAND ${CMAKE_COMMAND} -E copy ${ESK_CARGO_TARGET}/release/libesk_raft.a ${raft_library}
+        COMMAND ${CMAKE_COMMAND} -E copy
+            ${ESK_CARGO_TARGET}/${ESK_RUST_TARGET}/release/libesk_raft.a ${raft_library}
         DEPENDS ${crate_sources} COMMENT "Building raft-rs" VERBATIM)
     # No target depends on this one, or its sources would wait too; Ninja goes by the file.
     add_custom_target(esk_raft_build DEPENDS ${raft_library})

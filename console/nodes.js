@@ -55,6 +55,7 @@ export function nodesPanel(page) {
       text('State', 'state', 7), text('Name', 'name'), text('Rack', 'rack'),
       text('Address', 'address'), text('HTTP', 'http'),
       figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
+      { title: 'Version', cell: row => row.version ? `${row.version} (${row.commit})` : '–' },
     ],
   });
 

@@ -10,6 +10,10 @@ export CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1
 preset=$1
 shift
 directory=$root/build/$preset
+if [ "$preset" = arm64 ]; then
+    sh "$root/tools/install-packages.sh" arm64
+    sh "$root/tools/arm64_sysroot.sh"
+fi
 if [ -f "$directory/CMakeCache.txt" ] &&
     ! grep -qxF "CMAKE_HOME_DIRECTORY:INTERNAL=$root" "$directory/CMakeCache.txt"; then
     rm -rf "$directory" # the tree was moved

@@ -194,11 +194,11 @@ def describe(version: str, routes: list[Table], settings: list[Table],
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--out", required=True, type=pathlib.Path)
-    for name in ("project", "routes", "settings"):
+    for name in ("version", "routes", "settings"):
         parser.add_argument(name, type=pathlib.Path)
     parser.add_argument("files", nargs="+", type=pathlib.Path)
     arguments = parser.parse_args()
-    version = re.findall(r"project\(esker VERSION (\S+)", arguments.project.read_text("utf-8"))[0]
+    version = arguments.version.read_text("utf-8").strip()
     try:
         routes = tomllib.loads(arguments.routes.read_text("utf-8"))["route"]
         settings = tomllib.loads(arguments.settings.read_text("utf-8"))["setting"]

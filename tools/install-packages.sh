@@ -4,10 +4,16 @@
 #   build   the compilers and libraries of `./do run` and `./do build`
 #   test    what `./do test` needs besides
 #   package what `./do package` needs besides
+#   arm64   the cross compilers and the emulator; only on Debian 12
 #   check   what `./do check`, `./do format` and `./do fuzz` need besides
 # Quiet, and at once done when all is there. Debian 12, Debian 13 and Ubuntu 24.04, as root or with
 # sudo. On another system, or with ESKER_SKIP_PACKAGES=1, it installs nothing.
 set -eu
+
+# The headers of cjose need those of OpenSSL, which Debian 12 does not install with them.
+libraries="libc6-dev libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev
+    libzstd-dev libsnappy-dev zlib1g-dev libunistring-dev libpcre2-dev libcjose-dev libssl-dev"
+[ "${1:-}" != --list-libraries ] || exec echo $libraries
 
 [ "${ESKER_SKIP_PACKAGES:-0}" = 1 ] && exit 0
 
@@ -44,10 +50,7 @@ wanted=
 for group in "$@"; do
     case $group in
     build)
-        # The headers of cjose need those of OpenSSL, which Debian 12 does not install with them.
-        wanted="$wanted gcc g++ libc6-dev cmake ninja-build pkg-config python3 $llhttp
-            libgnutls28-dev libsimdjson-dev libisal-dev libxxhash-dev liblz4-dev libzstd-dev
-            libsnappy-dev zlib1g-dev libunistring-dev libpcre2-dev libcjose-dev libssl-dev
+        wanted="$wanted gcc g++ cmake ninja-build pkg-config python3 $llhttp $libraries
             ca-certificates $rust"
         # Only its headers are needed, and the flavours exclude each other.
         pkg-config --exists libcurl 2>/dev/null || wanted="$wanted libcurl4-gnutls-dev"
@@ -57,7 +60,14 @@ for group in "$@"; do
             gnutls-bin kcat python3-pip python3-jwt python3-cryptography"
         ;;
     package)
-        wanted="$wanted dpkg-dev patchelf"
+        wanted="$wanted dpkg-dev patchelf git"
+        ;;
+    arm64)
+        if [ "$system-$(uname -m)" != debian-12-x86_64 ]; then
+            echo "$0: the cross build for arm64 needs Debian 12 on x86-64" >&2
+            exit 1
+        fi
+        wanted="$wanted g++-aarch64-linux-gnu qemu-user mmdebstrap cargo-web rustc-web"
         ;;
     check)
         wanted="$wanted dpkg-dev patchelf mmdebstrap umoci iproute2 iptables git openssl"
@@ -67,7 +77,7 @@ for group in "$@"; do
         case $system in debian-*) wanted="$wanted chromium" ;; esac # Ubuntu's is a snap
         ;;
     *)
-        echo "usage: $0 build|test|package|check..." >&2
+        echo "usage: $0 build|test|package|arm64|check..." >&2
         exit 2
         ;;
     esac

@@ -119,9 +119,7 @@ def roff(text):
 
 def version():
     """The project's."""
-    text = (pathlib.Path(__file__).parents[1] / "CMakeLists.txt").read_text(encoding="utf-8")
-    found = re.search(r"project\(esker VERSION ([0-9.]+)", text)
-    return found[1] if found else ""
+    return (pathlib.Path(__file__).parents[1] / "VERSION").read_text(encoding="utf-8").strip()
 
 
 def option(entry):

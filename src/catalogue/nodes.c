@@ -20,12 +20,18 @@ static void free_texts(struct esk_node *node) {
     free(node->kafka);
 }
 
+static void free_node(struct esk_node *node) {
+    free_texts(node);
+    free(node->listeners);
+    free(node->name);
+    free(node->security);
+    free(node->version);
+    free(node->commit);
+}
+
 void esk_nodes_fini(struct esk_nodes *nodes) {
     for (uint32_t i = 0; i < nodes->count; i++) {
-        free_texts(&nodes->all[i]);
-        free(nodes->all[i].listeners);
-        free(nodes->all[i].name);
-        free(nodes->all[i].security);
+        free_node(&nodes->all[i]);
     }
 }
 
@@ -86,6 +92,13 @@ struct esk_catalogue_change esk_node_listeners_entry(uint32_t node, const char *
                                          .node_listeners = {node, esk_slice_text(listeners)}};
 }
 
+struct esk_catalogue_change esk_node_version_entry(uint32_t node, const char *version,
+                                                   const char *commit) {
+    return (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_NODE_VERSION,
+        .node_version = {node, esk_slice_text(version), esk_slice_text(commit)}};
+}
+
 static enum esk_err fail_inconsistent(struct esk_error *error, const char *what, uint32_t node) {
     return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue entry is inconsistent: %s (node %u)",
                     what, node);
@@ -119,6 +132,8 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
         .token = entry->token,
         .name = known != NULL ? known->name : NULL,
         .security = known != NULL ? known->security : NULL,
+        .version = known != NULL ? known->version : NULL,
+        .commit = known != NULL ? known->commit : NULL,
         .address = copy_text(entry->address),
         .rack = copy_text(entry->rack),
         .http = copy_text(entry->http),
@@ -168,16 +183,28 @@ static enum esk_err apply_security(struct esk_nodes *nodes,
     return ESK_OK;
 }
 
+static enum esk_err apply_version(struct esk_nodes *nodes,
+                                  const struct esk_catalogue_node_version *entry,
+                                  struct esk_error *error) {
+    const struct esk_node *known = esk_nodes_find(nodes, entry->node);
+    if (known == NULL) {
+        return fail_inconsistent(error, "version of an unknown node", entry->node);
+    }
+    struct esk_node *node = &nodes->all[known - nodes->all];
+    free(node->version);
+    free(node->commit);
+    node->version = copy_text(entry->release);
+    node->commit = copy_text(entry->commit);
+    return ESK_OK;
+}
+
 static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(nodes, id);
     if (node == NULL) {
         return fail_inconsistent(error, "no such node to remove", id);
     }
     size_t at = (size_t)(node - nodes->all);
-    free_texts(&nodes->all[at]);
-    free(nodes->all[at].listeners);
-    free(nodes->all[at].name);
-    free(nodes->all[at].security);
+    free_node(&nodes->all[at]);
     nodes->count--;
     memmove(nodes->all + at, nodes->all + at + 1, (nodes->count - at) * sizeof(*node));
     return ESK_OK;
@@ -196,6 +223,9 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
     }
     if (change->kind == ESK_CATALOGUE_NODE_SECURITY) {
         return apply_security(nodes, &change->node_security, error);
+    }
+    if (change->kind == ESK_CATALOGUE_NODE_VERSION) {
+        return apply_version(nodes, &change->node_version, error);
     }
     if (change->kind == ESK_CATALOGUE_CLUSTER_FOUNDED) {
         nodes->rebuild_after_ms = change->cluster_founded.rebuild_after_ms;

@@ -25,8 +25,9 @@ struct esk_node {
     uint64_t token;
     char *name;                                   /* NULL if the node has no name. */
     char *address, *rack, *http, *binary, *kafka; /* Each may be empty. */
-    char *listeners; /* See node_listeners.h. It is empty unless the node uses --listener. */
-    char *security;  /* See node_security.h. It is NULL until the node has recorded it. */
+    char *listeners;        /* See node_listeners.h. It is empty unless the node uses --listener. */
+    char *security;         /* See node_security.h. It is NULL until the node has recorded it. */
+    char *version, *commit; /* Both are NULL until the node has recorded them. */
 };
 
 struct esk_nodes {
@@ -54,6 +55,9 @@ const struct esk_node *esk_nodes_successor(const struct esk_nodes *nodes,
 struct esk_catalogue_change esk_node_description(const struct esk_node *node);
 /* Returns the entry that lists a node's listeners. The entry borrows `listeners`. */
 struct esk_catalogue_change esk_node_listeners_entry(uint32_t node, const char *listeners);
+/* Returns the entry that records what a node runs. The entry borrows both texts. */
+struct esk_catalogue_change esk_node_version_entry(uint32_t node, const char *version,
+                                                   const char *commit);
 
 /* Applies a change. Returns ESK_ERR_CORRUPT if it is inconsistent with the state, and
  * ESK_ERR_VERSION for a feature level above this program's. */

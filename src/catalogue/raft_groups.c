@@ -220,6 +220,11 @@ void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
             emit_change(esk_node_security_entry(nodes->all[i].id, nodes->all[i].security), emit,
                         context);
         }
+        if (nodes->all[i].version != NULL) {
+            const struct esk_node *node = &nodes->all[i];
+            emit_change(esk_node_version_entry(node->id, node->version, node->commit), emit,
+                        context);
+        }
         if (nodes->all[i].name != NULL) {
             const struct esk_catalogue_change named = {
                 .kind = ESK_CATALOGUE_NODE_NAMED,

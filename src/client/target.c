@@ -3,6 +3,7 @@
 #include "client/channel.h"
 
 #include "base/utf16.h"
+#include "client/tls/trust.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
@@ -131,8 +132,7 @@ static enum esk_client_code load_certificates(struct eski_target *target,
                                    result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
         }
     } else if (!options->tls_insecure) {
-        /* If no system CAs load, the handshake reports an untrusted certificate. */
-        (void)gnutls_certificate_set_x509_system_trust(target->credentials);
+        esk_tls_trust_system(target->credentials);
     }
     if (options->tls_cert_file) {
         result = gnutls_certificate_set_x509_key_file(target->credentials, options->tls_cert_file,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Generates the --help text from the option table, and suggests options for mistyped names. */
 #include "base/command_line.h"
+#include "base/version.h"
 #include "esker/options_private.h"
 
 #include <string.h>
@@ -64,8 +65,8 @@ void esk_options_help(struct esk_buffer *out) {
 
 void esk_options_version(struct esk_buffer *out) {
 #ifdef ESK_TEST_HOOKS
-    esk_buffer_append_text(out, "esker " ESK_VERSION ", with test hooks\n");
+    esk_buffer_format(out, "esker " ESK_VERSION " (%s), with test hooks\n", esk_git_commit);
 #else
-    esk_buffer_append_text(out, "esker " ESK_VERSION "\n");
+    esk_buffer_format(out, "esker " ESK_VERSION " (%s)\n", esk_git_commit);
 #endif
 }

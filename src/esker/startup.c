@@ -7,6 +7,7 @@
 #include "backup/backup.h"
 #include "backup/unpack.h"
 #include "base/time_units.h"
+#include "base/version.h"
 #include "broker/broker.h"
 #include "esker/listeners.h"
 #include "esker/log_output.h"
@@ -321,6 +322,7 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.dialer = startup->dialer;
     options.mirror_credentials = startup->options->values[ESK_OPTION_MIRROR_CREDENTIALS].text;
     startup->security_settings = esk_security_settings(startup->options, startup->listeners);
+    options.records_version = true;
     options.security_settings = startup->security_settings;
     options.has_strict_acls = number(startup, ESK_OPTION_STRICT_ACLS) != 0;
     options.cluster_address = startup->node_address;
@@ -494,7 +496,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     }
     resolve_resources(startup);
     ESK_LOG(startup->log, ESK_LOG_INFO, "starting", "esker " ESK_VERSION,
-            esk_field_text("data", data_folder(startup)),
+            esk_field_text("commit", esk_git_commit), esk_field_text("data", data_folder(startup)),
             esk_field_u64("shards", startup->shard_count),
             esk_field_u64("memory_bytes", startup->memory_bytes));
     uint64_t began_ns = esk_monotonic_ns(startup->platform);

@@ -2,6 +2,8 @@
 /* Loads libcurl at run time, and sets the options common to all requests. */
 #include "platform/curl.h"
 
+#include "base/authorities.h"
+
 #include <dlfcn.h>
 #include <stdbool.h>
 
@@ -35,6 +37,7 @@ void esk_curl_prepare(const struct esk_curl *curl, CURL *handle, const char *url
     if (!may_use_proxy) {
         SET(PROXY, "");
     }
+    authorities_path = authorities_path != NULL ? authorities_path : esk_authorities_fallback();
     if (authorities_path != NULL) {
         SET(CAINFO, authorities_path);
         SET(CAPATH, (const char *)NULL); /* Otherwise the system's directory is trusted too. */

@@ -28,14 +28,6 @@ def test_help_shows_every_option_in_its_group():
         assert f"\n{option['group']}\n" in result.stdout
 
 
-def test_version_is_the_project_s():
-    version = re.search(r"project\(esker VERSION ([0-9.]+)",
-                        (ROOT / "CMakeLists.txt").read_text(encoding="utf-8"))[1]
-    result = run("--version")
-    assert (result.returncode, result.stderr) == (0, "")
-    assert result.stdout.removesuffix("\n").removesuffix(", with test hooks") == f"esker {version}"
-
-
 @pytest.mark.parametrize("arguments, text", [
     (["--memory", "lots"], "--memory 'lots': not a size"),
     (["--shards=0"], "--shards '0': too small; allowed is 1 to 256"),

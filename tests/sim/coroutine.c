@@ -41,8 +41,8 @@ const char *__asan_default_options(void) {
 #endif
 
 #define STACK_BYTES                                                                                \
-    (512 * 1024) /* Sanitizers need large frames, and untouched pages cost nothing. */
-#define GUARD_BYTES 4096
+    (512 * 1024)          /* Sanitizers need large frames, and untouched pages cost nothing. */
+#define GUARD_BYTES 65536 /* A multiple of every page size. */
 
 struct sim_stack {
     struct sim_stack *next;

@@ -3,6 +3,7 @@ apiVersion: v2
 name: esker
 description: A cluster of Esker, an event-streaming broker that speaks Kafka's protocol
 type: application
-version: 0.1.0
-appVersion: 0.1.0
+# Helm cannot read the file VERSION, so a test compares these two lines with it.
+version: 0.4.0
+appVersion: 0.4.0
 kubeVersion: ">=1.25.0-0"

@@ -4,6 +4,7 @@
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "base/version.h"
 #include "broker/cluster/health/conditions.h"
 #include "broker/cluster/health/readiness.h"
 #include "broker/cluster/integrity/integrity_private.h"
@@ -119,12 +120,23 @@ static bool needs_security(const struct eski_registration *registration) {
            (old->security == NULL || strcmp(old->security, settings) != 0);
 }
 
+/* Returns whether this node's version and commit must be written. */
+static bool needs_version(const struct eski_registration *registration) {
+    const struct esk_broker *broker = registration->shard0->broker;
+    const struct esk_node *old =
+        esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
+    return old != NULL && broker->options.records_version &&
+           esk_broker_has_level(broker, ESK_LEVEL_3) &&
+           (old->version == NULL || strcmp(old->version, ESK_VERSION) != 0 ||
+            strcmp(old->commit, esk_git_commit) != 0);
+}
+
 /* Returns whether this node has anything to record about itself. */
 static bool needs_entry(const struct eski_registration *registration) {
     struct esk_catalogue_change entry;
     return eski_dead_nodes_next_entry(registration->shard0, &entry) ||
            needs_description(registration) || needs_listeners(registration) ||
-           needs_security(registration);
+           needs_security(registration) || needs_version(registration);
 }
 
 static enum esk_err decide_maintenance(struct esk_change *change,
@@ -147,6 +159,9 @@ static enum esk_err decide_maintenance(struct esk_change *change,
     } else if (needs_security(registration)) {
         const struct esk_broker *broker = registration->shard0->broker;
         *entry = esk_node_security_entry(broker->node, broker->options.security_settings);
+    } else if (needs_version(registration)) {
+        *entry =
+            esk_node_version_entry(registration->shard0->broker->node, ESK_VERSION, esk_git_commit);
     } else if (change->reach == ESK_REACH_THIS_NODE) {
         bool waits = eski_balancer_decide(registration->shard0, entry, change->placements);
         registration->plan_ns = esk_loop_now_ns(registration->shard0->loop) +

@@ -34,6 +34,7 @@ struct esk_broker_options {
     const char *node_name; /* Borrowed; may be NULL. */
     /* See catalogue/node_security.h. Borrowed; if NULL, the node records no settings. */
     const char *security_settings;
+    bool records_version; /* The node records its version and commit in the catalogue. */
     /* The time after which a dead node's replicas are rebuilt (0: never), and the disk space that
      * a rebuild leaves free. Both default to ESK_OPTION_AUTOMATIC. */
     uint64_t rebuild_after_ms, rebuild_reserve_bytes;

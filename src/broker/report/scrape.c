@@ -13,6 +13,7 @@
 
 #include "base/map_scan.h"
 #include "base/time_units.h"
+#include "base/version.h"
 #include "broker/access/refusals.h"
 #include "broker/core/steps.h"
 #include "broker/report/node_stats.h"
@@ -174,6 +175,16 @@ static void write_labelled(struct esk_buffer *out, enum esk_metric metric, const
     esk_buffer_fini(&labels);
 }
 
+static void write_build_info(struct esk_buffer *out) {
+    const struct esk_slice texts[] = {esk_slice_text(ESK_VERSION), esk_slice_text(esk_git_commit)};
+    struct esk_buffer labels;
+    esk_buffer_init(&labels);
+    esk_metrics_labels(&labels, ESK_METRIC_BUILD_INFO, texts);
+    esk_metrics_family(out, ESK_METRIC_BUILD_INFO);
+    esk_metrics_sample(out, ESK_METRIC_BUILD_INFO, esk_buffer_slice(&labels), 1);
+    esk_buffer_fini(&labels);
+}
+
 static void write_node_stats(struct job *job) {
     struct esk_buffer *out = &job->scrape->text;
     const struct esk_node_stats *node_stats = &job->node_stats;
@@ -216,8 +227,7 @@ static void write_rest(struct job *job) {
     eski_cluster_metrics_write(job->home, &job->overview, out);
     write_single(out, ESK_METRIC_TOPICS, job->topic_stats.topic_count);
     write_single(out, ESK_METRIC_LOG_DROPPED_LINES_TOTAL, esk_counter_get(&esk_log_dropped_lines));
-    esk_metrics_family(out, ESK_METRIC_BUILD_INFO);
-    write_labelled(out, ESK_METRIC_BUILD_INFO, ESK_VERSION, 1);
+    write_build_info(out);
     finish_scrape(job);
 }
 

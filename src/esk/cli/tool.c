@@ -3,6 +3,7 @@
 #include "esk/cli/tool.h"
 
 #include "base/command_line.h"
+#include "base/version.h"
 #include "esk/cli/help.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/commands.h"
@@ -291,7 +292,7 @@ int esk_tool_run(int argc, char **argv) {
     } else if (arguments.passed_on) {
         code = pass_on(&arguments, argc - arguments.passed_on, argv + arguments.passed_on);
     } else if (esk_arguments_number(&arguments, "version")) {
-        esk_buffer_append_text(&session.out, "esk " ESK_VERSION "\n");
+        esk_buffer_format(&session.out, "esk " ESK_VERSION " (%s)\n", esk_git_commit);
         code = esk_session_flush(&session);
     } else if (!arguments.command) {
         code = run_none(&session);

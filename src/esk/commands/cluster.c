@@ -143,7 +143,8 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
         {"HEALTH", "health", false},      {"RACK", "rack", false},
         {"ADDRESS", "address", false},    {"HTTP", "http", false},
         {">REPLICAS", "replicas", false}, {">LEADERS", "leaders", false},
-        {"NAME", "name", false},          {0}};
+        {"NAME", "name", false},          {"VERSION", "version", false},
+        {"COMMIT", "commit", false},      {0}};
     static const struct esk_column moves[] = {{"MOVING", "topic", false},
                                               {">PARTITION", "partition", false},
                                               {"TO", "adding", false},

@@ -4,6 +4,7 @@
  * after the last complete line of that file. */
 #include "esk/cli/interrupt.h"
 #include "esk/cli/lines.h"
+#include "esk/cli/random.h"
 #include "esk/commands/commands.h"
 #include "esk/commands/export_private.h"
 #include "esk/commands/open_transactions.h"
@@ -80,9 +81,8 @@ static int describe(struct exporter *exporter) {
     if (code == ESK_EXIT_DONE) {
         (void)take_ranges(exporter, &root);
         esk_buffer_format(&exporter->lines,
-                          "{\"" ESKI_EXPORT_HEAD "\":%d,\"id\":\"%08" PRIx32 "%08" PRIx32
-                          "\",\"topic\":",
-                          ESKI_EXPORT_VERSION, arc4random(), arc4random());
+                          "{\"" ESKI_EXPORT_HEAD "\":%d,\"id\":\"%016" PRIx64 "\",\"topic\":",
+                          ESKI_EXPORT_VERSION, esk_random_id());
         struct esk_json_writer writer = esk_json_writer(&exporter->lines);
         esk_json_copy(&writer, &root, ESK_JSON_AS_READ);
         esk_buffer_append_text(&exporter->lines, "}\n");

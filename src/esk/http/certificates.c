@@ -4,6 +4,7 @@
 #include "esk/http/stream.h"
 
 #include "base/memory.h"
+#include "client/tls/trust.h"
 #include "esk/cli/text.h"
 
 #include <errno.h>
@@ -111,8 +112,7 @@ enum esk_err esk_http_tls_init(struct esk_http_tls *tls, const char *ca, const c
                                       result ? result : GNUTLS_E_NO_CERTIFICATE_FOUND);
         }
     } else if (!is_insecure) {
-        /* If no system CAs load, the handshake reports an untrusted certificate. */
-        (void)gnutls_certificate_set_x509_system_trust(tls->credentials);
+        esk_tls_trust_system(tls->credentials);
     }
     if (cert) {
         result = gnutls_certificate_set_x509_key_file(tls->credentials, cert, cert_key,

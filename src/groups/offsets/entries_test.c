@@ -220,6 +220,7 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("catalogue.node_listeners");
     check("catalogue.node_named");
     check("catalogue.node_security");
+    check("catalogue.node_version");
     check("catalogue.cluster_founded");
     check("catalogue.node_removed");
     check("catalogue.revision_reached");

@@ -4,6 +4,7 @@
  *
  * An API key may have 10,000 producer ids. An input that fits in one request uses no id, because a
  * script that runs `esk produce` in a loop would otherwise exhaust them. */
+#include "esk/cli/random.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/produce/produce_private.h"
 #include "model/limits.h"
@@ -78,9 +79,9 @@ int eski_produce_route(struct eski_produce_state *producer) {
                             producer->request.records[0].record.partition < 0;
     if (producer->requests == 0 && !producer->producer_id[0] && !producer->is_at_end &&
         !lacks_partitions && !producer->binary && producer->retry.count_max) {
-        snprintf(producer->producer_id, sizeof(producer->producer_id),
-                 "esk-produce-%08" PRIx32 "%08" PRIx32, arc4random(), arc4random());
-        producer->route.round_robin = arc4random();
+        snprintf(producer->producer_id, sizeof(producer->producer_id), "esk-produce-%016" PRIx64,
+                 esk_random_id());
+        producer->route.round_robin = (uint32_t)esk_random_id();
     }
     if (!needs_route(producer)) {
         return ESK_EXIT_DONE;

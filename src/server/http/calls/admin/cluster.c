@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /cluster, and the operator commands that drain, resume or remove nodes and move
  * partitions. */
+#include "base/version.h"
 #include "broker/cluster/health/overview.h"
 #include "broker/cluster/placement/admin.h"
 #include "broker/report/node_disks.h"
@@ -20,7 +21,7 @@ void eski_write_nodes(struct esk_json_writer *writer, const char *name,
 
 static void write_text_or_null(struct esk_json_writer *writer, const char *name, const char *text) {
     esk_json_write_key(writer, name);
-    if (*text != '\0') {
+    if (text != NULL && *text != '\0') {
         esk_json_write_text(writer, text);
     } else {
         esk_json_write_null(writer);
@@ -43,7 +44,8 @@ static void write_listeners(struct esk_json_writer *writer, const char *list) {
     esk_json_close_array(writer);
 }
 
-static void write_node(struct esk_json_writer *writer, const struct esk_node_overview *node) {
+static void write_node(struct esk_json_writer *writer, const struct esk_node_overview *node,
+                       bool is_self) {
     static const char *const states[] = {"joining", "active", "draining", "removing"};
     static const char *const healths[] = {"dead", "unknown", "stalled", "alive"};
     const struct esk_node *member = node->member;
@@ -51,7 +53,7 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     eski_write_number(writer, "node", member->id);
     eski_write_text(writer, "state", states[member->state]);
     eski_write_text(writer, "health", healths[node->liveness]);
-    write_text_or_null(writer, "name", member->name != NULL ? member->name : "");
+    write_text_or_null(writer, "name", member->name);
     write_text_or_null(writer, "rack", member->rack);
     write_text_or_null(writer, "address", member->address);
     write_text_or_null(writer, "http", member->http);
@@ -63,6 +65,8 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     if (member->security != NULL) {
         eski_write_text(writer, "security", member->security);
     }
+    write_text_or_null(writer, "version", is_self ? ESK_VERSION : member->version);
+    write_text_or_null(writer, "commit", is_self ? esk_git_commit : member->commit);
     eski_write_number(writer, "feature_level", member->level);
     eski_write_number(writer, "replicas", node->replicas);
     eski_write_number(writer, "leaders", node->leaders);
@@ -148,7 +152,7 @@ static void respond_overview(struct esk_request *request, const struct esk_node_
     esk_json_write_key(&writer, "nodes");
     esk_json_open_array(&writer);
     for (uint32_t i = 0; i < overview.node_count; i++) {
-        write_node(&writer, &overview.nodes[i]);
+        write_node(&writer, &overview.nodes[i], overview.nodes[i].id == overview.node);
     }
     esk_json_close_array(&writer);
     esk_json_write_key(&writer, "partitions");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes for the broker's current status and for its history of the last hour. */
+#include "base/version.h"
 #include "broker/report/health.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
@@ -46,6 +47,7 @@ static void respond_with_status(struct esk_health_query *query) {
     struct esk_json_writer writer = esk_respond_begin(call->request);
     esk_json_open_object(&writer);
     eski_write_text(&writer, "version", ESK_VERSION);
+    eski_write_text(&writer, "commit", esk_git_commit);
     eski_write_number(&writer, "time_ms", (uint64_t)node_stats->time_ms);
     eski_write_number(&writer, "uptime_ms", node_stats->uptime_ms);
     esk_json_write_key(&writer, "accepts_produces");
