@@ -176,7 +176,9 @@ static enum esk_err file_lock(struct esk_file *file, struct esk_error *error) {
 }
 
 static void file_close(struct esk_file *file) {
+    const struct call call = begin_call(timed(file)->timer);
     esk_file_close(timed(file)->inner);
+    (void)end_call(call, ESK_OK);
     free(timed(file));
 }
 
@@ -241,15 +243,32 @@ static enum esk_err path_sync_all(struct esk_platform *platform, const char *pat
     return end_call(call, esk_path_sync_all(call.timer->inner, path, error));
 }
 
-/* --- Calls that are not timed --- */
+struct listing {
+    struct call call;
+    enum esk_err (*visit)(void *context, const char *name, bool is_folder);
+    void *context;
+};
 
-/* A listing lasts as long as its visitor works, and the visitor's own calls are timed. */
+/* Each wait for a name counts as one call, so that the visitor's work is left out. */
+static enum esk_err visit_untimed(void *context, const char *name, bool is_folder) {
+    struct listing *listing = context;
+    (void)end_call(listing->call, ESK_OK);
+    enum esk_err err = listing->visit(listing->context, name, is_folder);
+    listing->call = begin_call(listing->call.timer);
+    return err;
+}
+
 static enum esk_err folder_list(struct esk_platform *platform, const char *path,
                                 enum esk_err (*visit)(void *context, const char *name,
                                                       bool is_folder),
                                 void *context, struct esk_error *error) {
-    return esk_folder_list(timer_of(platform)->inner, path, visit, context, error);
+    struct listing listing = {begin_call(timer_of(platform)), visit, context};
+    enum esk_err err =
+        esk_folder_list(timer_of(platform)->inner, path, visit_untimed, &listing, error);
+    return end_call(listing.call, err);
 }
+
+/* --- Calls that are not timed --- */
 
 static uint64_t monotonic_ns(struct esk_platform *platform) {
     return esk_monotonic_ns(timer_of(platform)->inner);
