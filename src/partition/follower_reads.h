@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Support for consumers that fetch from a follower (KIP-392). All functions run in the shard's
- * event loop, none blocks, and all require ESK_LEVEL_DEPLOYMENT. */
+ * event loop, and none blocks. Those for a partition require ESK_LEVEL_DEPLOYMENT. */
 #ifndef ESK_PARTITION_FOLLOWER_READS_H
 #define ESK_PARTITION_FOLLOWER_READS_H
 
@@ -16,5 +16,9 @@ bool esk_partition_admit_follower_read(struct esk_partition *partition);
  * follower must be an in-sync voter that responds. On true, the follower is sent the commit index,
  * so that it has the consumer's offset when the consumer arrives. */
 bool esk_partition_delegate_read(struct esk_partition *partition, uint32_t node);
+
+/* Records whether this node is stalled or slow. While it is, a follower ends a read that has waited
+ * for the disk for a second with ESK_ERR_NOT_LEADER, also one that it began as the leader. */
+void esk_shard_set_impaired(struct esk_shard *shard, bool is_impaired);
 
 #endif

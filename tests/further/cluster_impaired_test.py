@@ -3,6 +3,7 @@
 clients, and the cluster's health names it."""
 import contextlib
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster_hostile_test import SpreadCluster
@@ -11,6 +12,7 @@ from harness import namespaces
 from harness.broker import esker_binary
 from harness.kafka import batch
 from harness.kafka_errors import Errors
+from harness.maintenance import begin_slow_copy, throttle
 from harness.waiting import attempts, until
 
 VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
@@ -80,6 +82,22 @@ def test_a_leader_whose_disk_hangs_sends_its_producers_on(make_cluster, data_roo
 
 
 @needs_hooks
+def test_reads_that_wait_for_a_hung_disk_go_to_the_next_leader(make_cluster, data_root):
+    cluster = cluster_with_rules(make_cluster, data_root, "open:@{}:stall:*.segment")
+    victim, others = leader_and_followers(cluster)
+    victim.client().produce("t", "old")
+    victim.restart()  # The record is now only in a file that is not open.
+    assert cluster.settle().leader("t") is victim
+    with ThreadPoolExecutor() as pool, faulty(victim):
+        over_http = pool.submit(victim.client().values, "t")
+        assert victim.kafka().fetch("t")["ErrorCode"] == Errors.NOT_LEADER_OR_FOLLOWER
+        assert "503" in str(over_http.exception())  # It has outlasted its wait for a leader.
+        assert victim.client().values("t") == others[0].client().values("t") == ["old"]
+    victim.wait_for_event("node-recovered")
+    assert victim.stop() == 0
+
+
+@needs_hooks
 def test_a_slow_disk_loses_its_leaderships_until_it_recovers(make_cluster, data_root):
     cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:slow", "sync:@{}:slow")
     victim, others = leader_and_followers(cluster)
@@ -99,6 +117,20 @@ def test_the_cluster_is_unavailable_while_writes_stand_still(make_cluster, data_
         until(lambda: "majority_stalled" in reasons(client))
         assert client.get("/cluster/health").json["verdict"] == "unavailable"
     until(lambda: write(client) == 200 and not reasons(client))
+
+
+def test_the_cluster_is_unavailable_while_a_majority_waits_for_a_copy(cluster):
+    begin_slow_copy(cluster, "t")
+    leader = cluster.leader("t")
+    cluster[3 - leader.node].kill9()
+    client = cluster[3].client()
+    assert write(client) != 200
+    until(lambda: reasons(client).get("commits_stuck", "").startswith(f"node {leader.node} "),
+          lambda: reasons(client))
+    assert client.get("/cluster/health").json["verdict"] == "unavailable"
+    leader.wait_for_event("commits-stuck", topic="t", node=3, cause="its replica is catching up")
+    throttle(leader, "t", 10**9)
+    until(lambda: write(client) == 200 and "commits_stuck" not in reasons(client))
 
 
 @pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")

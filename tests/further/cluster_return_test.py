@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from harness.founding import listed_nodes, lose_volume, members, start_together
+from harness.kafka_errors import Errors
 from harness.maintenance import await_ready, await_waiting_for, throttle
 from harness.waiting import until
 
@@ -57,6 +58,38 @@ def test_a_restarted_node_is_ready_when_it_has_what_it_missed(cluster):
     throttle(cluster[1], "orders", 10**9)
     await_ready(cluster[3])
     cluster[1].esk("cluster", "may-stop", "--wait")
+
+
+def reassign(broker, topic, nodes):
+    answer = broker.kafka().call("AlterPartitionReassignments", 0, Topics=[
+        {"Name": topic, "Partitions": [{"PartitionIndex": 0, "Replicas": nodes}]}])
+    assert answer["Responses"][0]["Partitions"][0]["ErrorCode"] == Errors.NONE
+
+
+def test_a_node_gets_no_leaderships_while_it_copies_as_fast_as_it_can(cluster):
+    client = cluster[1].client()
+
+    def await_copied(size):
+        def remaining():
+            return client.get("/cluster/topics/large").json["partitions"][0].get("remaining_bytes")
+        before = until(remaining, lambda: client.get("/cluster/topics/large").json)
+        until(lambda: 0 < (remaining() or 0) < before - size)
+
+    for topic, nodes in ("large", [1]), ("small", [1, 2, 3]):
+        client.create_topic(topic)
+        reassign(cluster[1], topic, nodes)
+    cluster.settle()
+    client.produce("large", *["x" * 900_000] * 2)
+    throttle(cluster[1], "large", 1000, "leader")  # To node 3, this looks like a slow link.
+    reassign(cluster[1], "large", [1, 2, 3])
+    await_copied(1000)
+    reassign(cluster[1], "small", [3, 1, 2])
+    await_copied(2000)
+    assert cluster.leader("small") is cluster[1]
+    throttle(cluster[1], "large", 1000)  # This applies once the requested chunks have arrived.
+    throttle(cluster[1], "large", 10**9, "leader")
+    until(lambda: cluster.leader("small") is cluster[3])
+    await_copied(0)
 
 
 def test_only_an_override_passes_a_replica_that_cannot_be_rebuilt(make_cluster):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console in Chromium: consumers, replicas, disks, transactions, levels, and the atlas."""
 from harness.kafka_errors import Errors
+from harness.maintenance import begin_slow_copy
 from harness.transactions import Producer
 
 pytest_plugins = ["console_fixtures"]
@@ -41,6 +42,13 @@ def test_replicas_and_disks_show_a_dead_node(cluster, visit):
     tab.go("/topics/t/replicas")
     tab.rows("Replicas", 2)
     tab.wait("rows('Replicas').every(row => row[1] + '|' + row[4] === 'out of sync: node 3|1, 2')")
+
+
+def test_a_replica_that_catches_up_shows_the_remaining_bytes_and_time(cluster, visit):
+    begin_slow_copy(cluster, "t")
+    tab = visit(cluster[1], "/topics/t/replicas", hurry=True)
+    tab.rows("Replicas", 1)
+    tab.wait(r"/^out of sync: node 3, \d+ KiB to copy, about \S+ min/.test(rows('Replicas')[0][1])")
 
 
 def test_an_open_transaction_is_listed_and_can_be_aborted(broker, client, visit):

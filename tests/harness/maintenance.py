@@ -13,14 +13,26 @@ def await_ready(*brokers):
               lambda client=client: client.get("/cluster/ready/partitions"))
 
 
-def throttle(broker, topic, bytes_per_second):
+def throttle(broker, topic, bytes_per_second, side="follower"):
     """Limits the rate at which any node copies the topic's segments."""
     settings = [(TOPIC, topic, "replicas", "*"), (BROKER, "", "rate", str(bytes_per_second))]
     answer = broker.kafka().call("IncrementalAlterConfigs", 1, Resources=[
         {"ResourceType": kind, "ResourceName": name,
-         "Configs": [{"Name": f"follower.replication.throttled.{key}", "Value": value}]}
+         "Configs": [{"Name": f"{side}.replication.throttled.{key}", "Value": value}]}
         for kind, name, key, value in settings])
     assert {row["ErrorCode"] for row in answer["Responses"]} == {Errors.NONE}, answer
+
+
+def begin_slow_copy(cluster, topic):
+    """Creates the topic, and leaves node 3 with a copy of it that takes a quarter of an hour."""
+    cluster.settle()[1].client().create_topic(topic)
+    throttle(cluster[1], topic, 1000)
+    assert cluster.settle()[3].stop() == 0
+    cluster.settle()[1].client().produce(topic, "x" * 900_000)
+    until(lambda: len({row["applied_index"] for row in cluster.replicas(topic).values()}) == 1)
+    for node in 1, 2:  # Afterwards the record is only in segments, to which the throttle applies.
+        cluster[node].restart()
+    await_waiting_for(cluster[3].start(), {topic})
 
 
 def await_waiting_for(broker, topics):

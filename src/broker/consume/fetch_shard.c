@@ -178,7 +178,8 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     item->err = partition == NULL                   ? eski_missing_partition(shard_fetch->owner)
                 : item->offset < read->start_offset ? ESK_ERR_OUT_OF_RANGE
                                                     : err;
-    if (item->err == ESK_ERR_OUT_OF_RANGE && eski_fetch_is_at_follower(item, partition)) {
+    if ((item->err == ESK_ERR_OUT_OF_RANGE || item->err == ESK_ERR_NOT_LEADER) &&
+        eski_fetch_is_at_follower(item, partition)) {
         item->err = eski_fetch_send_to_leader(item, ESK_ERR_NOT_LEADER);
     }
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_IO) {

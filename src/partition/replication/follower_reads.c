@@ -60,6 +60,11 @@ void eski_follower_reads_interrupt(struct esk_partition *partition) {
     }
 }
 
+void esk_shard_set_impaired(struct esk_shard *shard, bool is_impaired) {
+    eski_assert_in_loop(shard);
+    shard->reads.is_impaired = is_impaired;
+}
+
 /* --- The leader's side --- */
 
 void eski_follower_subscribe(struct esk_partition *partition, struct eski_replica_peer *peer) {

@@ -13,6 +13,7 @@
 #include "broker/cluster/placement/throttle_private.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/metadata/leaders_private.h"
+#include "partition/follower_reads.h"
 #include "partition/salvage.h"
 
 #include <stdlib.h>
@@ -315,6 +316,7 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
     uint32_t impairments = esk_broker_conditions(shard->broker) & ESK_CONDITIONS_IMPAIRED;
     if (impairments != leader_reconciler->impairments) {
         leader_reconciler->impairments = impairments;
+        esk_shard_set_impaired(shard->log, impairments != 0);
         esk_shard_set_slow(shard->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
         eski_leader_reconciler_mark_all(shard);
     }

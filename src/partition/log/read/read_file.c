@@ -13,7 +13,12 @@
 #include "partition/log/read/segment_read_private.h"
 
 #include "base/mutation.h"
+#include "base/time_units.h"
 #include "partition/log/name.h"
+#include "partition/log/raft/raft.h"
+
+/* How often a read that waits for a helper checks whether another node should serve it. */
+#define HELPER_CHECK_NS (1000 * ESK_NS_PER_MS)
 
 /* Keeps the file and index that the helper loaded, if the segment still exists. */
 static void keep_opened(struct eski_segment_read *io) {
@@ -103,10 +108,44 @@ static bool take_result(struct eski_segment_read *io) {
     return true;
 }
 
+/* Destroys a segment read that has outlived its read. */
+static void release_orphan(struct eski_segment_read *io) {
+    struct esk_partition *partition = io->partition;
+    struct esk_shard *shard = io->shard;
+    eski_segment_read_destroy(io);
+    eski_partition_release(partition);
+    shard->reads.away--;
+    eski_shard_step_stop(shard);
+}
+
+static bool is_better_served_elsewhere(const struct esk_read *read) {
+    const struct esk_partition *partition = read->partition;
+    return partition->shard->reads.is_impaired && !read->own_copy_only &&
+           !eski_is_leading(partition) && eski_majority_lives(partition);
+}
+
+/* A call into a hung disk cannot be cancelled, so the read ends without it. */
+static void check_helper(struct esk_timer *timer) {
+    struct eski_segment_read *io = ESK_CONTAINER(timer, struct eski_segment_read, timer);
+    struct esk_read *read = io->read;
+    if (!is_better_served_elsewhere(read)) {
+        esk_timer_start(io->shard->loop, timer, esk_loop_now_ns(io->shard->loop) + HELPER_CHECK_NS);
+        return;
+    }
+    io->read = NULL;
+    eski_partition_retain(io->partition);
+    io->shard->reads.away++;
+    eski_read_finish(read, esk_fail(&read->error, ESK_ERR_NOT_LEADER,
+                                    "this node's disk does not respond; retry at the leader"));
+}
+
 static void io_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
     struct esk_read *read = io->read;
-    if (take_result(io)) {
+    esk_timer_stop(io->shard->loop, &io->timer);
+    if (read == NULL) {
+        release_orphan(io);
+    } else if (take_result(io)) {
         eski_read_later(read->partition->shard, read);
     }
 }
@@ -120,6 +159,11 @@ static void io_run(struct esk_mail *mail) {
 
 static void to_helper(struct eski_segment_read *io) {
     io->from = io->to = io->records = io->content = 0;
+    if (io->partition->replica != NULL) {
+        struct esk_loop *loop = io->shard->loop;
+        io->timer.run = check_helper;
+        esk_timer_start(loop, &io->timer, esk_loop_now_ns(loop) + HELPER_CHECK_NS);
+    }
     io->mail.run = io_run;
     esk_post(io->shard->options.helpers, &io->mail);
 }
@@ -153,14 +197,9 @@ static struct eski_segment_read *io_create(struct esk_read *read, struct eski_se
 
 static void reader_done(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
-    struct esk_partition *partition = io->partition;
-    struct esk_shard *shard = io->shard;
-    partition->records_out += io->records;
-    partition->bytes_out += io->to;
-    eski_segment_read_destroy(io);
-    eski_partition_release(partition);
-    shard->reads.away--;
-    eski_shard_step_stop(shard);
+    io->partition->records_out += io->records;
+    io->partition->bytes_out += io->to;
+    release_orphan(io);
 }
 
 static void reader_returned(struct esk_mail *mail) {

@@ -16,7 +16,9 @@
  * or the reader's loop. */
 struct eski_segment_read {
     struct esk_mail mail;
+    /* A helper uses neither of these two members. `read` is NULL once it was abandoned. */
     struct esk_read *read;
+    struct esk_timer timer;
     struct esk_partition *partition;
     const struct esk_storage *storage;
     struct esk_shard *shard;
