@@ -9,6 +9,20 @@ groups:
       severity: critical
     annotations:
       summary: "The broker does not respond to scrapes."
+  - alert: EskerAbsent
+    expr: "(group by (job) (last_over_time(esker_build_info[1d])) unless on (job) up) or on () absent(esker_build_info)"
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Prometheus scrapes no broker, or a job has lost all its brokers; check the service discovery."
+  - alert: EskerRestartsOften
+    expr: "changes(process_start_time_seconds[15m]) >= 3 and on (job, instance) last_over_time(esker_build_info[15m])"
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: "The broker has restarted at least three times in 15 minutes; its log says why."
   - alert: EskerDamagedFiles
     expr: "esker_storage_damaged_files > 0"
     for: 5m
@@ -142,6 +156,20 @@ groups:
       severity: warning
     annotations:
       summary: "The group {{ $labels.group }} has lag on {{ $labels.topic }}, but its committed offset does not advance."
+  - alert: EskerGroupFallsBehind
+    expr: "sum by (job, group, topic) (min by (job, group, topic, partition) (min_over_time(esker_group_lag_records[5m])) - min by (job, group, topic, partition) (min_over_time(esker_group_lag_records[5m] offset 5m))) > 1000"
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The lag of the group {{ $labels.group }} on {{ $labels.topic }} keeps growing."
+  - alert: EskerUnfinishedJobsDeleted
+    expr: "group by (job, group) (increase(esker_queue_removed_records_total[1h]) > 0 or (esker_group_committed_offset and on (job, group) esker_queue_removed_records_total) < on (job, topic, partition) group_left () min by (job, topic, partition) (esker_partition_start_offset))"
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Retention has deleted jobs that the share group {{ $labels.group }} had not finished."
   - alert: EskerDeadLettersBlocked
     expr: "esker_queue_archiving_records > 0 and changes(esker_queue_dead_records_total[10m]) == 0"
     for: 5m

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the alert rules with `promtool test rules`.
+
+A case gives series in promtool's notation, with one sample a minute, and names all alerts that fire
+after 40 minutes. Every alert must fire in some case.
+"""
+import json
+import re
+import shutil
+import subprocess
+import tomllib
+
+import pytest
+
+from harness.broker import ROOT
+from harness.queues import ack, take
+from harness.registries import installed
+
+RULES = ROOT / "monitoring" / "prometheus-rules.yml"
+# Debian 12 has promtool only in the server's package, which would start a service if installed.
+UNPACK = ["sh", "-ec", "apt-get download promtool || apt-get download prometheus; dpkg -x *.deb ."]
+ZERO, ONE, RISING, GONE = "0+0x40", "1+0x40", "0+1x40", "1+0x20 stale"
+PARTITION = 'topic="t",partition="0"'
+LAG = f'esker_group_lag_records group="g",{PARTITION}'
+OFFSET = f'esker_group_committed_offset group="g",{PARTITION}'
+REMOVED = 'esker_queue_removed_records_total group="g"'
+START = "process_start_time_seconds"
+OTHER = 'job="other",instance="b"'
+FLUSHES = "esker_journal_flush_duration_seconds_bucket"
+
+CASES = {
+    "a broker is down": (["Down"], {"up": "1+0x20 0+0x20", "esker_build_info": GONE,
+                                    'esker_build_info job="esker",instance="b"': ONE}),
+    "all targets vanish": (["Absent"], {"up": GONE, "esker_build_info": GONE}),
+    "no target was ever found": (["Absent"], {"up": "_", "esker_build_info": "_"}),
+    "one of two clusters vanishes": (["Absent"], {f"up {OTHER}": GONE,
+                                                  f"esker_build_info {OTHER}": GONE}),
+    "one node is removed": ([], {'esker_build_info job="esker",instance="b"': GONE}),
+    "a restart every minute": (["RestartsOften"], {START: "0+60x40"}),
+    "restarts with failed scrapes": (["RestartsOften"], {
+        START: " ".join(f"stale {i}" for i in range(21)), "up": "0 1 " * 21,
+        "esker_build_info": "stale 1 " * 21}),
+    "an upgrade and its rollback": ([], {START: "0+0x30 1+0x3 2+0x9"}),
+    "another program restarts": ([], {f"{START} {OTHER}": RISING}),
+    "lag grows despite commits": (["GroupFallsBehind"], {LAG: "0+1000000x40", OFFSET: RISING}),
+    "lag grows while the coordinator moves": (["GroupFallsBehind"], {
+        LAG: "0+1000000x32 stale", f'{LAG},job="esker",instance="b"': "_x33 33000000+1000000x9"}),
+    "a group catches up": ([], {LAG: "90000000-1000000x40", OFFSET: RISING}),
+    "a group reads bursts": ([], {LAG: "0+1000000x9 " * 5, OFFSET: RISING}),
+    "a group stops": (["GroupStuck"], {LAG: ONE, OFFSET: ONE}),
+    "a worker finds jobs deleted": (["UnfinishedJobsDeleted"], {REMOVED: "0+0x20 3+0x20"}),
+    "jobs were deleted long ago": ([], {REMOVED: "3+0x40"}),
+    "a consumer group is before the log start": ([], {
+        OFFSET: ZERO, f"esker_partition_start_offset {PARTITION}": ONE}),
+    "the disk fills": (["DiskFillsUp", "DiskNearlyFull"], {
+        "esker_disk_free_bytes": "90-1x40", "esker_disk_size_bytes": "1000+0x40"}),
+    "flushes are slow": (["JournalSlow"], {f'{FLUSHES} le="1"': RISING,
+                                           f'{FLUSHES} le="+Inf"': RISING}),
+    "dead letters wait": (["DeadLettersBlocked"], {
+        "esker_queue_archiving_records": ONE, "esker_queue_dead_records_total": ONE}),
+    "descriptors run out": (["DescriptorsShort"], {"process_open_fds": ONE,
+                                                   "process_max_fds": ONE}),
+}
+CASES |= {alert: ([alert], {"esker_" + series: values}) for alert, series, values in [
+    ("DamagedFiles", "storage_damaged_files", ONE),
+    ("DiskDamagesFiles", "storage_repaired_files_total", RISING),
+    ("RefusesProduces", "accepts_produces", ZERO),
+    ("ClusterUnavailable", "cluster_health", "2+0x40"),
+    ("ClusterDegraded", "cluster_health", ONE),
+    ("SecuritySettingsDiffer", 'cluster_health_reason reason="security_differs"', ONE),
+    ("NodeImpaired", 'cluster_node_fault reason="disk_slow"', ONE),
+    ("Leaderless", "cluster_partitions_leaderless", ONE),
+    ("UnderReplicated", "cluster_partitions_under_replicated", ONE),
+    ("MirrorLags", "mirror_lag_seconds", "0+60x40"),
+    ("MirrorFailed", "mirror_failed_partitions", ONE),
+    ("MirrorSourceWritten", "mirror_diverged_partitions", ONE),
+    ("UploadsStand", "tier_claimed", ZERO),
+    ("Overloaded", 'requests_refused_total status="503"', RISING),
+    ("TransactionHangs", "transaction_oldest_open_seconds", "0+60x40"),
+    ("CertificateExpires", "tls_certificate_expiry_timestamp_seconds", "86400+0x40"),
+]}
+LIMITS = [row["name"] for row in
+          tomllib.loads((ROOT / "definitions/limits.toml").read_text(encoding="utf-8"))["limit"]]
+CASES["every limit refuses"] = (
+    ["Limit" + name.title().replace("_", "") for name in LIMITS],
+    {f'esker_limit_refusals_total limit="{name}"': RISING for name in LIMITS})
+
+
+def selector(series):
+    name, _, labels = series.partition(" ")
+    target = "" if "job=" in labels else 'job="esker",instance="a",'
+    return f"{name}{{{target}{labels}}}"
+
+
+def check(folder, alerts, series):
+    promtool = shutil.which("promtool") or installed("promtool", UNPACK) / "usr/bin/promtool"
+    (folder / "case.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": selector(name), "values": values.strip()} for name, values
+                         in ({"up": ONE, "esker_build_info": ONE} | series).items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "40m",
+            "exp_samples": [{"labels": f'{{alertname="Esker{alert}"}}', "value": 1}
+                            for alert in alerts]}]}]}))
+    done = subprocess.run([promtool, "test", "rules", folder / "case.json"], capture_output=True,
+                          text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_exactly_these_alerts_fire(tmp_path, case):
+    check(tmp_path, *CASES[case])
+
+
+def test_every_alert_has_a_case():
+    tested = {alert for alerts, _ in CASES.values() for alert in alerts}
+    assert set(re.findall(r"alert: Esker(\w+)", RULES.read_text())) == tested
+
+
+def test_a_real_broker_is_quiet_until_jobs_without_a_worker_are_deleted(client, tmp_path):
+    def scrape():
+        samples = re.findall(r"^(\w+)(?:\{(.*)\})? (\S+)$", client.get("/metrics").body.decode(),
+                             re.MULTILINE)
+        return {f"{name} {labels}": f"{value}+0x40" for name, labels, value in samples
+                if name != "esker_disk_free_bytes"}  # The machine's disk may be nearly full.
+
+    client.create_topic("jobs")
+    take(client)
+    client.produce("jobs", "finished")
+    ack(client, take(client))
+    assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 1}).status == 200
+    check(tmp_path, [], scrape())
+    client.produce("jobs", "unfinished")
+    assert client.post("/topics/jobs/trim", {"partition": 0, "offset": 2}).status == 200
+    check(tmp_path, ["UnfinishedJobsDeleted"], scrape())
