@@ -31,6 +31,7 @@ enum esk_option_type {{
     ESK_OPTION_TYPE_ORIGIN,   /* several, with a space between them */
     ESK_OPTION_TYPE_HOSTS,    /* several, with commas or spaces between them */
     ESK_OPTION_TYPE_LISTENER, /* several, with a semicolon between them */
+    ESK_OPTION_TYPE_TOPICS,   /* several, with commas or spaces between them */
     ESK_OPTION_TYPE_FLAG,
 }};
 
@@ -124,7 +125,8 @@ UNITS = {
     "duration": {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000},
 }
 SOURCES = {"all": "FILE", "no file": "ENVIRONMENT", "command line": "COMMAND_LINE"}
-KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "flag", *UNITS}
+KINDS = {"path", "text", "address", "choice", "origin", "hosts", "listener", "topics", "flag",
+         *UNITS}
 
 
 class Invalid(Exception):

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The program esker: reads its options and runs the broker. */
 #include "base/standard_files.h"
+#include "esker/ephemeral.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
 #include "esker/node.h"
@@ -31,7 +32,12 @@ static int print_failure(const struct esk_error *error, int code) {
     return code;
 }
 
-static int serve(const struct esk_options *options, const struct esk_listener_plans *listeners) {
+static int serve(struct esk_options *options, const struct esk_listener_plans *listeners) {
+    struct esk_ephemeral ephemeral;
+    struct esk_error error;
+    if (esk_ephemeral_init(&ephemeral, options, &error) != ESK_OK) {
+        return print_failure(&error, ESK_EXIT_FAILURE);
+    }
     enum esk_log_level level = (enum esk_log_level)options->values[ESK_OPTION_LOG_LEVEL].number;
     /* Static, because threads that are never joined may log until the process exits. */
     static struct esk_log log;
@@ -39,7 +45,11 @@ static int serve(const struct esk_options *options, const struct esk_listener_pl
     esk_machine_prepare(&log);
     esk_stop_serve(&log);
     esk_options_warn(options, environ, &log);
-    return esk_startup_run(options, listeners, &log);
+    int code = options->values[ESK_OPTION_STOP_ON_EOF].number && esk_stop_on_eof(&error) != ESK_OK
+                   ? print_failure(&error, ESK_EXIT_FAILURE)
+                   : esk_startup_run(options, listeners, &log);
+    esk_ephemeral_fini(&ephemeral);
+    return code;
 }
 
 static int run(int argc, char **argv) {
@@ -52,6 +62,7 @@ static int run(int argc, char **argv) {
                                   options.values[ESK_OPTION_VERSION].number);
     if (err == ESK_OK && !asks) {
         err = esk_tls_check(&options, &error);
+        err = err == ESK_OK ? esk_ephemeral_check(&options, &error) : err;
         err = err == ESK_OK ? esk_oidc_options_check(&options, &error) : err;
         err = err == ESK_OK ? esk_listener_plans_init(&listeners, &options, &error) : err;
         err = err == ESK_OK ? esk_node_options_check(&options, &error) : err;
@@ -72,6 +83,7 @@ static int run(int argc, char **argv) {
 
 int main(int argc, char **argv) {
     esk_standard_files_open();
+    esk_crash_install(esk_log_output_crash);
     struct esk_error error;
     int code;
     if (esk_stop_begin(&error) != ESK_OK || esk_log_output_begin(&error) != ESK_OK) {

@@ -41,6 +41,9 @@ static enum esk_err open_one(const struct esk_listeners *listeners,
     if (err != ESK_OK) {
         return err;
     }
+    if (settings.is_main) {
+        listeners->bound[plan->protocol] = esk_text_copy(addresses.texts[0]);
+    }
     if (listeners->node_address != NULL) {
         *advertised = settings.advertised != NULL
                           ? esk_text_copy(settings.advertised)

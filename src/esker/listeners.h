@@ -15,6 +15,8 @@ struct esk_listeners {
     const char *node_address; /* NULL for a standalone broker. */
     bool requires_auth;
     const struct esk_log *log;
+    /* Output: for each protocol, the bound address of its main listener, which the caller frees. */
+    char **bound;
 };
 
 /* Opens all listeners, and in a cluster blocks like esk_broker_advertise. The plans are borrowed

@@ -5,6 +5,7 @@
 #include "esker/log_output.h"
 
 #include "base/assert.h"
+#include "base/version.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -108,6 +109,7 @@ static void write_buffer(const struct buffer *buffer) {
 
 static void *write_lines(void *context) {
     (void)context;
+    esk_crash_watch_thread();
     pthread_mutex_lock(&output.mutex);
     for (;;) {
         while (output.filling->size == 0) {
@@ -162,6 +164,21 @@ void esk_log_output_flush(void) {
 
 static void write_abort_message(const char *line, size_t size) {
     esk_log_output_write(line, size);
+    esk_log_output_flush();
+}
+
+static void write_unqueued(void *context, const char *line, size_t size) {
+    (void)context;
+    write_whole(line, size);
+}
+
+void esk_log_output_crash(const struct esk_crash *crash) {
+    const struct esk_log log = {.json = output.json, .wall_ms = wall_ms, .write = write_unqueued};
+    ESK_LOG(
+        &log, ESK_LOG_ERROR, "crashed", "the broker got a fatal signal; please report this line",
+        esk_field_text("signal", crash->signal), esk_field_text("version", ESK_VERSION),
+        esk_field_text("commit", esk_git_commit), esk_field_text("thread", crash->thread),
+        esk_field_text("address", crash->address), esk_field_text("backtrace", crash->backtrace));
     esk_log_output_flush();
 }
 

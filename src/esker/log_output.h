@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "observe/log.h"
+#include "runtime/crash.h"
 
 /* The most seconds that esk_log_output_flush waits for queued lines to be written, so that a
  * stalled reader of stderr cannot prevent the exit. */
@@ -29,5 +30,9 @@ void esk_log_output_write(const char *line, size_t size);
 /* Waits until all queued lines are written, for at most ESK_LOG_FLUSH_S. Any thread may call
  * this. */
 void esk_log_output_flush(void);
+
+/* The reporter for esk_crash_install. It writes its line before it flushes the queue, whose lock
+ * the crashed thread may hold. */
+void esk_log_output_crash(const struct esk_crash *crash);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates and parses option values according to each option's type. */
 #include "base/command_line.h"
+#include "esker/initial_topics.h"
 #include "esker/options_private.h"
 #include "wire/http/authority.h"
 
@@ -204,6 +205,8 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
         return read_hosts(text, error);
     case ESK_OPTION_TYPE_LISTENER:
         return eski_listeners_check_text(text, error);
+    case ESK_OPTION_TYPE_TOPICS:
+        return esk_initial_topics_check(text, error);
     case ESK_OPTION_TYPE_FLAG:
         break;
     }

@@ -37,7 +37,7 @@ enum esk_err eski_option_set(struct esk_options *options, enum esk_option option
      * because a source sets only the options that earlier sources left unset. */
     enum esk_option_type type = esk_option_table[option].type;
     if (value->text && (type == ESK_OPTION_TYPE_ORIGIN || type == ESK_OPTION_TYPE_HOSTS ||
-                        type == ESK_OPTION_TYPE_LISTENER)) {
+                        type == ESK_OPTION_TYPE_LISTENER || type == ESK_OPTION_TYPE_TOPICS)) {
         char *both = esk_text_format("%s%c%s", value->text,
                                      type == ESK_OPTION_TYPE_LISTENER ? ';' : ' ', text);
         free(text);
@@ -150,8 +150,16 @@ static enum esk_err read_environment(struct esk_options *options, char *const *e
 }
 
 static void set_defaults(struct esk_options *options) {
+    static const char *const ephemeral[ESK_OPTION_COUNT] = {
+        [ESK_OPTION_SHARDS] = "1",
+        [ESK_OPTION_JOURNAL_FILE_BYTES] = "4MiB",
+        [ESK_OPTION_WRITE_ONCE_BYTES] = "0",
+        [ESK_OPTION_GROUP_INITIAL_DELAY] = "0ms",
+    };
+    bool is_ephemeral = options->values[ESK_OPTION_EPHEMERAL].number != 0;
     for (unsigned i = 0; i < ESK_OPTION_COUNT; i++) {
-        const char *text = esk_option_table[i].default_text;
+        const char *text =
+            is_ephemeral && ephemeral[i] ? ephemeral[i] : esk_option_table[i].default_text;
         if (!options->values[i].text && text) {
             enum esk_err err = eski_option_set(options, (enum esk_option)i, text, "", NULL);
             ESK_ASSERT(err == ESK_OK);

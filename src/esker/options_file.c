@@ -99,7 +99,8 @@ static enum esk_err read_setting(struct esk_options *options, char *line, unsign
     if (esk_option_table[option].sources < ESK_OPTION_FILE) {
         return esk_fail(error, ESK_ERR_INVALID, "%s%s: not for the file", where, name);
     }
-    if (given[option].line && esk_option_table[option].type != ESK_OPTION_TYPE_LISTENER) {
+    if (given[option].line && esk_option_table[option].type != ESK_OPTION_TYPE_LISTENER &&
+        esk_option_table[option].type != ESK_OPTION_TYPE_TOPICS) {
         return esk_fail(error, ESK_ERR_INVALID, "%s%s: given in line %u already", where, name,
                         given[option].line);
     }

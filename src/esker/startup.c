@@ -9,11 +9,14 @@
 #include "base/time_units.h"
 #include "base/version.h"
 #include "broker/broker.h"
+#include "esker/initial_topics.h"
 #include "esker/listeners.h"
 #include "esker/log_output.h"
 #include "esker/machine.h"
 #include "esker/node.h"
+#include "esker/node_report.h"
 #include "esker/oidc.h"
+#include "esker/ready_file.h"
 #include "esker/security_settings.h"
 #include "esker/stop.h"
 #include "esker/tls.h"
@@ -52,6 +55,8 @@
 #define CONNECTION_BYTES (16u << 10)
 /* The memory limit for the metrics that Kafka clients push, enough for about 25,000 series. */
 #define TELEMETRY_BYTES_MAX (8u << 20)
+/* The size of the ballast of an idle broker with --ephemeral. */
+#define EPHEMERAL_BALLAST_BYTES (2u << 20)
 
 struct startup {
     bool restores_partial_backup;
@@ -87,6 +92,8 @@ struct startup {
     char *origins_text;   /* An owned copy of the value of --cors-origin. */
     const char **origins; /* Pointers to the origins in origins_text. */
     struct esk_server *server;
+    char *bound[ESK_PROTOCOL_COUNT]; /* The addresses of the main listeners. */
+    struct esk_node_report report;
 };
 
 static uint64_t number(const struct startup *startup, enum esk_option option) {
@@ -103,6 +110,11 @@ static const char *data_folder(const struct startup *startup) {
 static bool is_offline(const struct startup *startup) {
     return startup->options->values[ESK_OPTION_NEW_CLUSTER_FROM].text ||
            startup->options->values[ESK_OPTION_RESTORE].text;
+}
+
+/* Returns the path of --ready-file, or NULL if this run has no such file. */
+static const char *ready_file(const struct startup *startup) {
+    return is_offline(startup) ? NULL : startup->options->values[ESK_OPTION_READY_FILE].text;
 }
 
 /* Sets the shard count and memory budget, from the machine's resources where --shards and --memory
@@ -125,6 +137,12 @@ static void resolve_resources(struct startup *startup) {
 static enum esk_err make_platform(struct startup *startup, struct esk_error *error) {
     startup->real = esk_runtime_platform_create();
     startup->platform = startup->real;
+    if (number(startup, ESK_OPTION_EPHEMERAL)) {
+        esk_runtime_platform_skip_syncs(startup->real);
+        ESK_LOG(startup->log, ESK_LOG_WARN, "ephemeral",
+                "nothing is durable: the data directory is removed when this broker ends",
+                esk_field_text("data", data_folder(startup)));
+    }
     enum esk_err err = esk_runtime_platform_prepare(startup->real, startup->log, error);
     if (err != ESK_OK) {
         return err;
@@ -334,6 +352,10 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.is_restored = backup_to_restore(startup) != NULL;
     options.recovers_without_gap = number(startup, ESK_OPTION_NO_GAP) != 0;
     options.tier = startup->tier.store != NULL ? &startup->tier : NULL;
+    if (number(startup, ESK_OPTION_EPHEMERAL)) {
+        options.reserve_step_bytes = EPHEMERAL_BALLAST_BYTES;
+    }
+    options.reporter = &startup->report.reporter;
     options.probe = &esk_runtime_probe;
     options.failed = on_broker_failed;
     return esk_broker_start(&options, &startup->broker, error);
@@ -480,8 +502,26 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
         .node_address = startup->node_address,
         .requires_auth = requires_auth(startup),
         .log = startup->log,
+        .bound = startup->bound,
     };
     return esk_listeners_open(&listeners, error);
+}
+
+/* A single broker creates its topics first, so that every client finds them. A cluster node can
+ * create topics only after it has advertised its listeners. */
+static enum esk_err begin_serving(struct startup *startup, struct esk_error *error) {
+    const char *topics = startup->options->values[ESK_OPTION_TOPIC].text;
+    bool is_node = startup->network != NULL;
+    enum esk_err err = is_node ? ESK_OK : esk_initial_topics_create(startup->broker, topics, error);
+    err = err == ESK_OK ? open_listeners(startup, error) : err;
+    if (err != ESK_OK) {
+        return err;
+    }
+    esk_node_report_set_http(&startup->report, startup->http);
+    err = is_node ? esk_initial_topics_create(startup->broker, topics, error) : ESK_OK;
+    return err == ESK_OK && !esk_stop_requested()
+               ? esk_ready_file_write(ready_file(startup), startup->bound, error)
+               : err;
 }
 
 static void record_expiry(struct startup *startup) {
@@ -490,7 +530,8 @@ static void record_expiry(struct startup *startup) {
 }
 
 static enum esk_err start_program(struct startup *startup, struct esk_error *error) {
-    enum esk_err err = make_platform(startup, error);
+    enum esk_err err = esk_ready_file_remove(ready_file(startup), error);
+    err = err == ESK_OK ? make_platform(startup, error) : err;
     if (err != ESK_OK) {
         return err;
     }
@@ -540,7 +581,7 @@ static enum esk_err start_program(struct startup *startup, struct esk_error *err
     }
     if (err == ESK_OK && esk_stop_open()) {
         esk_backups_tidy(startup->backups);
-        err = open_listeners(startup, error);
+        err = begin_serving(startup, error);
     }
     if (err == ESK_OK && !esk_stop_requested()) {
         ESK_LOG(startup->log, ESK_LOG_INFO, "ready", "serving",
@@ -573,6 +614,7 @@ static void on_second(void *context) {
 /* Stops and destroys the components that startup created. */
 static void end(struct startup *startup) {
     struct esk_error error = {0};
+    esk_node_report_set_http(&startup->report, NULL);
     if (startup->tier.store) { /* Ends the requests that are waiting for the object store. */
         atomic_store(&startup->tier.store->is_closing, true);
     }
@@ -594,6 +636,9 @@ static void end(struct startup *startup) {
     esk_oidc_destroy(startup->oidc);
     esk_trace_destroy(startup->trace);
     esk_telemetry_destroy(startup->telemetry);
+    for (unsigned i = 0; i < ESK_PROTOCOL_COUNT; i++) {
+        free(startup->bound[i]);
+    }
     free(startup->other_metrics);
     free(startup->origins);
     free(startup->origins_text);
@@ -622,6 +667,7 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     struct startup startup = {.options = options, .listeners = listeners, .log = log};
     struct esk_error error = {0};
     esk_limits_set_log(log);
+    esk_node_report_init(&startup.report, options, log);
     enum esk_err err = start_program(&startup, &error);
     if (startup.server) {
         esk_stop_on_hangup(on_hangup, &startup);
@@ -632,8 +678,12 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
         if (!startup.broker) {
             end_at_once();
         }
-    } else if (esk_stop_wait()) {
-        end_at_once();
+    } else {
+        bool has_failed = esk_stop_wait();
+        (void)esk_ready_file_remove(ready_file(&startup), NULL);
+        if (has_failed) {
+            end_at_once();
+        }
     }
     end(&startup);
     if (esk_stop_wait()) {

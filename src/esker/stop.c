@@ -6,6 +6,7 @@
 #include "esker/log_output.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -31,6 +32,7 @@ static struct {
     const struct esk_log *log;
     pthread_t thread;
     atomic_bool has_task;
+    atomic_bool has_input_ended;
 } stop = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
 /* Returns the signals that the signal thread waits for. SIGUSR1 is internal: a failure sends it so
@@ -69,6 +71,14 @@ static bool is_starting(void) {
 static _Noreturn void end(int code) {
     esk_log_output_flush();
     _exit(code);
+}
+
+static void end_if_starting(void) {
+    /* No client has been served, and startup is safe to interrupt anywhere. */
+    if (is_starting()) {
+        esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "within the start", NULL, 0);
+        end(atomic_load(&stop.has_task) ? ESK_EXIT_FAILURE : ESK_EXIT_CLEAN);
+    }
 }
 
 /* Requests a stop. Returns true if a stop was already requested. */
@@ -126,17 +136,16 @@ static void *wait_for_signals(void *context) {
         } else if (number > 0 && record_and_match_signal(number, &first_at, &first)) {
             continue;
         } else if (number > 0 && request_stop(false)) {
+            if (atomic_exchange(&stop.has_input_ended, false)) {
+                continue; /* Parents often close the pipe and send a signal together. */
+            }
             ESK_LOG(stop.log, ESK_LOG_WARN, "exit", "a second signal, ending at once",
                     esk_field_text("signal", signal_name(number)));
             end(ESK_EXIT_FAILURE);
         } else if (number > 0) {
             ESK_LOG(stop.log, ESK_LOG_INFO, "stopping", "asked to stop by a signal",
                     esk_field_text("signal", signal_name(number)));
-            /* No client has been served, and startup is safe to interrupt anywhere. */
-            if (is_starting()) {
-                esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "within the start", NULL, 0);
-                end(atomic_load(&stop.has_task) ? ESK_EXIT_FAILURE : ESK_EXIT_CLEAN);
-            }
+            end_if_starting();
         }
     }
     return NULL;
@@ -162,6 +171,33 @@ void esk_stop_serve(const struct esk_log *log) {
     stop.log = log;
     stop.serves = true;
     pthread_mutex_unlock(&stop.mutex);
+}
+
+static void *wait_for_eof(void *context) {
+    (void)context;
+    ssize_t size;
+    do {
+        char ignored[256];
+        poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1);
+        size = read(STDIN_FILENO, ignored, sizeof ignored);
+    } while (size > 0 || (size < 0 && (errno == EINTR || errno == EAGAIN)));
+    atomic_store(&stop.has_input_ended, true);
+    if (!request_stop(false)) {
+        esk_log_line(stop.log, ESK_LOG_INFO, "stopping", "standard input has ended", NULL, 0);
+        end_if_starting();
+    }
+    return NULL;
+}
+
+enum esk_err esk_stop_on_eof(struct esk_error *error) {
+    pthread_t thread;
+    int failed = pthread_create(&thread, NULL, wait_for_eof, NULL);
+    if (failed) {
+        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "start a thread for --stop-on-eof");
+    }
+    pthread_setname_np(thread, "input");
+    pthread_detach(thread);
+    return ESK_OK;
 }
 
 void esk_stop_task_begin(void) {

@@ -30,6 +30,10 @@ enum esk_err esk_stop_begin(struct esk_error *error);
  * the life of the process. */
 void esk_stop_serve(const struct esk_log *log);
 
+/* Starts a thread that requests a stop when standard input ends. Call it after esk_stop_serve.
+ * Returns ESK_ERR_LIMIT if no thread can be created. */
+enum esk_err esk_stop_on_eof(struct esk_error *error);
+
 /* These two functions mark the start and end of an offline task that opens no listener, such as a
  * restore. After esk_stop_task_begin, a signal that interrupts the task makes the process exit with
  * a failure. esk_stop_task_end requests a stop. */

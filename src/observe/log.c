@@ -3,7 +3,11 @@
  * truncated, and a field that no longer fits is omitted, so a line is always well-formed. */
 #include "observe/log.h"
 
+#include "observe/log_control.h"
+
 #include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -18,7 +22,14 @@ struct line {
 
 struct esk_counter esk_log_dropped_lines;
 
-static const char *const level_names[] = {"error", "warn", "info", "debug"};
+const char *const esk_log_level_names[ESK_LOG_LEVEL_COUNT] = {"error", "warn", "info", "debug"};
+
+static atomic_int level_override = -1;
+
+/* A ring of the recent warnings. Untouched pages cost no memory. */
+static struct line warnings[ESK_LOG_WARNINGS_KEPT];
+static uint64_t warning_count;
+static pthread_mutex_t warnings_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 /* Appends the bytes if they all fit. Otherwise appends nothing and returns false. */
 static bool append(struct line *line, const char *bytes, size_t size) {
@@ -183,11 +194,9 @@ static void format_time(int64_t wall_ms, char *out, size_t size) {
     snprintf(out + length, size - length, ".%03dZ", (int)(wall_ms % 1000));
 }
 
-void esk_log_line(const struct esk_log *log, enum esk_log_level level, const char *event,
-                  const char *text, const struct esk_field *fields, size_t count) {
-    if (!log || level > log->level) {
-        return;
-    }
+static struct line format_line(const struct esk_log *log, enum esk_log_level level,
+                               const char *event, const char *text, const struct esk_field *fields,
+                               size_t count) {
     char time_text[40];
     format_time(log->wall_ms(log->context), time_text, sizeof(time_text));
     struct line line;
@@ -195,13 +204,13 @@ void esk_log_line(const struct esk_log *log, enum esk_log_level level, const cha
     if (log->json) {
         append(&line, "{", 1);
         append_json_text(&line, "time", time_text);
-        append_json_text(&line, "level", level_names[level]);
+        append_json_text(&line, "level", esk_log_level_names[level]);
         append_json_text(&line, "event", event);
         append_json_text(&line, "text", text);
     } else {
         append_text(&line, time_text);
         append(&line, " ", 1);
-        append_text(&line, level_names[level]);
+        append_text(&line, esk_log_level_names[level]);
         append(&line, " ", 1);
         append_text(&line, event);
         append(&line, ": ", 2);
@@ -216,5 +225,49 @@ void esk_log_line(const struct esk_log *log, enum esk_log_level level, const cha
     }
     memcpy(line.bytes + line.size, log->json ? "}\n" : "\n", 2);
     line.size += log->json ? 2 : 1;
+    return line;
+}
+
+void esk_log_line(const struct esk_log *log, enum esk_log_level level, const char *event,
+                  const char *text, const struct esk_field *fields, size_t count) {
+    if (!log) {
+        return;
+    }
+    bool is_written = level <= esk_log_get_level(log), is_kept = level <= ESK_LOG_WARN;
+    if (!is_written && !is_kept) {
+        return;
+    }
+    const struct line line = format_line(log, level, event, text, fields, count);
+    if (is_written) {
+        log->write(log->context, line.bytes, line.size);
+    }
+    if (is_kept) {
+        pthread_mutex_lock(&warnings_mutex);
+        warnings[warning_count++ % ESK_LOG_WARNINGS_KEPT] = line;
+        pthread_mutex_unlock(&warnings_mutex);
+    }
+}
+
+enum esk_log_level esk_log_get_level(const struct esk_log *log) {
+    int level = atomic_load_explicit(&level_override, memory_order_relaxed);
+    return level < 0 ? log->level : (enum esk_log_level)level;
+}
+
+void esk_log_set_level(const struct esk_log *log, enum esk_log_level level) {
+    atomic_store(&level_override, (int)level);
+    const struct esk_field field = esk_field_text("log_level", esk_log_level_names[level]);
+    const struct line line = format_line(log, ESK_LOG_INFO, "log-level-set",
+                                         "an admin has set the log level", &field, 1);
     log->write(log->context, line.bytes, line.size);
+}
+
+void esk_log_recent_warnings(struct esk_buffer *lines) {
+    pthread_mutex_lock(&warnings_mutex);
+    for (uint64_t i = 0; i < ESK_LOG_WARNINGS_KEPT; i++) {
+        const struct line *line = &warnings[(warning_count + i) % ESK_LOG_WARNINGS_KEPT];
+        if (line->size > 0) {
+            esk_buffer_append(lines, line->bytes, line->size);
+        }
+    }
+    pthread_mutex_unlock(&warnings_mutex);
 }

@@ -27,6 +27,7 @@ struct runtime_file {
     struct esk_file file;
     int fd;
     unsigned flags;
+    bool skips_syncs;
     char path[];
 };
 
@@ -130,6 +131,9 @@ static enum esk_err file_write(struct esk_file *file, const struct esk_slice *sl
 
 static bool file_write_begin(struct esk_file *file, struct esk_write *write) {
     struct runtime_file *f = runtime_file(file);
+    if (f->skips_syncs) {
+        return false;
+    }
     ESK_ASSERT(f->flags & ESK_FILE_DIRECT);
     return eski_aio_write(eski_loop_aio(write->loop), f->fd, write);
 }
@@ -166,6 +170,9 @@ static int sync_range(const struct runtime_file *f, uint64_t position, uint64_t 
 static enum esk_err file_write_back(struct esk_file *file, uint64_t position, uint64_t size,
                                     uint64_t lag, struct esk_error *error) {
     struct runtime_file *f = runtime_file(file);
+    if (f->skips_syncs) {
+        return ESK_OK;
+    }
     int number = sync_range(f, position, size, SYNC_FILE_RANGE_WRITE);
     if (number == 0 && lag > 0) {
         position -= lag;
@@ -176,6 +183,9 @@ static enum esk_err file_write_back(struct esk_file *file, uint64_t position, ui
 
 static enum esk_err file_sync(struct esk_file *file, struct esk_error *error) {
     struct runtime_file *f = runtime_file(file);
+    if (f->skips_syncs) {
+        return ESK_OK;
+    }
     int failed;
     do {
         failed = fdatasync(f->fd);
@@ -217,7 +227,7 @@ static enum esk_err file_size(struct esk_file *file, uint64_t *size, struct esk_
 
 static enum esk_err file_drop_cache(struct esk_file *file, struct esk_error *error) {
     struct runtime_file *f = runtime_file(file);
-    int number = posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
+    int number = f->skips_syncs ? 0 : posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
     return number ? fail(f, "drop the cache of", number, error) : ESK_OK;
 }
 
@@ -271,7 +281,10 @@ static int open_flags(unsigned flags) {
 
 enum esk_err eski_file_open(struct esk_platform *platform, const char *path, unsigned flags,
                             struct esk_file **file, struct esk_error *error) {
-    (void)platform;
+    bool skips_syncs = eski_platform_skips_syncs(platform);
+    if (skips_syncs) {
+        flags &= ~(unsigned)(ESK_FILE_DIRECT | ESK_FILE_DSYNC);
+    }
     int fd;
     do {
         fd = open(path, open_flags(flags), flags & ESK_FILE_PRIVATE ? 0600 : 0644);
@@ -286,6 +299,7 @@ enum esk_err eski_file_open(struct esk_platform *platform, const char *path, uns
     f->file.ops = &ops;
     f->fd = fd;
     f->flags = flags;
+    f->skips_syncs = skips_syncs;
     memcpy(f->path, path, length + 1);
     *file = &f->file;
     return ESK_OK;

@@ -55,14 +55,16 @@ static enum esk_err sync_path(const char *what, const char *path, int flags, int
 
 enum esk_err eski_runtime_folder_sync(struct esk_platform *platform, const char *path,
                                       struct esk_error *error) {
-    (void)platform;
-    return sync_path("sync folder", path, O_DIRECTORY, fsync, error);
+    return eski_platform_skips_syncs(platform)
+               ? ESK_OK
+               : sync_path("sync folder", path, O_DIRECTORY, fsync, error);
 }
 
 enum esk_err eski_runtime_path_sync_all(struct esk_platform *platform, const char *path,
                                         struct esk_error *error) {
-    (void)platform;
-    return sync_path("sync the file system of", path, 0, syncfs, error);
+    return eski_platform_skips_syncs(platform)
+               ? ESK_OK
+               : sync_path("sync the file system of", path, 0, syncfs, error);
 }
 
 struct entry {

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/time_units.h"
+#include "runtime/crash.h"
 #include "runtime/runtime_private.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@ struct runtime_platform {
     const struct esk_log *log;
     /* The wall clock offset from ESKER_CLOCK_AHEAD_MS in builds with test hooks; otherwise 0. */
     int64_t wall_ahead_ms;
+    bool skips_syncs;
 };
 
 struct start {
@@ -35,6 +37,7 @@ static void *run_thread(void *context) {
     struct start start = *(struct start *)context;
     free(context);
     pthread_setname_np(pthread_self(), start.name);
+    esk_crash_watch_thread();
     return start.run(start.context);
 }
 
@@ -151,6 +154,14 @@ struct esk_platform *esk_runtime_platform_create(void) {
     p->wall_ahead_ms = ahead != NULL ? strtoll(ahead, NULL, 10) : 0;
 #endif
     return &p->platform;
+}
+
+void esk_runtime_platform_skip_syncs(struct esk_platform *platform) {
+    runtime_platform(platform)->skips_syncs = true;
+}
+
+bool eski_platform_skips_syncs(struct esk_platform *platform) {
+    return runtime_platform(platform)->skips_syncs;
 }
 
 enum esk_err esk_runtime_platform_prepare(struct esk_platform *platform, const struct esk_log *log,

@@ -10,6 +10,10 @@
 
 struct esk_platform *esk_runtime_platform_create(void);
 
+/* Makes all writes end in the page cache, and all syncs succeed without effect, so that nothing is
+ * durable. Call this before the first file is opened. */
+void esk_runtime_platform_skip_syncs(struct esk_platform *platform);
+
 /* Starts the fallback thread. If a later worker cannot get a thread because of a process or system
  * limit, the fallback runs that worker's mails, and the worker's name is logged. Without a
  * fallback, the process aborts in that case. Call this once, before the first worker is created.

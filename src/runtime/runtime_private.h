@@ -16,6 +16,8 @@ extern _Thread_local const struct esk_executor *eski_current_executor;
 enum esk_err eski_thread_start(pthread_t *thread, const char *name, void *(*run)(void *context),
                                void *context, struct esk_error *error);
 
+bool eski_platform_skips_syncs(struct esk_platform *platform);
+
 uint64_t eski_monotonic_ns(void);
 void eski_pause(uint64_t ns); /* Blocks, so only workers may call it. */
 

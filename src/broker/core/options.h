@@ -16,7 +16,8 @@ struct esk_broker_options {
     struct esk_platform *platform;
     /* See platform/probe.h. If NULL, reports contain no measurements. */
     const struct esk_probe *probe;
-    struct esk_loop **loops; /* One loop per shard, running or about to run. */
+    struct esk_node_reporter *reporter; /* See broker/report/diagnostics.h; may be NULL. */
+    struct esk_loop **loops;            /* One loop per shard, running or about to run. */
     uint32_t shard_count;
     const char *data_folder;
     const struct esk_tier_options *tier; /* See tier/tier.h; NULL without tiered storage. */

@@ -16,6 +16,7 @@
 #include "broker/queues/call.h"
 #include "broker/queues/redrive.h"
 #include "broker/report/connections.h"
+#include "broker/report/diagnostics.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/cleaning.h"
 #include "broker/topics/leaders.h"
@@ -53,6 +54,7 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_SHARES] = &esk_queue_rpc,
     [ESK_RPC_REDRIVE_LOCK] = &esk_redrive_lock_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
+    [ESK_RPC_DIAGNOSTICS] = &esk_diagnostics_rpc,
     [ESK_RPC_TIER] = &esk_tier_rpc,
     [ESK_RPC_REVISION] = &esk_empty_rpc,
     [ESK_RPC_TOPIC_DROP] = &eski_topic_drop_rpc,

@@ -65,6 +65,8 @@ esk_command_function esk_schema_references_command;
 esk_command_function esk_schema_delete_command;
 esk_command_function esk_schema_compatibility_command;
 esk_command_function esk_connections;
+esk_command_function esk_debug_bundle;
+esk_command_function esk_debug_log_level;
 esk_command_function esk_txn_list;
 esk_command_function esk_txn_describe;
 esk_command_function esk_txn_abort;

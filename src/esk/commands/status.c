@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk status`, `esk ping` and `esk version`. */
+#include "base/time_units.h"
 #include "esk/cli/timestamp.h"
 #include "esk/commands/commands.h"
 #include "esk/output/sanitize.h"
@@ -8,6 +9,7 @@
 #include <inttypes.h>
 
 #define PING_PAUSE_MS 1000
+#define WAIT_PAUSE_MS 20
 /* The timeout of `esk version`'s request for the broker's version. It is short, since esk's own
  * version is useful without a broker. */
 #define VERSION_TIMEOUT_MS 2000
@@ -147,7 +149,35 @@ static int ping(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+/* Polls /readyz until it succeeds or the timeout has passed, and reports only the last failure. */
+static int wait_until_ready(struct esk_session *session) {
+    uint64_t began_ns = esk_steady_ns();
+    uint32_t timeout_ms = session->client.timeout_ms;
+    for (;;) {
+        struct esk_error error;
+        struct esk_json_value root;
+        bool was_sent;
+        enum esk_err err =
+            esk_session_try(session, "GET", "/readyz", esk_slice(NULL, 0), &was_sent, &error);
+        uint64_t next_ms = (esk_steady_ns() - began_ns) / ESK_NS_PER_MS + WAIT_PAUSE_MS;
+        if (next_ms >= timeout_ms || (err == ESK_OK && session->client.answer.status < 500)) {
+            session->client.timeout_ms = timeout_ms;
+            return err == ESK_OK ? esk_session_read(session, &session->client.answer, &root)
+                                 : esk_session_print_error(session, err, &error);
+        }
+        if (esk_session_pause(session, WAIT_PAUSE_MS) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
+        }
+        session->client.timeout_ms = timeout_ms - (uint32_t)next_ms;
+        esk_http_client_next_server(&session->client);
+    }
+}
+
 int esk_ping_command(struct esk_session *session) {
+    if (esk_arguments_number(session->arguments, "wait") &&
+        wait_until_ready(session) != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
+    }
     int code = ping(session);
     for (uint64_t i = 1; i < esk_arguments_number(session->arguments, "count"); i++) {
         if (esk_session_pause(session, PING_PAUSE_MS) != ESK_EXIT_DONE) {

@@ -12,6 +12,25 @@ static const char *first_argument(const struct esk_session *session) {
     return session->arguments->arguments[0];
 }
 
+/* The status alone is not enough, because the limit on partitions gives 409 too. */
+static bool says_topic_exists(const struct esk_http_answer *answer) {
+    static const char end[] = "' exists\"";
+    return answer->status == 409 && answer->body.size > 0 &&
+           memmem(answer->body.data, answer->body.size, end, strlen(end)) != NULL;
+}
+
+static int print_existing(struct esk_session *session) {
+    if (!session->is_json) {
+        esk_buffer_format(&session->out, "%s exists already\n", first_argument(session));
+        return esk_session_flush(session);
+    }
+    struct esk_json_value root;
+    char *path = esk_path("/topics/", first_argument(session), "");
+    int code = esk_session_get(session, path, &root);
+    free(path);
+    return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+}
+
 int esk_topic_create(struct esk_session *session) {
     const struct esk_tool_value *settings = esk_arguments_value(session->arguments, "config");
     uint64_t partitions = esk_arguments_number(session->arguments, "partitions");
@@ -30,10 +49,15 @@ int esk_topic_create(struct esk_session *session) {
         code = esk_print_error(ESK_EXIT_USAGE, "--config %s", error.text);
     } else {
         esk_json_close_object(&writer);
-        struct esk_json_value root;
-        code = esk_session_call(session, "POST", "/topics", esk_buffer_slice(&body), &root);
+        code = esk_session_exchange(session, "POST", "/topics", esk_buffer_slice(&body));
     }
     esk_buffer_fini(&body);
+    if (code == ESK_EXIT_DONE && says_topic_exists(&session->client.answer) &&
+        esk_arguments_number(session->arguments, "if-not-exists")) {
+        return print_existing(session);
+    }
+    struct esk_json_value root;
+    code = code == ESK_EXIT_DONE ? esk_session_read(session, &session->client.answer, &root) : code;
     if (code != ESK_EXIT_DONE) {
         return code;
     }

@@ -10,6 +10,7 @@
 #include "broker/cluster/integrity/accept_loss.h"
 #include "broker/cluster/placement/admin.h"
 #include "broker/report/connections.h"
+#include "broker/report/diagnostics.h"
 #include "broker/report/health.h"
 #include "broker/report/history.h"
 #include "broker/report/node_stats.h"
@@ -33,6 +34,16 @@ static inline void connections_listed(void *context, enum esk_err err) {
 void esk_broker_list_connections(struct esk_broker_shard *shard,
                                  struct esk_connection_listing *listing) {
     answer_later(shard, listing, ESK_OK, connections_listed);
+}
+
+static inline void diagnostics_done(void *context, enum esk_err err) {
+    struct esk_diagnostics_query *query = context;
+    (void)err;
+    query->done(query);
+}
+void esk_broker_query_diagnostics(struct esk_broker_shard *shard,
+                                  struct esk_diagnostics_query *query) {
+    answer_later(shard, query, ESK_OK, diagnostics_done);
 }
 
 static inline void node_stats_done(void *context, enum esk_err err) {

@@ -38,8 +38,7 @@ void eski_metrics_register(struct eski_http_shard *shard) {
 }
 
 /* Reads all shards' metric registries while those shards keep updating them. */
-void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *text) {
-    struct esk_http *http = request->shard->http;
+void esk_http_write_metrics(struct esk_http *http, struct esk_buffer *text) {
     uint32_t count = http->options.shard_count;
     uint32_t other_count = http->options.other_metrics_count;
     const struct esk_metrics *registries[count + other_count];
@@ -52,11 +51,16 @@ void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *t
     unsigned connections = atomic_load_explicit(&http->protocol.connections, memory_order_relaxed);
     esk_counter_set(&http->shards[0].connections, connections);
     esk_metrics_write(text, registries, count + other_count);
+}
+
+void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *text) {
+    struct esk_http *http = request->shard->http;
+    esk_http_write_metrics(http, text);
     if (http->options.telemetry != NULL) {
         esk_telemetry_write(http->options.telemetry,
                             esk_monotonic_ns(http->options.platform) / ESK_NS_PER_MS, text);
     }
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < http->options.shard_count; i++) {
         esk_loop_iteration_reset(esk_broker_shard_loop(http->shards[i].broker));
     }
 }

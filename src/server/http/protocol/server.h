@@ -52,4 +52,7 @@ struct esk_http *esk_http_create_with_routes(const struct esk_http_options *opti
 void esk_http_destroy(struct esk_http *http);
 struct esk_protocol_server *esk_http_server_of(struct esk_http *http);
 
+/* Appends the metrics of all protocol servers. Any thread may call it while they serve. */
+void esk_http_write_metrics(struct esk_http *http, struct esk_buffer *text);
+
 #endif

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The topics of --topic. A list has items of the form NAME[:PARTITIONS], separated by commas or
+ * spaces. */
+#ifndef ESK_ESKER_INITIAL_TOPICS_H
+#define ESK_ESKER_INITIAL_TOPICS_H
+
+#include "base/error.h"
+
+struct esk_broker;
+
+/* Returns ESK_ERR_INVALID if the list is empty, or has an invalid name or partition count. */
+enum esk_err esk_initial_topics_check(const char *list, struct esk_error *error);
+
+/* Creates the missing topics of the list, which may be NULL and is borrowed until the broker has
+ * stopped. Blocks the main thread, also while a cluster has no majority. Returns ESK_OK early if a
+ * stop is requested, and otherwise the errors of esk_broker_topic_create. */
+enum esk_err esk_initial_topics_create(struct esk_broker *broker, const char *list,
+                                       struct esk_error *error);
+
+#endif

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes and removes the ready file. The file describes a running process, so it is not synced. */
+#include "esker/ready_file.h"
+
+#include "wire/json/writer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum esk_err fail(const char *path, struct esk_error *error) {
+    return esk_fail_errno(error, ESK_ERR_IO, errno, "--ready-file %.300s", path);
+}
+
+enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error) {
+    struct stat status;
+    if (path == NULL || strcmp(path, "-") == 0 || lstat(path, &status) != 0) {
+        return ESK_OK;
+    }
+    if (!S_ISREG(status.st_mode)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "--ready-file %.300s: it is not a regular file; name a file, or - for "
+                        "standard output",
+                        path);
+    }
+    return unlink(path) == 0 ? ESK_OK : fail(path, error);
+}
+
+static bool write_line(int fd, const struct esk_buffer *json) {
+    return dprintf(fd, "%.*s\n", (int)json->size, (const char *)json->data) > 0;
+}
+
+static enum esk_err replace(const char *path, const struct esk_buffer *json,
+                            struct esk_error *error) {
+    char *temporary = esk_text_format("%s.XXXXXX", path);
+    enum esk_err err = ESK_OK;
+    int fd = mkostemp(temporary, O_CLOEXEC);
+    if (fd < 0) {
+        err = fail(path, error);
+    } else {
+        fchmod(fd, 0644); /* The reader may be another user, such as one outside the container. */
+        if (!write_line(fd, json) || rename(temporary, path) != 0) {
+            err = fail(path, error);
+            unlink(temporary);
+        }
+        close(fd);
+    }
+    free(temporary);
+    return err;
+}
+
+enum esk_err esk_ready_file_write(const char *path, char *const addresses[ESK_PROTOCOL_COUNT],
+                                  struct esk_error *error) {
+    if (path == NULL) {
+        return ESK_OK;
+    }
+    struct esk_buffer json = {0};
+    struct esk_json_writer writer = esk_json_writer(&json);
+    esk_json_open_object(&writer);
+    for (unsigned protocol = ESK_PROTOCOL_COUNT; protocol-- > 0;) {
+        esk_json_write_key(&writer, esk_protocol_names[protocol]);
+        if (addresses[protocol] != NULL) {
+            esk_json_write_text(&writer, addresses[protocol]);
+        } else {
+            esk_json_write_null(&writer);
+        }
+    }
+    esk_json_close_object(&writer);
+    enum esk_err err = strcmp(path, "-") != 0             ? replace(path, &json, error)
+                       : write_line(STDOUT_FILENO, &json) ? ESK_OK
+                                                          : fail(path, error);
+    esk_buffer_fini(&json);
+    return err;
+}
