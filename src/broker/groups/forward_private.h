@@ -18,10 +18,9 @@ struct eski_commit_op {
     struct esk_submit submit;
 };
 
-/* The coordinator's part of a commit (commit_batch.c) and of a description (views.c). The second
- * function does not complete the op. */
+/* The coordinator's part of a commit (commit_batch.c) and of a description (views.c). */
 void eski_commit_batch_run(struct eski_coordinator_op *op);
-enum esk_err eski_description_fill(struct eski_coordinator_op *op);
+void eski_description_run(struct eski_coordinator_op *op);
 
 struct eski_member_op {
     struct eski_coordinator_op op;
@@ -39,18 +38,14 @@ void eski_member_op_init(struct eski_member_op *member, struct esk_member_operat
 /* --- Encoding the common fields of a group request (forward.c) --- */
 void eski_serde_group_request(struct esk_serde *serde, struct esk_group_request *request);
 
-/* --- Forwarding group descriptions and listings (forward_views.c) --- */
-void eski_description_forward(struct esk_broker_shard *home,
-                              struct esk_group_description *description);
-void eski_listing_forward(struct esk_broker_shard *home, struct esk_group_listing *listing);
-
 /* The state for listing the groups of one offset partition in bounded steps (broker/core/steps.h).
  * Implemented in views.c. */
 struct eski_consumer_group_scan {
     struct esk_broker_shard *shard;
     uint32_t partition;
-    struct esk_group_listing *listing; /* The views' data is allocated in this listing's arena. */
-    struct esk_buffer views;           /* Receives the views. A group may appear twice. */
+    struct esk_group_listing *listing;
+    struct esk_arena *arena; /* Holds the views' data. */
+    struct esk_buffer views; /* Receives the views. A group may appear twice. */
     /* Internal state, which is zero before the first step and after the last. */
     bool is_at_stored;
     uint64_t cursor;

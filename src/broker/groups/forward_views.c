@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fetches the views of groups from their coordinators' nodes. The caller's grants are not sent: the
- * coordinator returns all topics, and the requesting node removes the topics that the caller may
- * not read. */
+/* Fetches the views of groups from their coordinators, on this node or another. The caller's grants
+ * are not sent: the coordinator returns all topics, and the requesting node removes the topics that
+ * the caller may not read. */
 #include "broker/access/authorizer.h"
 #include "broker/core/coordinator_term.h"
 #include "broker/groups/forward_private.h"
@@ -100,7 +100,7 @@ static void keep_readable(struct esk_group_view *view, const struct esk_caller *
 struct forwarded_description {
     struct eski_coordinator_op op;
     struct esk_group_description *asked;
-    struct esk_group_description description; /* Holds the RPC's arena while the RPC is served. */
+    struct esk_group_description description;
 };
 
 static struct esk_group_description *description_of(struct esk_rpc *rpc) {
@@ -119,14 +119,6 @@ static void serde_description(struct esk_serde *serde, struct esk_rpc *rpc) {
     }
 }
 
-static void run_description(struct eski_coordinator_op *op) {
-    struct esk_group_description *description = description_of(&op->rpc);
-    description->arena = *op->rpc.arena;
-    enum esk_err err = eski_description_fill(op);
-    *op->rpc.arena = description->arena;
-    eski_coordinator_op_complete(op, err);
-}
-
 static void serve_description(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct eski_coordinator_op *op = ESK_CONTAINER(rpc, struct eski_coordinator_op, rpc);
     struct esk_group_description *description = description_of(rpc);
@@ -135,7 +127,7 @@ static void serve_description(struct esk_rpc *rpc, struct esk_partition *partiti
      * requesting node drops them if it did not request them. */
     description->scope.negative_offsets = true;
     op->request = &description->request;
-    op->run = run_description;
+    op->run = eski_description_run;
     op->needs_read_barrier = description->scope.offsets;
     eski_coordinator_op_serve(rpc, partition);
 }
@@ -175,9 +167,10 @@ static void on_description_response(struct esk_rpc *rpc, enum esk_err err) {
     asked->request.done(&asked->request, err);
 }
 
-void eski_description_forward(struct esk_broker_shard *home,
-                              struct esk_group_description *description) {
+void esk_broker_group_describe(struct esk_broker_shard *home,
+                               struct esk_group_description *description) {
     struct forwarded_description *forwarded = esk_alloc(sizeof(*forwarded));
+    description->view = (struct esk_group_view){0};
     forwarded->asked = description;
     forwarded->description = *description;
     forwarded->op = (struct eski_coordinator_op){
@@ -199,7 +192,6 @@ struct forwarded_listing {
 };
 
 struct listing_round {
-    struct esk_broker_shard *home;
     struct esk_rpc_round round;
     struct esk_group_listing *asked;
     struct esk_buffer views;
@@ -230,26 +222,28 @@ static void run_listing_step(struct esk_mail *mail) {
     struct esk_group_listing *listing = &forwarded->listing;
     struct esk_buffer *views = &forwarded->scan.views;
     bool leads = esk_coordinator_term_is_active(rpc->server, forwarded->scan.partition);
-    listing->arena = *rpc->arena;
-    bool has_more = leads && eski_consumer_group_scan_step(&forwarded->scan);
-    *rpc->arena = listing->arena;
-    if (has_more) {
+    if (leads && eski_consumer_group_scan_step(&forwarded->scan)) {
         eski_post(rpc->server, mail, run_listing_step);
         return;
     }
-    listing->groups = (void *)esk_arena_copy(rpc->arena, esk_buffer_slice(views)).data;
+    listing->groups = (void *)views->data;
     listing->count = views->size / sizeof(*listing->groups);
-    esk_buffer_fini(views);
-    esk_rpc_respond(rpc, leads ? ESK_OK : ESK_ERR_NOT_LEADER);
+    esk_rpc_respond(rpc, leads || listing->no_forwarding ? ESK_OK : ESK_ERR_NOT_LEADER);
+}
+
+static void free_views(struct esk_rpc *rpc) {
+    esk_buffer_fini(&ESK_CONTAINER(rpc, struct forwarded_listing, rpc)->scan.views);
 }
 
 static void serve_listing(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct forwarded_listing *forwarded = ESK_CONTAINER(rpc, struct forwarded_listing, rpc);
     (void)partition;
+    free_views(rpc);
     forwarded->scan = (struct eski_consumer_group_scan){
         .shard = rpc->server,
         .partition = (uint32_t)(rpc->group_id - ESK_FIRST_OFFSET_GROUP),
         .listing = &forwarded->listing,
+        .arena = rpc->arena,
     };
     run_listing_step(&forwarded->next_step);
 }
@@ -261,12 +255,14 @@ const struct esk_rpc_kind eski_groups_rpc = {
     .request = serde_whose_groups,
     .answer = serde_listing,
     .serve = serve_listing,
+    .clean = free_views,
 };
 
 static bool prepare_listing(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
     struct listing_round *own = ESK_CONTAINER(round, struct listing_round, round);
     *listing_of(rpc) = *own->asked;
     rpc->group_id = ESK_FIRST_OFFSET_GROUP + index;
+    rpc->node = own->asked->no_forwarding ? esk_broker_node(round->home) : 0;
     rpc->arena = &own->asked->arena;
     return own->err == ESK_OK;
 }
@@ -282,17 +278,18 @@ static void collect_listing(struct esk_rpc_round *round, size_t index, struct es
         keep_readable(&part->groups[i], own->asked->scope.caller);
         esk_buffer_append(&own->views, &part->groups[i], sizeof(part->groups[i]));
     }
+    free_views(rpc);
 }
 
 static void end_listing(struct esk_rpc_round *round) {
     struct listing_round *own = ESK_CONTAINER(round, struct listing_round, round);
-    eski_listing_end(own->home, own->asked, own->views, own->err);
+    eski_listing_end(round->home, own->asked, own->views, own->err);
     free(own);
 }
 
-void eski_listing_forward(struct esk_broker_shard *home, struct esk_group_listing *listing) {
+void esk_broker_group_list(struct esk_broker_shard *home, struct esk_group_listing *listing) {
     struct listing_round *own = esk_alloc_zeroed(1, sizeof(*own));
-    own->home = home;
+    esk_arena_init(&listing->arena, 0);
     own->asked = listing;
     own->round = (struct esk_rpc_round){.kind = &eski_groups_rpc,
                                         .count = home->broker->options.offset_partitions,

@@ -6,7 +6,6 @@
 #include "base/map_scan.h"
 #include "broker/access/authorizer.h"
 #include "broker/core/steps.h"
-#include "broker/core/visits_private.h"
 #include "broker/groups/forward_private.h"
 #include "broker/groups/server_assigned_private.h"
 #include "groups/consumer_protocol.h"
@@ -304,14 +303,14 @@ static void view_group(struct viewing *viewing, struct esk_slice name) {
 
 /* --- Describing one group --- */
 
-enum esk_err eski_description_fill(struct eski_coordinator_op *op) {
+static enum esk_err describe_group(struct eski_coordinator_op *op) {
     struct esk_group_request *request = op->request;
     struct esk_group_description *description =
         ESK_CONTAINER(request, struct esk_group_description, request);
     struct viewing viewing = {
         .shard = op->coordinator,
         .scope = &description->scope,
-        .arena = &description->arena,
+        .arena = op->rpc.arena,
         .state = eski_coordinator_op_group_state(op),
         .view = &description->view,
     };
@@ -332,22 +331,8 @@ enum esk_err eski_description_fill(struct eski_coordinator_op *op) {
     return err;
 }
 
-static void run_description(struct eski_coordinator_op *op) {
-    eski_coordinator_op_complete(op, eski_description_fill(op));
-}
-
-void esk_broker_group_describe(struct esk_broker_shard *shard,
-                               struct esk_group_description *description) {
-    description->view = (struct esk_group_view){0};
-    if (shard->transport != NULL && !description->request.no_forwarding) {
-        eski_description_forward(shard, description);
-        return;
-    }
-    struct eski_coordinator_op *op = esk_alloc_zeroed(1, sizeof(*op));
-    op->needs_read_barrier = shard->transport != NULL && description->scope.offsets;
-    op->request = &description->request;
-    op->run = run_description;
-    eski_coordinator_op_send(shard, op);
+void eski_description_run(struct eski_coordinator_op *op) {
+    eski_coordinator_op_complete(op, describe_group(op));
 }
 
 /* --- Listing groups --- */
@@ -357,8 +342,7 @@ static void list_group(struct eski_consumer_group_scan *scan, struct esk_slice n
     struct esk_group_listing *listing = scan->listing;
     if (listing->admin || esk_owners_find(&scan->shard->catalogue.owners, name) == listing->owner) {
         struct esk_group_view view;
-        struct viewing viewing = {scan->shard, &listing->scope, &listing->arena, state, NULL,
-                                  &view};
+        struct viewing viewing = {scan->shard, &listing->scope, scan->arena, state, NULL, &view};
         view_group(&viewing, name);
         esk_buffer_append(&scan->views, &view, sizeof(view));
         scan->step_count += view.offset_count;
@@ -397,29 +381,6 @@ bool eski_consumer_group_scan_step(struct eski_consumer_group_scan *scan) {
     esk_step_record(scan->shard, scan->step_count);
     scan->step_count = 0;
     return has_more;
-}
-
-struct listing_job {
-    struct eski_visits visits;
-    struct eski_consumer_group_scan scan;
-};
-
-static enum eski_visited list_next(struct eski_visits *visits, struct esk_broker_shard *shard) {
-    struct eski_consumer_group_scan *scan =
-        &ESK_CONTAINER(visits, struct listing_job, visits)->scan;
-    scan->shard = shard;
-    scan->partition = eski_next_offsets(shard, scan->partition);
-    if (scan->partition == shard->broker->options.offset_partitions) {
-        scan->partition = 0;
-        return ESKI_VISIT_DONE;
-    }
-    if (!esk_coordinator_term_is_active(shard, scan->partition) ||
-        !eski_consumer_group_scan_step(scan)) {
-        scan->partition++;
-        scan->is_at_stored = false;
-        scan->cursor = 0;
-    }
-    return ESKI_VISIT_AGAIN;
 }
 
 static int compare_views(const void *a, const void *b) {
@@ -463,27 +424,6 @@ void eski_listing_end(struct esk_broker_shard *home, struct esk_group_listing *l
     listing->groups = (void *)views.data;
     listing->count = views.size / sizeof(*listing->groups);
     esk_offload_run(home, &sorting->offload, listing->count);
-}
-
-static void end_list(struct eski_visits *visits) {
-    struct listing_job *job = ESK_CONTAINER(visits, struct listing_job, visits);
-    eski_listing_end(visits->home, job->scan.listing, job->scan.views, ESK_OK);
-    free(job);
-}
-
-void esk_broker_group_list(struct esk_broker_shard *shard, struct esk_group_listing *listing) {
-    esk_arena_init(&listing->arena, 0);
-    if (shard->transport != NULL && !listing->no_forwarding) {
-        eski_listing_forward(shard, listing);
-        return;
-    }
-    struct listing_job *job = esk_alloc_zeroed(1, sizeof(*job));
-    job->scan.listing = listing;
-    job->visits.home = shard;
-    job->visits.visit = list_next;
-    job->visits.done = end_list;
-    job->visits.one_by_one = true;
-    eski_visits_start(&job->visits);
 }
 
 void esk_group_listing_fini(struct esk_group_listing *listing) {
