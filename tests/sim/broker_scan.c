@@ -17,7 +17,7 @@ void broker_sim_check_parts(struct broker_sim *broker_sim, struct model_topic *t
         consume->offset > consume->start_offset ? consume->offset : consume->start_offset;
     *next = first;
     for (uint32_t i = 0; i < consume->part_count && !run->failed; i++) {
-        const struct esk_consume_part *part = &consume->parts[i];
+        const struct esk_read_part *part = &consume->parts[i];
         struct esk_slice bytes = esk_slice(part->block->data + part->position, part->size);
         while (bytes.size > 0 && !run->failed) {
             struct esk_batch_header header;

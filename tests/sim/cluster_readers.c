@@ -40,7 +40,7 @@ static void take_consumed(struct esk_consume *consume, enum esk_err err) {
         *end = consume->high_watermark > *end ? consume->high_watermark : *end;
     }
     for (uint32_t i = 0; err == ESK_OK && i < consume->part_count; i++) {
-        const struct esk_consume_part *part = &consume->parts[i];
+        const struct esk_read_part *part = &consume->parts[i];
         history_read_batches(model, &reader->reading,
                              esk_slice(part->block->data + part->position, part->size));
     }

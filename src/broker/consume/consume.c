@@ -1,125 +1,230 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads one partition. The shard that owns the partition finds the batches and mails references
- * back to the home shard, where the consume started. The code that encodes the batches releases
- * them. A cancellation travels to the owner and back too, and the job is freed only when both the
- * read and the cancellation have returned. */
+/* Reads one partition with an RPC to its leader, with or without a cluster. A leader on this node
+ * returns references to the batches, and the code that encodes the batches releases them.
+ *
+ * A reader whose offset is beyond the log end is moved back to the end. On a stale replica that
+ * would deliver records twice, so only a leader confirmed by a read barrier (Raft thesis, 6.4) may
+ * do it. The requesting shard receives the new offset before any waiting starts, so that a retry at
+ * the next leader skips no records. */
 #include "broker/consume/consume.h"
-#include "broker/access/quotas.h"
-#include "broker/consume/forward_private.h"
 
-#include "base/assert.h"
+#include "base/time_units.h"
+#include "broker/access/quotas.h"
+#include "broker/core/broker_private.h"
+#include "broker/rpc/rpc.h"
+#include "partition/replicas.h"
+#include "partition/span.h"
 
 #include <stdlib.h>
 
 struct job {
-    struct esk_mail mail;
-    struct esk_mail cancel_mail;
+    struct esk_rpc rpc;
+    /* The requesting shard; NULL if the request came from another node. */
     struct esk_broker_shard *home;
-    struct esk_broker_shard *owner;
-    struct esk_consume *consume; /* NULL once the consume has completed. */
-    uint64_t group_id;
+    /* This and the next four members are set only on the requesting node. */
+    struct esk_consume *consume;
+    struct esk_mail refusal;
+    uint64_t offset; /* Where each attempt begins. */
+    uint64_t until_ns;
+    bool is_cancelled;
+    bool is_moved; /* Output: the offset was beyond the log end, so the read did not wait. */
     struct esk_read read;
-    struct eski_forwarded_read *forwarded; /* Set in a cluster, where `owner` is NULL. */
-    enum esk_err err;
-    bool is_starting; /* The home shard owns the partition and is inside esk_partition_read. */
-    bool is_read;     /* The read completed before esk_partition_read returned. */
-    bool cancelling;
+    struct esk_read_barrier read_barrier;
 };
 
-static void job_destroy_if_done(struct job *job) {
-    if (job->consume == NULL && !job->cancelling) {
-        free(job);
+static struct job *job_of(struct esk_rpc *rpc) {
+    return ESK_CONTAINER(rpc, struct job, rpc);
+}
+
+/* Prepares one attempt, which may wait for the remainder of the original wait time. */
+static void begin_try(struct job *job, struct esk_loop *loop) {
+    uint64_t now_ns = esk_loop_now_ns(loop);
+    uint64_t left_ns = job->until_ns > now_ns ? job->until_ns - now_ns : 0;
+    job->read.offset = job->offset;
+    job->read.done = NULL;
+    job->read.error.code = ESK_OK;
+    job->read.wait_ms = (uint32_t)((left_ns + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS);
+    job->is_moved = false;
+}
+
+/* --- RPC encoding --- */
+
+static void serde_read(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct job *job = job_of(rpc);
+    if (job->home != NULL) {
+        begin_try(job, job->home->loop);
+    }
+    ESK_SERDE(serde, job->read.offset);
+    ESK_SERDE(serde, job->read.bytes_max);
+    ESK_SERDE(serde, job->read.records_max);
+    ESK_SERDE(serde, job->read.wait_ms);
+    ESK_SERDE(serde, job->read.committed_only);
+}
+
+static void serde_batches(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct esk_read *read = &job_of(rpc)->read;
+    ESK_SERDE(serde, job_of(rpc)->is_moved);
+    ESK_SERDE(serde, read->offset);
+    ESK_SERDE(serde, read->next_offset);
+    ESK_SERDE(serde, read->start_offset);
+    ESK_SERDE(serde, read->high_watermark);
+    size_t size = 0;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        size += read->parts[i].size;
+    }
+    size = esk_serde_count(serde, size);
+    /* The batches are decoded into a single part. */
+    if (esk_serde_is_decoding(serde) && size > 0) {
+        read->parts = esk_alloc(sizeof(*read->parts));
+        read->parts[0] =
+            (struct esk_read_part){esk_block_create((uint32_t)size), 0, (uint32_t)size};
+        read->parts[0].block->size = (uint32_t)size;
+        read->part_count = 1;
+    }
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        const struct esk_read_part *part = &read->parts[i];
+        esk_serde_fixed(serde, part->block->data + part->position, part->size);
     }
 }
 
-static void job_back(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+static void release_batches(struct esk_rpc *rpc) {
+    esk_read_release(&job_of(rpc)->read);
+}
+
+/* --- On the partition's leader: serving a read --- */
+
+/* Runs in the requesting shard if that is on this node, because that shard copies from files. */
+static void read_ended(struct esk_read *read, enum esk_err err) {
+    struct job *job = ESK_CONTAINER(read, struct job, read);
+    struct esk_rpc *rpc = &job->rpc;
+    if (err != ESK_OK) {
+        esk_read_release(read);
+        rpc->error = read->error;
+    }
+    bool is_gone = err == ESK_ERR_NOT_FOUND || err == ESK_ERR_UNAVAILABLE;
+    err = is_gone && !esk_broker_is_standalone(rpc->server) ? ESK_ERR_NOT_LEADER : err;
+    if (job->home != NULL && job->home != rpc->server) {
+        esk_rpc_respond_at_home(rpc, err);
+    } else {
+        esk_rpc_respond(rpc, err);
+    }
+}
+
+static void read_or_move(struct job *job, struct esk_partition *partition) {
+    struct esk_read *read = &job->read;
+    if (read->wait_ms > 0 && read->offset > esk_partition_end_offset(partition)) {
+        job->is_moved = true;
+        read->wait_ms = 0;
+    }
+    read->done = read_ended;
+    esk_partition_read(partition, read);
+}
+
+static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
+    struct job *job = ESK_CONTAINER(read_barrier, struct job, read_barrier);
+    struct esk_partition *partition = esk_shard_find(job->rpc.server->log, job->rpc.group_id);
+    if (err != ESK_OK || partition == NULL) {
+        esk_rpc_respond(&job->rpc, ESK_ERR_NOT_LEADER);
+    } else {
+        read_or_move(job, partition);
+    }
+}
+
+static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct job *job = job_of(rpc);
+    if (job->home != NULL) {
+        begin_try(job, rpc->server->loop);
+    }
+    bool asks_for_end = job->read.offset >= INT64_MAX;
+    if (job->read.offset > esk_partition_end_offset(partition) && !asks_for_end &&
+        !esk_broker_is_standalone(rpc->server)) {
+        job->read_barrier.done = on_read_barrier;
+        esk_partition_read_barrier(partition, &job->read_barrier);
+    } else {
+        read_or_move(job, partition);
+    }
+}
+
+static void expedite_read(struct esk_rpc *rpc) {
+    struct esk_read *read = &job_of(rpc)->read;
+    if (read->done == read_ended) {
+        esk_partition_read_cancel(read);
+    } else {
+        read->wait_ms = 0;
+    }
+}
+
+const struct esk_rpc_kind esk_consume_rpc = {
+    .number = ESK_RPC_CONSUME,
+    .size = sizeof(struct job),
+    .is_idempotent = true,
+    .allows_follower = true,
+    .ignores_catalogue = true,
+    .request = serde_read,
+    .answer = serde_batches,
+    .serve = serve_read,
+    .expedite = expedite_read,
+    .clean = release_batches,
+};
+
+/* --- In the requesting shard: sending the read and receiving its result --- */
+
+static void read_back(struct esk_rpc *rpc, enum esk_err err) {
+    struct job *job = job_of(rpc);
     struct esk_consume *consume = job->consume;
-    ESK_ASSERT(esk_executor_is_current(&job->home->loop->executor));
-    const struct esk_read *read = &job->read;
-    enum esk_err err = job->err;
-    consume->parts = NULL;
-    consume->part_count = 0;
+    struct esk_read *read = &job->read;
+    if (err == ESK_OK && job->is_moved && !job->is_cancelled) {
+        job->offset = read->high_watermark;
+        esk_read_release(read);
+        esk_rpc_send(job->home, rpc);
+        return;
+    }
+    if (err != ESK_OK) {
+        esk_read_release(read);
+        consume->error = rpc->error;
+    }
+    /* Report a cancelled read that no leader served as an empty, successful read. */
+    if (err == ESK_ERR_UNAVAILABLE && job->is_cancelled) {
+        *read = (struct esk_read){.offset = job->offset, .high_watermark = job->offset};
+        err = ESK_OK;
+    }
     /* A log may end in a gap, a transaction marker or aborted records; move the reader past
      * them. */
     bool is_past_gap = read->part_count == 0 && read->next_offset > read->offset;
     consume->offset = is_past_gap ? read->next_offset : read->offset;
     consume->start_offset = read->start_offset;
     consume->high_watermark = read->high_watermark;
-    if (err == ESK_OK) {
-        /* struct esk_consume_part and struct esk_read_part deliberately have the same layout. */
-        consume->parts = (struct esk_consume_part *)(void *)read->parts;
-        consume->part_count = read->part_count;
-    } else if (job->forwarded == NULL && (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_UNAVAILABLE)) {
-        eski_explain(err, &consume->error);
-    } else {
-        consume->error = read->error;
-    }
-    job->consume = NULL;
+    consume->parts = read->parts;
+    consume->part_count = read->part_count;
     consume->internal = NULL;
-    eski_operation_end(job->home);
-    job_destroy_if_done(job);
+    free(job);
     consume->done(consume, err);
 }
 
-/* Handles a finished read in the home shard. The consume's callback is never run from inside the
- * partition's own code. */
-static void read_done(struct esk_read *read, enum esk_err err) {
-    struct job *job = ESK_CONTAINER(read, struct job, read);
-    job->err = err;
-    if (err != ESK_OK) {
-        esk_read_release(read);
-    }
-    if (job->home != job->owner) {
-        job_back(&job->mail);
-    } else if (job->is_starting) {
-        job->is_read = true;
-    } else {
-        eski_post(job->home, &job->mail, job_back);
-    }
-}
-
-static void job_run(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_partition *partition = esk_shard_find(job->owner->log, job->group_id);
-    if (partition == NULL) {
-        job->err = ESK_ERR_NOT_FOUND;
-        eski_post(job->home, mail, job_back);
-        return;
-    }
-    job->read.done = read_done;
-    if (job->home != job->owner) {
-        esk_partition_read(partition, &job->read); /* The job may be freed after this call. */
-        return;
-    }
-    job->is_starting = true;
-    esk_partition_read(partition, &job->read);
-    job->is_starting = false;
-    if (job->is_read) {
-        job_back(mail);
-    }
-}
-
-static void cancel_back(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, cancel_mail);
-    job->cancelling = false;
-    eski_operation_end(job->home);
-    job_destroy_if_done(job);
-}
-
-static void cancel_run(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, cancel_mail);
-    esk_partition_read_cancel(&job->read);
-    eski_post(job->home, mail, cancel_back);
-}
-
-static void job_refuse(struct esk_mail *mail) {
-    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+static void send_read(struct job *job, uint64_t group_id) {
     struct esk_consume *consume = job->consume;
-    job->consume = NULL;
-    consume->internal = NULL;
+    consume->internal = job;
+    job->offset = job->read.offset = consume->offset;
+    job->read.bytes_max = consume->bytes_max;
+    job->read.records_max = consume->records_max;
+    job->read.committed_only = !consume->shows_uncommitted;
+    job->read.reader = job->home->log;
+    if (consume->wait_ms > 0) {
+        job->until_ns = esk_loop_now_ns(job->home->loop) + consume->wait_ms * ESK_NS_PER_MS;
+        job->rpc.deadline_ns = job->until_ns + ESK_RPC_TIMEOUT_MS * ESK_NS_PER_MS;
+    }
+    job->rpc.kind = &esk_consume_rpc;
+    job->rpc.group_id = group_id;
+    job->rpc.wait_ms = consume->wait_ms + ESK_RPC_STORAGE_WAIT_MS;
+    job->rpc.done = read_back;
+    esk_rpc_send(job->home, &job->rpc);
+}
+
+static void refuse(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, refusal);
+    struct esk_consume *consume = job->consume;
     eski_operation_end(job->home);
-    job_destroy_if_done(job);
+    free(job);
     consume->done(consume, consume->error.code);
 }
 
@@ -127,50 +232,29 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
     struct job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
     job->consume = consume;
-    eski_operation_begin(shard);
-    consume->internal = job;
+    consume->internal = NULL;
     consume->parts = NULL;
     consume->part_count = 0;
     const struct esk_topic *topic = eski_serving_topic(shard, consume->topic);
-    enum esk_err err;
     if (topic == NULL) {
-        err = eski_unknown_topic(consume->topic, &consume->error);
+        eski_unknown_topic(consume->topic, &consume->error);
     } else if (consume->partition >= topic->partition_count) {
-        err = eski_unknown_partition(consume->topic, consume->partition, &consume->error);
-    } else {
-        err = esk_quota_check_consume(consume->caller, esk_loop_now_ns(shard->loop),
-                                      &consume->retry_after_s, &consume->error);
-    }
-    if (err != ESK_OK) {
-        job->owner = shard;
-        eski_post(shard, &job->mail, job_refuse);
+        eski_unknown_partition(consume->topic, consume->partition, &consume->error);
+    } else if (esk_quota_check_consume(consume->caller, esk_loop_now_ns(shard->loop),
+                                       &consume->retry_after_s, &consume->error) == ESK_OK) {
+        send_read(job, esk_partition_group(&topic->groups, consume->partition));
         return;
     }
-    job->group_id = esk_partition_group(&topic->groups, consume->partition);
-    job->owner = eski_owner(shard->broker, job->group_id);
-    job->read.offset = consume->offset;
-    job->read.bytes_max = consume->bytes_max;
-    job->read.records_max = consume->records_max;
-    job->read.wait_ms = consume->wait_ms;
-    job->read.committed_only = !consume->shows_uncommitted;
-    job->read.reader = shard->log;
-    if (shard->transport != NULL) {
-        job->owner = NULL;
-        job->read.done = read_done;
-        job->forwarded = eski_read_forward(shard, job->group_id, &job->read);
-    } else {
-        eski_post(job->owner, &job->mail, job_run);
-    }
+    eski_operation_begin(shard);
+    eski_post(shard, &job->refusal, refuse);
 }
 
 void esk_broker_consume_cancel(struct esk_broker_shard *shard, struct esk_consume *consume) {
     struct job *job = consume->internal;
-    if (job != NULL && job->forwarded != NULL) {
-        eski_forwarded_read_cancel(job->forwarded);
-    } else if (job != NULL && !job->cancelling) {
-        job->cancelling = true;
-        eski_operation_begin(shard);
-        eski_post(job->owner, &job->cancel_mail, cancel_run);
+    if (job != NULL) {
+        ESK_ASSERT(job->home == shard);
+        job->is_cancelled = true;
+        esk_rpc_expedite(&job->rpc);
     }
 }
 

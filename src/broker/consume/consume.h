@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "partition/read.h"
 
 struct esk_broker_shard;
 struct esk_caller;
@@ -30,11 +31,7 @@ struct esk_consume {
     /* Output on ESK_OK: whole, verified batches in offset order, possibly compressed. The first
      * batch contains the first record at or after the effective offset. The batches suffice for
      * records_max and bytes_max unless the log ends first. Released by esk_consume_fini. */
-    struct esk_consume_part {
-        struct esk_block *block;
-        uint32_t position;
-        uint32_t size;
-    } * parts;
+    struct esk_read_part *parts;
     uint32_t part_count;
     uint64_t start_offset; /* The log start offset; a read from a lower offset starts here. */
     uint64_t high_watermark;

@@ -106,7 +106,7 @@ static void job_run(struct esk_mail *mail) {
      * memory. */
     uint32_t size = copy.block->size;
     consume->parts = esk_alloc(sizeof *consume->parts);
-    consume->parts[0] = (struct esk_consume_part){esk_block_grow(copy.block, size), 0, size};
+    consume->parts[0] = (struct esk_read_part){esk_block_grow(copy.block, size), 0, size};
     consume->part_count = 1;
     eski_post(job->home, mail, job_back);
 }

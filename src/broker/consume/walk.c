@@ -35,7 +35,7 @@ static enum esk_err open_batch(struct esk_consume_walk *walk, bool *opened,
     const struct esk_consume *consume = walk->consume;
     *opened = false;
     while (walk->part < consume->part_count) {
-        const struct esk_consume_part *part = &consume->parts[walk->part];
+        const struct esk_read_part *part = &consume->parts[walk->part];
         if (walk->part_position == part->size) {
             walk->part++;
             walk->part_position = 0;
@@ -137,7 +137,7 @@ uint64_t esk_consume_bytes(const struct esk_consume *consume) {
 
 bool esk_consume_is_compressed(const struct esk_consume *consume) {
     for (uint32_t i = 0; i < consume->part_count; i++) {
-        const struct esk_consume_part *part = &consume->parts[i];
+        const struct esk_read_part *part = &consume->parts[i];
         uint32_t position = 0;
         struct esk_batch_header batch;
         while (position < part->size) {

@@ -98,7 +98,7 @@ static enum esk_err deliver_batches(struct eski_delivery *delivery) {
     uint64_t end = larger(consume->offset, consume->start_offset);
     pass_gap(delivery, consume->start_offset);
     for (uint32_t p = 0; p < consume->part_count; p++) {
-        const struct esk_consume_part *part = &consume->parts[p];
+        const struct esk_read_part *part = &consume->parts[p];
         struct esk_batch_header head;
         for (uint32_t at = 0; at < part->size && !is_full(delivery); at += head.size_bytes) {
             const uint8_t *batch = part->block->data + part->position + at;

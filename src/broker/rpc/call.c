@@ -183,7 +183,12 @@ static void on_attempt_ended(struct eski_rpc_call *call, enum esk_err err) {
 }
 
 static void on_dispatch_ended(struct eski_rpc_dispatch *dispatch) {
-    on_attempt_ended(ESK_CONTAINER(dispatch, struct eski_rpc_call, dispatch), dispatch->err);
+    struct eski_rpc_call *call = ESK_CONTAINER(dispatch, struct eski_rpc_call, dispatch);
+    if (dispatch->err == ESK_OK && call->ordered_queue == NULL) {
+        notify_caller(&dispatch->mail); /* Another mail would cost a loop iteration. */
+    } else {
+        on_attempt_ended(call, dispatch->err);
+    }
 }
 
 static bool send_message(const struct eski_rpc_call *call, const struct esk_serde *serde) {

@@ -32,6 +32,12 @@ void esk_rpc_respond(struct esk_rpc *rpc, enum esk_err err) {
     eski_post(dispatch->entry, &dispatch->mail, on_dispatch_returned);
 }
 
+void esk_rpc_respond_at_home(struct esk_rpc *rpc, enum esk_err err) {
+    ESK_ASSERT(esk_executor_is_current(&rpc->dispatch->entry->loop->executor));
+    rpc->dispatch->err = err;
+    finish_dispatch(rpc->dispatch);
+}
+
 static bool may_serve(const struct eski_rpc_dispatch *dispatch,
                       const struct esk_partition *partition) {
     const struct esk_broker_shard *server = dispatch->rpc->server;
@@ -43,9 +49,11 @@ static bool may_serve(const struct eski_rpc_dispatch *dispatch,
         return dispatch->target == ESKI_RPC_TO_NODE ||
                (partition != NULL && !esk_partition_is_lost(partition));
     }
-    /* A leader that has lost its majority may serve too. */
+    /* A leader that has lost its majority may serve too, and so may the only replica before its
+     * term has begun. */
     if (dispatch->rpc->kind->allows_follower) {
-        return partition != NULL && esk_partition_leader(partition) == esk_broker_node(server);
+        return partition != NULL && (esk_broker_is_standalone(server) ||
+                                     esk_partition_leader(partition) == esk_broker_node(server));
     }
     return offset_partition < server->broker->options.offset_partitions
                ? esk_coordinator_term_is_active(server, (uint32_t)offset_partition)

@@ -6,7 +6,7 @@
  * encoded, and the leader decodes it into a zeroed struct and serves that. There is only one hop: a
  * node that does not lead refuses, and the caller retries until its deadline. The server's
  * catalogue is at least as new as the caller's was. An RPC is an operation as described in
- * broker.h. */
+ * broker.h. A broker without a cluster leads every group, and uses RPCs in the same way. */
 #ifndef ESK_BROKER_RPC_RPC_H
 #define ESK_BROKER_RPC_RPC_H
 
@@ -133,6 +133,9 @@ void esk_rpc_expedite(struct esk_rpc *rpc);
 /* Completes `serve`, in the server's loop. ESK_ERR_NOT_LEADER means that nothing was done and the
  * caller should retry at the leader. */
 void esk_rpc_respond(struct esk_rpc *rpc, enum esk_err err);
+/* Replaces esk_rpc_respond for an RPC from this node whose work has ended in the caller's loop,
+ * which is not the server's. `done` may run inside this call, and `expedite` may run after it. */
+void esk_rpc_respond_at_home(struct esk_rpc *rpc, enum esk_err err);
 
 /* --- Rounds: many RPCs of one kind under one deadline --- */
 

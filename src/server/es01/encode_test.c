@@ -12,7 +12,7 @@
 #define BATCHES 3
 
 /* Fakes a successful consume, with batches of records of up to a few thousand bytes. */
-static void fill(struct esk_consume *consume, struct esk_consume_part *parts) {
+static void fill(struct esk_consume *consume, struct esk_read_part *parts) {
     static uint8_t bytes[4000];
     memset(bytes, 'x', sizeof bytes);
     for (uint32_t b = 0; b < BATCHES; b++) {
@@ -78,7 +78,7 @@ static void check_records(struct esk_slice payload) {
 static void records_come_out_the_same_in_any_pieces(void **state) {
     (void)state;
     struct eski_es01_request *request = esk_alloc_zeroed(1, sizeof *request);
-    struct esk_consume_part parts[BATCHES];
+    struct esk_read_part parts[BATCHES];
     struct esk_buffer out;
     struct esk_error error;
     fill(&request->consume, parts);
@@ -100,7 +100,7 @@ static void records_come_out_the_same_in_any_pieces(void **state) {
 static void a_damaged_batch_is_found_by_measuring(void **state) {
     (void)state;
     struct eski_es01_request *request = esk_alloc_zeroed(1, sizeof *request);
-    struct esk_consume_part parts[BATCHES];
+    struct esk_read_part parts[BATCHES];
     struct esk_error error;
     fill(&request->consume, parts);
     parts[1].block->data[ESK_BATCH_HEADER_BYTES] = 0x7f; /* Corrupt the first record's length. */

@@ -83,8 +83,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
         consume->parts = esk_alloc_zeroed(fake.batch_count[partition], sizeof *consume->parts);
         for (uint32_t i = 0; i < fake.batch_count[partition]; i++) {
             struct esk_block *block = esk_block_retain(fake.batches[partition][i]);
-            consume->parts[consume->part_count++] =
-                (struct esk_consume_part){block, 0, block->size};
+            consume->parts[consume->part_count++] = (struct esk_read_part){block, 0, block->size};
         }
         consume->high_watermark = fake.next_offset[partition];
     }

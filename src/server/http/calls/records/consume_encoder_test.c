@@ -19,7 +19,7 @@ static struct esk_slice text(const char *string) {
 /* Builds a consume of two parts: one with batches at offsets 0 and 100, and one with a batch at
  * 200. */
 static struct esk_consume make_consume(struct esk_batch_builder *builders) {
-    static struct esk_consume_part parts[2];
+    static struct esk_read_part parts[2];
     struct esk_block *blocks[3];
     for (int i = 0; i < 3; i++) {
         blocks[i] = esk_batch_builder_finish(&builders[i]);
@@ -30,8 +30,8 @@ static struct esk_consume make_consume(struct esk_batch_builder *builders) {
     memcpy(joined->data, blocks[0]->data, blocks[0]->size);
     memcpy(joined->data + blocks[0]->size, blocks[1]->data, blocks[1]->size);
     joined->size = both;
-    parts[0] = (struct esk_consume_part){joined, 0, both};
-    parts[1] = (struct esk_consume_part){blocks[2], 0, blocks[2]->size};
+    parts[0] = (struct esk_read_part){joined, 0, both};
+    parts[1] = (struct esk_read_part){blocks[2], 0, blocks[2]->size};
     esk_block_release(blocks[0]);
     esk_block_release(blocks[1]);
     return (struct esk_consume){.parts = parts,
