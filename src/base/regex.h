@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Regular expressions in RE2 syntax, which Kafka's consumers use to subscribe to topics. A pattern
  * must match the whole name. There is no backtracking, so matching takes at most O(pattern size *
- * name size). Names are ASCII, and other characters never match. The functions do no I/O. */
+ * name size). Names are ASCII, and other characters never match. The functions do no I/O.
+ *
+ * PCRE2 cannot replace this engine. It accepts patterns that Kafka refuses, such as a++ and (?!a),
+ * and under a limit on its work it gives up on names that match, as with .*a.*a.*a.*[xy]|a+. */
 #ifndef ESK_BASE_REGEX_H
 #define ESK_BASE_REGEX_H
 

@@ -29,6 +29,7 @@ static void whole_names_match(void **state) {
         {"\\Qa.b\\E+\\x41", "a.bbA", "axbA"},
         {".*\\beu\\B.*\\z", "a.eur", "a_eur"},
         {"(?P<n>a)ü?", "a", "aa"},
+        {"((a*)*)*b|a+", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", "ac"},
         {"((a*)*)*b", "aab", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"},
     };
     (void)state;
