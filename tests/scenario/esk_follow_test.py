@@ -63,7 +63,7 @@ def test_a_record_that_is_no_text_ends_its_partition_only(broker, client, start)
     client.create_topic("t", partitions=2)
     client.produce("t", {"value": "/w==", "partition": 0}, encoding="base64")
     tail = start(broker.url, "topic", "tail", "t", "-o", "start", "-n1")
-    assert b"partition 0" in (trouble := tail.stderr.readline()) and b"or raw" in trouble
+    assert b"partition 0" in (trouble := tail.stderr.readline()) and b"encoding raw" in trouble
     client.produce("t", {"value": "text", "partition": 1})
     assert tail.stdout.readline() == b"text\n"
     assert tail.wait(TIMEOUT_S) == 1
@@ -72,8 +72,9 @@ def test_a_record_that_is_no_text_ends_its_partition_only(broker, client, start)
 def test_a_tail_over_a_restart_misses_nothing(fixed_broker, start):
     """Also of partitions that had no record before, written while it was away."""
     fixed_broker.client().create_topic("t", partitions=3)
-    tail = start(fixed_broker.url, "topic", "tail", "t")
-    assert wait_for_tails(fixed_broker, 3)
+    tail = start(fixed_broker.url, "topic", "tail", "t", "-o", "start")
+    fixed_broker.client().produce("t", {"value": "first", "partition": 0})
+    assert tail.stdout.readline() == b"first\n"
     for turn in range(3):
         fixed_broker.kill9()
         assert b"trying again" in tail.stderr.readline()
@@ -88,20 +89,10 @@ def test_a_tail_over_a_restart_misses_nothing(fixed_broker, start):
         assert tail.stderr.readline() == b"esk: the broker is back\n"
 
 
-def wait_for_tails(broker, count):
-    """Whether so many streams were asked for; each look is a request, so nothing sleeps."""
-    client = broker.client()
-    for _ in range(100_000):
-        metrics = client.get("/metrics").body.decode()
-        if f'esker_requests_total{{door="http",operation="tail"}} {count}\n' in metrics:
-            return True
-    return False
-
-
 @pytest.fixture
 def serve():
-    """serve(*answers) -> its URL. An answer is (part of a path, type, body) and given once; paths
-    that were asked for are in serve.asked."""
+    """serve(*answers) -> its URL. An answer is (part of a path, status, body) and given once;
+    paths that were asked for are in serve.asked."""
     servers = []
 
     def start_one(*answers):
@@ -115,11 +106,14 @@ def serve():
                 start_one.asked.append(self.path)
                 found = next(answer for answer in left if answer[0] in self.path)
                 left.remove(found)
-                self.send_response(200)
-                self.send_header("Content-Type", found[1])
+                self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                self.send_response(found[1])
+                self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(found[2])))
                 self.end_headers()
                 self.wfile.write(found[2])
+
+            do_POST = do_GET
 
             def log_message(self, *_):
                 pass
@@ -134,30 +128,33 @@ def serve():
         server.server_close()
 
 
-JSON, EVENTS = "application/json", "text/event-stream"
-TOPIC = ("/topics/t", JSON, b'{"partitions":[{"partition":0,"high_watermark":5}]}')
+TOPIC = ("/topics/t", 200, b'{"partitions":[{"partition":0,"high_watermark":5}]}')
 
 
-def test_the_id_that_a_stream_begins_with_is_where_it_goes_on(serve, start):
-    url = serve(TOPIC, ("offset=5", EVENTS, b"id: 7\n: tail\n\n"),
-                ("offset=7", EVENTS, b"id: 3\n\n"),
-                ("offset=3", EVENTS,
-                 b'id: 4\ndata: {"partition":0,"offset":3,"key":null,"value":"x"}\n\n'))
-    tail = start(url, "topic", "tail", "t", "-n1")
-    assert tail.stdout.readline() == b"x\n"
-    assert tail.wait(TIMEOUT_S) == 0
-    assert [path.rpartition("offset=")[2] for path in serve.asked[1:]] == ["5", "7", "3"]
-    assert b"t/0 ends at offset 3, and 7 was asked for" in tail.stderr.read()
+def answer(offset, value):
+    return json.dumps({"records": [{"partition": 0, "offset": offset, "key": None, "value": value}],
+                       "next_offset": offset + 1, "high_watermark": offset + 1}).encode()
+
+
+def test_a_tail_waits_out_a_quota_and_reports_an_outage_once(serve, start):
+    url = serve(TOPIC, *[("offset=5&", status, b"{}") for status in (429, 503, 503)],
+                ("offset=5&", 200, answer(5, "x")))
+    assert start(url, "topic", "tail", "t", "-n1").communicate(timeout=TIMEOUT_S) == (
+        b"x\n", b"esk: the broker is not ready; trying again until the broker is back\n"
+                b"esk: the broker is back\n")
+
+
+def test_the_last_commit_is_repeated_after_an_outage(serve, start):
+    url = serve(TOPIC, ("/offsets", 200, b"{}"), ("offset=0&", 200, answer(0, "x")),
+                ("/commit", 503, b"{}"), ("/healthz", 200, b""), ("/commit", 200, b"{}"))
+    follower = start(url, "consume", "-f", "t", "-g", "g", "-p0", "-n1")
+    assert (follower.communicate(timeout=TIMEOUT_S)[0], follower.returncode) == (b"x\n", 0)
+    assert serve.asked.count("/groups/g/commit") == 2
 
 
 def test_records_from_before_the_offset_are_printed_and_told_of(serve, start):
     """As a broker answers that corrected the offset before it waited."""
-    def answer(offset, value):
-        return json.dumps({"records": [{"partition": 0, "offset": offset, "key": None,
-                                        "value": value}],
-                           "next_offset": offset + 1, "high_watermark": offset + 1}).encode()
-
-    url = serve(TOPIC, ("offset=9&", JSON, answer(5, "x")), ("offset=6&", JSON, answer(6, "y")))
+    url = serve(TOPIC, ("offset=9&", 200, answer(5, "x")), ("offset=6&", 200, answer(6, "y")))
     follower = start(url, "consume", "-f", "t", "-o", "9", "-n2")
     output, trouble = follower.communicate(timeout=TIMEOUT_S)
     assert (follower.returncode, output) == (0, b"x\ny\n")

@@ -191,7 +191,7 @@ def test_a_record_that_is_no_text_stops_its_partition_only(broker, client):
     assert "--encoding raw" in result.stderr
     result = broker.esk("topic", "tail", "mixed", "-p", "0", "-o", "start", check=False)
     assert (result.returncode, result.stdout) == (1, "a\n")
-    assert result.stderr.endswith("; that is --encoding base64 here, or raw\n")
+    assert "--encoding raw" in result.stderr
 
 
 @pytest.mark.parametrize("command", [["consume", "-f", "outage", "-g", "readers"],

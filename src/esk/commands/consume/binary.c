@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Implements `esk consume --binary`, which reads through libesker and prints the same output as
- * over HTTP. With --follow it polls repeatedly with a short pause. */
+ * over HTTP. */
 #include "esk/cli/binary.h"
 #include "esk/commands/consume/consume_private.h"
 #include "model/names.h"
@@ -12,7 +12,6 @@
 
 #define ANSWER_RECORDS_MAX 10000
 #define ANSWER_BYTES_MAX (8 * 1024 * 1024)
-#define FOLLOW_PAUSE_MS 50
 
 /* Orders headers by name, then by their position in the response. */
 static int compare_headers(const void *one, const void *other) {
@@ -107,30 +106,4 @@ int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor 
     }
     cursor->end = batch.high_watermark;
     return eski_consume_finish(consumer, cursor, print_batch(consumer, cursor, &batch));
-}
-
-int eski_consume_binary_follow(struct eski_consume_state *consumer) {
-    bool is_any_left = true;
-    while (is_any_left && consumer->left) {
-        if (eski_member_is_outdated(consumer->member)) {
-            return ESKI_CONSUME_OUTDATED;
-        }
-        (void)eski_consume_add_new_partitions(consumer);
-        uint64_t before = consumer->printed;
-        is_any_left = false;
-        for (size_t i = 0; i < consumer->cursor_count && consumer->left; i++) {
-            struct eski_cursor *cursor = &consumer->cursors[i];
-            int code = cursor->is_stopped ? ESK_EXIT_DONE : eski_consume_binary(consumer, cursor);
-            if (code != ESK_EXIT_DONE) {
-                return code;
-            }
-            is_any_left |= !cursor->is_stopped;
-        }
-        int pause_ms = consumer->printed == before ? FOLLOW_PAUSE_MS : 0;
-        int code = esk_session_pause(consumer->session, pause_ms);
-        if (code != ESK_EXIT_DONE) {
-            return code;
-        }
-    }
-    return ESK_EXIT_DONE;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk consume`, which reads one partition at a time. With --follow, follow.c reads all
- * partitions concurrently. */
+/* Implements `esk consume`, which reads one partition at a time. For --follow and `esk topic tail`,
+ * follow.c reads all partitions concurrently. */
 #include "esk/cli/binary.h"
 #include "esk/cli/interrupt.h"
 #include "esk/commands/commands.h"
@@ -204,8 +204,7 @@ static void warn_of_transactions(struct eski_consume_state *consumer) {
 
 int eski_consume_read(struct eski_consume_state *consumer) {
     if (esk_arguments_number(consumer->session->arguments, "follow")) {
-        return consumer->binary ? eski_consume_binary_follow(consumer)
-                                : eski_consume_follow(consumer);
+        return eski_consume_follow(consumer);
     }
     int code = ESK_EXIT_DONE;
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count; i++) {
@@ -261,5 +260,12 @@ int esk_consume(struct esk_session *session) {
         fputs("\r\x1b[K", stderr);
     }
     esk_client_close(consumer.binary);
+    return eski_consume_fini(&consumer, code);
+}
+
+int esk_topic_tail(struct esk_session *session) {
+    struct eski_consume_state consumer;
+    int code = eski_consume_init(&consumer, session, NULL);
+    code = code == ESK_EXIT_DONE ? eski_consume_follow(&consumer) : code;
     return eski_consume_fini(&consumer, code);
 }

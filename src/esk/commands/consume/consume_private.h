@@ -92,9 +92,7 @@ int eski_consume_finish(struct eski_consume_state *consumer, struct eski_cursor 
 void eski_consume_stop(struct eski_consume_state *consumer, struct eski_cursor *cursor);
 /* Fetches from the cursor over ES01, and handles the records as eski_consume_take does. */
 int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor *cursor);
-/* Follows all partitions over ES01, round-robin, until --max is reached or all cursors stop. */
-int eski_consume_binary_follow(struct eski_consume_state *consumer);
-/* Follows all partitions over HTTP, concurrently, until --max is reached or all cursors stop. */
+/* Follows all partitions until --max is reached or all cursors stop. */
 int eski_consume_follow(struct eski_consume_state *consumer);
 
 #endif

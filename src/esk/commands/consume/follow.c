@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements `esk consume --follow` with long polls on several connections, each of which reads its
- * partitions round-robin. With at most CONNECTIONS_MAX partitions, each partition has its own
- * connection and a record is printed as soon as it arrives; with more, within about a second. If
- * the broker becomes unreachable, all connections are reopened with exponential backoff and reading
- * resumes at the cursors. */
+/* Follows a topic for `esk consume --follow` and `esk topic tail`, in rounds over HTTP or ES01.
+ *
+ * HTTP uses long polls on several connections, each of which reads its partitions round-robin. With
+ * at most CONNECTIONS_MAX partitions, each partition has its own connection and a record is printed
+ * as soon as it arrives; with more, within about a second. A connection that fails is reopened with
+ * exponential backoff, and resumes at its cursor. ES01 polls each partition in turn. */
 #include "esk/cli/interrupt.h"
+#include "esk/cli/timestamp.h"
 #include "esk/commands/consume/consume_private.h"
 
 #include <errno.h>
@@ -21,200 +23,216 @@
 #define WAIT_MS_MIN 10
 #define PAUSE_MS_MIN 100 /* The first reconnect backoff, doubled on each attempt. */
 #define PAUSE_MS_MAX 5000
+#define ES01_PAUSE_MS 50 /* The pause after a round without records. */
 
 struct follower {
     struct esk_http_client client;
     size_t cursor; /* The index of the cursor being fetched. */
     uint32_t wait_ms;
-    bool is_done; /* All of this connection's cursors are stopped. */
+    /* A follower is DONE when all of its cursors are stopped. */
+    enum { IDLE, FETCHING, DONE } phase;
+    uint64_t due_ms;     /* When an idle follower fetches, or when its fetch times out. */
+    uint32_t backoff_ms; /* Above 0 from a failure until the next response. */
 };
 
 struct follow_state {
     struct eski_consume_state *consumer;
     struct follower *followers;
     size_t count;
-    bool is_lost; /* The broker is unreachable; `error` has the reason. */
-    struct esk_error error;
+    size_t lost_count; /* The followers that have a backoff. */
 };
 
-static int disconnect(struct follow_state *follow_state) {
-    follow_state->is_lost = true;
-    return ESK_EXIT_FAILED;
+/* --- Long polls over HTTP --- */
+
+/* Closes the connection, and schedules the next attempt. */
+static void disconnect(struct follow_state *state, struct follower *follower, const char *reason) {
+    const struct esk_http_client *model = &state->consumer->session->client;
+    if (follower->backoff_ms == 0 && state->lost_count++ == 0) {
+        (void)esk_print_error(0, "%s; trying again until the broker is back", reason);
+    }
+    uint32_t backoff_ms = follower->backoff_ms == 0 ? PAUSE_MS_MIN : 2 * follower->backoff_ms;
+    follower->backoff_ms = backoff_ms < PAUSE_MS_MAX ? backoff_ms : PAUSE_MS_MAX;
+    follower->due_ms = esk_steady_ms() + follower->backoff_ms;
+    follower->phase = IDLE;
+    esk_http_client_fini(&follower->client);
+    esk_http_client_init(&follower->client, model->server, model->timeout_ms);
 }
 
-static int send_fetch(struct follow_state *follow_state, struct follower *follower) {
-    struct eski_consume_state *consumer = follow_state->consumer;
-    const struct eski_cursor *cursor = &consumer->cursors[follower->cursor];
-    /* Do not long-poll at an offset beyond the partition's end: the broker may wait for that offset
-     * instead of returning the actual end. */
-    uint32_t wait_ms = cursor->offset > cursor->end ? 0 : follower->wait_ms;
-    char *path = eski_consume_path(consumer, cursor, wait_ms);
-    enum esk_err err = esk_http_client_send(&follower->client, "GET", path, esk_slice(NULL, 0),
-                                            &follow_state->error);
+static void send_fetch(struct follow_state *state, struct follower *follower) {
+    const struct eski_cursor *cursor = &state->consumer->cursors[follower->cursor];
+    struct esk_error error;
+    /* After a failure, or beyond the partition's end, even a response without records is news. */
+    bool waits = follower->backoff_ms == 0 && cursor->offset <= cursor->end;
+    char *path = eski_consume_path(state->consumer, cursor, waits ? follower->wait_ms : 0);
+    if (esk_http_client_send(&follower->client, "GET", path, esk_slice(NULL, 0), &error) ==
+        ESK_OK) {
+        follower->phase = FETCHING;
+        follower->due_ms = esk_steady_ms() + follower->client.timeout_ms + WAIT_MS;
+    } else {
+        disconnect(state, follower, error.text);
+    }
     free(path);
-    return err == ESK_OK ? ESK_EXIT_DONE : disconnect(follow_state);
 }
 
 /* Advances the connection to its next cursor that is not stopped. */
-static void advance(struct follow_state *follow_state, struct follower *follower) {
-    const struct eski_consume_state *consumer = follow_state->consumer;
-    size_t first = (size_t)(follower - follow_state->followers);
+static void advance(struct follow_state *state, struct follower *follower) {
+    const struct eski_consume_state *consumer = state->consumer;
     size_t before = follower->cursor;
     do {
-        follower->cursor += follow_state->count;
+        follower->cursor += state->count;
         if (follower->cursor >= consumer->cursor_count) {
-            follower->cursor = first;
+            follower->cursor %= state->count;
         }
     } while (follower->cursor != before && consumer->cursors[follower->cursor].is_stopped);
-    follower->is_done = consumer->cursors[follower->cursor].is_stopped;
+    follower->phase = consumer->cursors[follower->cursor].is_stopped ? DONE : IDLE;
+    follower->due_ms = 0;
 }
 
-static int take_records(struct follow_state *follow_state, struct follower *follower) {
-    struct eski_consume_state *consumer = follow_state->consumer;
-    const struct esk_http_answer *answer = &follower->client.answer;
-    if (esk_http_client_receive(&follower->client, follower->wait_ms, &follow_state->error) !=
-        ESK_OK) {
-        return disconnect(follow_state);
+/* Repeats a commit that did not reach the broker. Nothing more is printed meanwhile. */
+static int commit_after_outage(struct follow_state *state, struct follower *follower) {
+    struct esk_session *session = state->consumer->session;
+    struct esk_error error;
+    bool was_sent;
+    int code = ESK_EXIT_DONE;
+    while (session->is_unreachable) {
+        disconnect(state, follower, "what was printed is not committed yet");
+        if (esk_session_pause(session, (int)follower->backoff_ms) != ESK_EXIT_DONE) {
+            return ESK_EXIT_FAILED;
+        }
+        /* Unlike a commit, this request fails without a message. */
+        if (esk_session_try(session, "GET", "/healthz", esk_slice(NULL, 0), &was_sent, &error) ==
+            ESK_OK) {
+            code =
+                eski_consume_commit(state->consumer, &state->consumer->cursors[follower->cursor]);
+        }
     }
-    if (answer->status == 503) {
-        esk_fail(&follow_state->error, ESK_ERR_UNAVAILABLE, "the broker is not ready");
-        return disconnect(follow_state);
+    return code;
+}
+
+static int take_response(struct follow_state *state, struct follower *follower) {
+    struct eski_consume_state *consumer = state->consumer;
+    const struct esk_http_answer *answer = &follower->client.answer;
+    struct esk_error error;
+    enum esk_err err = esk_http_client_receive(&follower->client, follower->wait_ms, &error);
+    if (err != ESK_OK || answer->status == 503 || answer->status == 504) {
+        disconnect(state, follower, err != ESK_OK ? error.text : "the broker is not ready");
+        return ESK_EXIT_DONE;
+    }
+    if (follower->backoff_ms > 0 && --state->lost_count == 0) {
+        (void)esk_print_error(0, "the broker is back");
+    }
+    follower->backoff_ms = 0;
+    if (answer->status == 429) { /* The key's quota is used up. */
+        follower->phase = IDLE;
+        follower->due_ms = esk_steady_ms() + PAUSE_MS_MIN + answer->retry_after_s * 1000;
+        return ESK_EXIT_DONE;
     }
     int code = eski_consume_take(consumer, &consumer->cursors[follower->cursor], answer);
-    /* The commit did not reach the broker. */
     if (code == ESK_EXIT_FAILED && consumer->session->is_unreachable) {
-        esk_fail(&follow_state->error, ESK_ERR_UNAVAILABLE,
-                 "what was printed is not committed yet");
-        return disconnect(follow_state);
+        return commit_after_outage(state, follower);
     }
-    advance(follow_state, follower);
-    return code == ESK_EXIT_DONE && consumer->left && !follower->is_done
-               ? send_fetch(follow_state, follower)
-               : code;
+    advance(state, follower);
+    return code;
+}
+
+/* Sends the fetches that are due, and returns how long to wait for responses. */
+static int send_fetches(struct follow_state *state, struct pollfd *pollers) {
+    uint64_t now_ms = esk_steady_ms(), due_ms = now_ms + WAIT_MS;
+    bool has_failed = false; /* A failure may take long, so a round risks only one. */
+    for (size_t i = 0; i < state->count; i++) {
+        struct follower *follower = &state->followers[i];
+        if (follower->phase == IDLE && follower->due_ms <= now_ms && !has_failed) {
+            send_fetch(state, follower);
+            has_failed = follower->phase == IDLE;
+        }
+        int fd = follower->phase == FETCHING ? follower->client.stream.fd : -1;
+        pollers[i] = (struct pollfd){.fd = fd, .events = POLLIN};
+        due_ms = follower->phase != DONE && follower->due_ms < due_ms ? follower->due_ms : due_ms;
+    }
+    return due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
 }
 
 /* Waits for responses and handles each. Fails if the reader of stdout has exited. */
-static int poll_once(struct follow_state *follow_state) {
+static int run_http_round(struct follow_state *state) {
     struct pollfd pollers[CONNECTIONS_MAX + 2];
-    size_t count = follow_state->count;
-    for (size_t i = 0; i < count; i++) {
-        const struct follower *follower = &follow_state->followers[i];
-        pollers[i] = (struct pollfd){.fd = follower->is_done ? -1 : follower->client.stream.fd,
-                                     .events = POLLIN};
-    }
+    size_t count = state->count;
     pollers[count] = (struct pollfd){.fd = STDOUT_FILENO};
-    pollers[count + 1] = eski_member_poller(follow_state->consumer->member);
-    int timeout_ms = (int)follow_state->consumer->session->client.timeout_ms + WAIT_MS;
-    int ready = esk_interrupt_poll(pollers, count + 2, timeout_ms);
-    if (ready == 0) {
-        esk_fail(&follow_state->error, ESK_ERR_TIMEOUT, "no answer within %d ms", timeout_ms);
-        return disconnect(follow_state);
-    }
-    if (ready < 0) {
+    pollers[count + 1] = eski_member_poller(state->consumer->member);
+    if (esk_interrupt_poll(pollers, count + 2, send_fetches(state, pollers)) < 0) {
         return esk_interrupted() ? ESK_EXIT_FAILED
                : errno == EINTR  ? ESK_EXIT_DONE
                                  : esk_print_error(ESK_EXIT_FAILED, "poll: %s", strerror(errno));
     }
     if (pollers[count].revents) {
-        return esk_session_stdout_closed(follow_state->consumer->session);
+        return esk_session_stdout_closed(state->consumer->session);
     }
+    uint64_t now_ms = esk_steady_ms();
     int code = pollers[count + 1].revents ? ESKI_CONSUME_OUTDATED : ESK_EXIT_DONE;
-    for (size_t i = 0; i < count && code == ESK_EXIT_DONE && follow_state->consumer->left; i++) {
-        if (pollers[i].revents && esk_http_client_read_ahead(&follow_state->followers[i].client)) {
-            code = take_records(follow_state, &follow_state->followers[i]);
+    for (size_t i = 0; i < count && code == ESK_EXIT_DONE && state->consumer->left; i++) {
+        struct follower *follower = &state->followers[i];
+        if (pollers[i].revents && esk_http_client_read_ahead(&follower->client)) {
+            code = take_response(state, follower);
+        } else if (follower->phase == FETCHING && follower->due_ms <= now_ms) {
+            disconnect(state, follower, "the broker has not responded in time");
         }
     }
     return code;
 }
 
-/* Reopens all connections and repeats their fetches. */
-static int connect_followers(struct follow_state *follow_state) {
-    struct esk_session *session = follow_state->consumer->session;
-    int code = ESK_EXIT_DONE;
-    for (size_t i = 0; i < follow_state->count && code == ESK_EXIT_DONE; i++) {
-        struct follower *follower = &follow_state->followers[i];
-        esk_http_client_fini(&follower->client);
-        esk_http_client_init(&follower->client, session->client.server, session->client.timeout_ms);
-        code = follower->is_done ? code : send_fetch(follow_state, follower);
+/* Replaces the followers with new ones that share the first `cursor_count` cursors. */
+static void reset_followers(struct follow_state *state, size_t cursor_count) {
+    const struct esk_http_client *model = &state->consumer->session->client;
+    for (size_t i = 0; i < state->count; i++) {
+        esk_http_client_fini(&state->followers[i].client);
     }
-    return code;
-}
-
-/* Commits the offsets that could not be committed during an outage. */
-static int catch_up(struct follow_state *follow_state) {
-    struct eski_consume_state *consumer = follow_state->consumer;
-    int code = ESK_EXIT_DONE;
-    for (size_t i = 0; i < consumer->cursor_count && code == ESK_EXIT_DONE; i++) {
-        code = eski_consume_commit(consumer, &consumer->cursors[i]);
-    }
-    if (code != ESK_EXIT_DONE && consumer->session->is_unreachable) {
-        return disconnect(follow_state);
-    }
-    return code;
-}
-
-/* Reconnects with backoff until the broker is reachable or the reader of stdout exits. */
-static int reconnect(struct follow_state *follow_state) {
-    int pause_ms = PAUSE_MS_MIN;
-    int code = ESK_EXIT_FAILED;
-    (void)esk_print_error(0, "%s; trying again until the broker is back", follow_state->error.text);
-    while (follow_state->is_lost) {
-        follow_state->is_lost = false;
-        code = esk_session_pause(follow_state->consumer->session, pause_ms);
-        if (code != ESK_EXIT_DONE) {
-            return code;
-        }
-        pause_ms = pause_ms * 2 < PAUSE_MS_MAX ? pause_ms * 2 : PAUSE_MS_MAX;
-        code = connect_followers(follow_state);
-        if (code == ESK_EXIT_DONE) {
-            code = catch_up(follow_state);
+    state->count = cursor_count < CONNECTIONS_MAX ? cursor_count : CONNECTIONS_MAX;
+    for (size_t i = 0; i < state->count; i++) {
+        struct follower *follower = &state->followers[i];
+        size_t share = (cursor_count - i + state->count - 1) / state->count;
+        uint32_t wait_ms = share == 1 ? WAIT_MS : ROUND_MS / (uint32_t)share;
+        *follower = (struct follower){.cursor = i,
+                                      .wait_ms = wait_ms < WAIT_MS_MIN ? WAIT_MS_MIN : wait_ms};
+        esk_http_client_init(&follower->client, model->server, model->timeout_ms);
+        if (state->consumer->cursors[i].is_stopped) {
+            advance(state, follower);
         }
     }
-    if (code == ESK_EXIT_DONE) {
-        (void)esk_print_error(0, "the broker is back");
-    }
-    return code;
 }
 
-static bool is_any_left(const struct follow_state *follow_state) {
-    bool is_any = false;
-    for (size_t i = 0; i < follow_state->count; i++) {
-        is_any = is_any || !follow_state->followers[i].is_done;
+/* --- Polling over ES01, and the loop of rounds --- */
+
+static int run_es01_round(struct eski_consume_state *consumer) {
+    uint64_t before = consumer->printed;
+    int code = eski_member_is_outdated(consumer->member) ? ESKI_CONSUME_OUTDATED : ESK_EXIT_DONE;
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count && consumer->left; i++) {
+        struct eski_cursor *cursor = &consumer->cursors[i];
+        code = cursor->is_stopped ? ESK_EXIT_DONE : eski_consume_binary(consumer, cursor);
     }
-    return is_any && follow_state->consumer->left;
+    int pause_ms = consumer->printed == before ? ES01_PAUSE_MS : 0;
+    return code == ESK_EXIT_DONE ? esk_session_pause(consumer->session, pause_ms) : code;
 }
 
-static int follow_cursors(struct eski_consume_state *consumer) {
-    size_t count =
-        consumer->cursor_count < CONNECTIONS_MAX ? consumer->cursor_count : CONNECTIONS_MAX;
-    struct follow_state follow_state = {.consumer = consumer, .count = count};
-    follow_state.followers = esk_alloc_zeroed(count + 1, sizeof(*follow_state.followers));
-    for (size_t i = 0; i < count; i++) {
-        struct follower *follower = &follow_state.followers[i];
-        size_t share = (consumer->cursor_count - i + count - 1) / count;
-        uint32_t wait_ms = ROUND_MS / (uint32_t)share;
-        follower->cursor = i;
-        follower->wait_ms = share == 1 ? WAIT_MS : wait_ms < WAIT_MS_MIN ? WAIT_MS_MIN : wait_ms;
-        esk_http_client_init(&follower->client, consumer->session->client.server,
-                             consumer->session->client.timeout_ms);
+static bool is_any_left(const struct eski_consume_state *consumer) {
+    for (size_t i = 0; consumer->left && i < consumer->cursor_count; i++) {
+        if (!consumer->cursors[i].is_stopped) {
+            return true;
+        }
     }
-    int code = connect_followers(&follow_state);
-    while (follow_state.is_lost || (code == ESK_EXIT_DONE && is_any_left(&follow_state))) {
-        code = follow_state.is_lost                        ? reconnect(&follow_state)
-               : eski_consume_add_new_partitions(consumer) ? ESKI_CONSUME_OUTDATED
-                                                           : poll_once(&follow_state);
-    }
-    for (size_t i = 0; i < count; i++) {
-        esk_http_client_fini(&follow_state.followers[i].client);
-    }
-    free(follow_state.followers);
-    return code;
+    return false;
 }
 
 int eski_consume_follow(struct eski_consume_state *consumer) {
-    int code;
-    do {
-        code = follow_cursors(consumer);
-    } while (code == ESKI_CONSUME_OUTDATED && !consumer->member);
+    struct follow_state state = {.consumer = consumer};
+    int code = ESK_EXIT_DONE;
+    state.followers = esk_alloc(CONNECTIONS_MAX * sizeof(*state.followers));
+    reset_followers(&state, consumer->cursor_count);
+    while (code == ESK_EXIT_DONE && is_any_left(consumer)) {
+        if (state.lost_count == 0 && eski_consume_add_new_partitions(consumer)) {
+            reset_followers(&state, consumer->cursor_count);
+        }
+        code = consumer->binary ? run_es01_round(consumer) : run_http_round(&state);
+    }
+    reset_followers(&state, 0);
+    free(state.followers);
     return code;
 }
