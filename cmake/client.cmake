@@ -7,7 +7,7 @@ set(ESK_CLIENT_SOVERSION 0) # one more with each change that old programs would 
 # Also for cmake/embedded.cmake, where CMAKE_SOURCE_DIR is another project's.
 function(esk_client_sources result)
     set(src ${PROJECT_SOURCE_DIR}/src)
-    file(GLOB sources CONFIGURE_DEPENDS ${src}/client/*.c ${src}/client/tls/*.c
+    file(GLOB sources CONFIGURE_DEPENDS ${src}/client/*.c ${src}/client/*/*.c
         ${src}/wire/es01/*.c)
     list(FILTER sources EXCLUDE REGEX "_(test|testing)\\.c$")
     foreach(name assert authorities bytes error key_hash memory)

@@ -4,12 +4,10 @@
 #include "client/channel.h"
 
 #include "base/assert.h"
-#include "client/tls/session.h"
+#include "client/socket/socket.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -97,10 +95,12 @@ static bool step_tls(struct eski_channel *channel) {
     return result == GNUTLS_E_AGAIN || fail_handshake(channel, result);
 }
 
-static bool step_connected(struct eski_channel *channel) {
-    int on = 1;
-    channel->wants_write = false;
-    (void)setsockopt(channel->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+/* Continues after esk_socket_connect or esk_socket_connected has returned `number`. */
+static bool step_connect(struct eski_channel *channel, int number) {
+    channel->wants_write = number == EINPROGRESS;
+    if (number != 0) {
+        return number == EINPROGRESS || fail_to_connect(channel, number);
+    }
     if (channel->target->tls) {
         return begin_tls(channel) && step_tls(channel);
     }
@@ -112,92 +112,30 @@ bool eski_channel_begin(struct eski_channel *channel, const struct eski_target *
                         const struct addrinfo *address) {
     ESK_ASSERT(channel->state == ESKI_CHANNEL_CLOSED);
     channel->target = target;
-    channel->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (channel->fd < 0) {
-        return fail_to_connect(channel, errno);
-    }
     channel->state = ESKI_CHANNEL_CONNECTING;
-    if (connect(channel->fd, address->ai_addr, address->ai_addrlen) == 0) {
-        return step_connected(channel);
-    }
-    if (errno != EINPROGRESS) {
-        return fail_to_connect(channel, errno);
-    }
-    channel->wants_write = true;
-    return true;
+    return step_connect(channel, esk_socket_connect(address, &channel->fd));
 }
 
 bool eski_channel_step(struct eski_channel *channel) {
-    int number = 0;
-    socklen_t size = sizeof(number);
-    struct sockaddr_storage peer;
-    socklen_t peer_size = sizeof(peer);
-    switch (channel->state) {
-    case ESKI_CHANNEL_CONNECTING:
-        if (getsockopt(channel->fd, SOL_SOCKET, SO_ERROR, &number, &size) != 0) {
-            number = errno;
-        }
-        if (number != 0) {
-            return fail_to_connect(channel, number);
-        }
-        if (getpeername(channel->fd, (struct sockaddr *)&peer, &peer_size) != 0) {
-            /* ENOTCONN: still connecting */
-            return errno == ENOTCONN || fail_to_connect(channel, errno);
-        }
-        return step_connected(channel);
-    case ESKI_CHANNEL_TLS:
-        return step_tls(channel);
-    case ESKI_CHANNEL_CLOSED:
-    case ESKI_CHANNEL_READY:
-        break;
+    if (channel->state == ESKI_CHANNEL_CONNECTING) {
+        return step_connect(channel, esk_socket_connected(channel->fd));
     }
-    return true;
+    return channel->state != ESKI_CHANNEL_TLS || step_tls(channel);
 }
 
 /* --- Reading from the socket --- */
 
-static ssize_t read_tls(struct eski_channel *channel, void *memory, size_t size) {
-    for (;;) {
-        ssize_t count = gnutls_record_recv(channel->session->gnutls, memory, size);
-        if (count > 0) {
-            return count;
-        }
-        if (count == 0) {
-            (void)fail(channel, ESK_CLIENT_LOST, "the broker closed the connection");
-            return -1;
-        }
-        if (count == GNUTLS_E_AGAIN && gnutls_record_check_pending(channel->session->gnutls) == 0) {
-            return 0; /* The socket becomes readable when more arrives. */
-        }
-        if (gnutls_error_is_fatal((int)count)) {
-            (void)fail(channel, ESK_CLIENT_LOST, gnutls_strerror((int)count));
-            return -1;
-        }
-    }
-}
-
 ssize_t eski_channel_read(struct eski_channel *channel, void *memory, size_t size) {
     size = size < READ_CALL_BYTES_MAX ? size : READ_CALL_BYTES_MAX;
-    if (channel->session) {
-        return read_tls(channel, memory, size);
+    ssize_t count = esk_socket_receive(channel->fd, channel->session, memory, size);
+    if (count > 0 || (count < 0 && errno == EAGAIN)) {
+        return count > 0 ? count : 0;
     }
-    for (;;) {
-        ssize_t count = recv(channel->fd, memory, size, 0);
-        if (count > 0) {
-            return count;
-        }
-        if (count == 0) {
-            (void)fail(channel, ESK_CLIENT_LOST, "the broker closed the connection");
-            return -1;
-        }
-        if (errno == EAGAIN) {
-            return 0;
-        }
-        if (errno != EINTR) {
-            (void)fail(channel, ESK_CLIENT_LOST, strerror(errno));
-            return -1;
-        }
-    }
+    (void)fail(channel, ESK_CLIENT_LOST,
+               count == 0         ? "the broker closed the connection"
+               : channel->session ? gnutls_strerror(channel->session->failure)
+                                  : strerror(errno));
+    return -1;
 }
 
 bool eski_channel_has_more(const struct eski_channel *channel) {

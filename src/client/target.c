@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parses and resolves broker addresses, and loads the TLS certificates. */
 #include "client/channel.h"
+#include "client/socket/socket.h"
 
 #include "base/utf16.h"
 #include "client/tls/trust.h"
@@ -183,13 +184,8 @@ void eski_target_fini(struct eski_target *target) {
 
 enum esk_client_code eski_target_resolve(struct eski_target *target,
                                          struct esk_client_error *error) {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
-    int result = getaddrinfo(target->host, target->port, &hints, &found);
-    if (result != 0 && strcasecmp(target->host, "localhost") == 0) {
-        /* Minimal systems have no hosts file, but RFC 6761 reserves "localhost" for loopback. */
-        result = getaddrinfo(NULL, target->port, &hints, &found);
-    }
+    int result = esk_socket_resolve(target->host, target->port, &found);
     if (result != 0) {
         return eski_client_fail(error, ESK_CLIENT_CONNECT, "%s: %s", target->host,
                                 gai_strerror(result));

@@ -21,7 +21,8 @@ struct esk_tls_client_options {
 };
 
 struct esk_tls_client {
-    gnutls_session_t gnutls;  /* The owner receives with gnutls_record_recv. */
+    gnutls_session_t gnutls;
+    int failure;              /* The GnuTLS error of the last receive that failed. */
     int fd;                   /* Borrowed. */
     struct esk_buffer output; /* Encrypted records; empty once all of them are sent. */
     size_t output_sent;

@@ -2,15 +2,12 @@
 /* Parses server URLs and connects to a server, trying each of its resolved addresses in order. */
 #include "esk/http/client.h"
 
+#include "client/socket/socket.h"
+
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #define DEFAULT_PORT "9000"
@@ -97,32 +94,12 @@ enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char
 
 /* Connects to one address. Returns 0 or an errno. */
 static int connect_to(const struct addrinfo *address, uint32_t timeout_ms, int *fd) {
-    *fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (*fd < 0) {
-        return errno;
-    }
-    int number = 0;
-    if (connect(*fd, address->ai_addr, address->ai_addrlen) != 0) {
-        number = errno;
-    }
-    if (number == EINPROGRESS) {
+    int number = esk_socket_connect(address, fd);
+    while (number == EINPROGRESS) {
         struct pollfd poller = {.fd = *fd, .events = POLLOUT};
-        socklen_t size = sizeof(number);
-        int ready;
-        do {
-            ready = poll(&poller, 1, (int)timeout_ms);
-        } while (ready < 0 && errno == EINTR);
-        if (ready == 0) {
-            number = ETIMEDOUT;
-        } else if (getsockopt(*fd, SOL_SOCKET, SO_ERROR, &number, &size) != 0) {
-            number = errno;
-        }
+        number = poll(&poller, 1, (int)timeout_ms) == 0 ? ETIMEDOUT : esk_socket_connected(*fd);
     }
-    int on = 1;
-    if (number == 0 && setsockopt(*fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0) {
-        number = errno;
-    }
-    if (number != 0) {
+    if (number != 0 && *fd >= 0) {
         close(*fd);
         *fd = -1;
     }
@@ -132,14 +109,9 @@ static int connect_to(const struct addrinfo *address, uint32_t timeout_ms, int *
 /* Opens a TCP connection to the first of the server's addresses that accepts it. */
 static enum esk_err connect_plain(const struct esk_http_server *server, uint32_t timeout_ms,
                                   int *fd, struct esk_error *error) {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *addresses = NULL;
     *fd = -1;
-    int found = getaddrinfo(server->host, server->port, &hints, &addresses);
-    if (found != 0 && strcasecmp(server->host, "localhost") == 0) {
-        /* Minimal systems have no hosts file, but RFC 6761 reserves "localhost" for loopback. */
-        found = getaddrinfo(NULL, server->port, &hints, &addresses);
-    }
+    int found = esk_socket_resolve(server->host, server->port, &addresses);
     if (found != 0) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s: %s", server->host, gai_strerror(found));
     }

@@ -2,7 +2,7 @@
 /* Provides one send and receive interface over plain sockets and GnuTLS. */
 #include "esk/http/stream.h"
 
-#include "client/tls/session.h"
+#include "client/socket/socket.h"
 #include "esk/cli/timestamp.h"
 
 #include <errno.h>
@@ -97,21 +97,16 @@ void esk_http_stream_close(struct esk_http_stream *stream) {
     *stream = ESK_HTTP_STREAM_NONE;
 }
 
-/* Converts a GnuTLS result to a socket call's return value and errno. */
-static ssize_t translate(struct esk_http_stream *stream, ssize_t result) {
-    if (result >= 0) {
-        return result;
-    }
+/* Converts a GnuTLS error to a socket call's return value and errno. */
+static ssize_t translate(struct esk_http_stream *stream, int result) {
     if (result == GNUTLS_E_PREMATURE_TERMINATION) {
         return 0; /* EOF without close_notify; HTTP's framing detects truncation. */
     }
-    if (result == GNUTLS_E_INTERRUPTED || result == GNUTLS_E_AGAIN) {
-        errno = result == GNUTLS_E_AGAIN ? EAGAIN : EINTR;
-    } else if (!gnutls_error_is_fatal((int)result)) {
-        errno = EINTR; /* Retry after a warning alert or a key renegotiation request. */
-    } else {
-        explain(stream, (int)result);
+    if (gnutls_error_is_fatal(result)) {
+        explain(stream, result);
         errno = EPROTO;
+    } else {
+        errno = result == GNUTLS_E_AGAIN ? EAGAIN : EINTR;
     }
     return -1;
 }
@@ -142,24 +137,15 @@ ssize_t esk_http_stream_send(struct esk_http_stream *stream, const void *bytes, 
  * such as a ticket or key update, even if data follows, and an edge-triggered poller would get no
  * new event for that data. */
 static bool has_rest(const struct esk_http_stream *stream) {
-    if (gnutls_record_check_pending(stream->session->gnutls) > 0) {
-        return true;
-    }
     struct pollfd poller = {.fd = stream->fd, .events = POLLIN};
     return poll(&poller, 1, 0) > 0;
 }
 
 ssize_t esk_http_stream_receive(struct esk_http_stream *stream, void *memory, size_t size) {
-    if (!stream->session) {
-        return recv(stream->fd, memory, size, 0);
-    }
-    ssize_t result;
+    struct esk_tls_client *tls = stream->session;
+    ssize_t count;
     do {
-        result = gnutls_record_recv(stream->session->gnutls, memory, size);
-    } while (result == GNUTLS_E_AGAIN && has_rest(stream));
-    return translate(stream, result);
-}
-
-bool esk_http_stream_has_more(const struct esk_http_stream *stream) {
-    return stream->session && gnutls_record_check_pending(stream->session->gnutls) > 0;
+        count = esk_socket_receive(stream->fd, tls, memory, size);
+    } while (count < 0 && tls && errno == EAGAIN && has_rest(stream));
+    return count < 0 && tls ? translate(stream, tls->failure) : count;
 }

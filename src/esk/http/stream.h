@@ -44,7 +44,5 @@ void esk_http_stream_close(struct esk_http_stream *stream);
 /* Sends bytes. After EAGAIN, the next call must begin with the same bytes. */
 ssize_t esk_http_stream_send(struct esk_http_stream *stream, const void *bytes, size_t size);
 ssize_t esk_http_stream_receive(struct esk_http_stream *stream, void *memory, size_t size);
-/* Returns whether GnuTLS has buffered input, which does not make the socket readable. */
-bool esk_http_stream_has_more(const struct esk_http_stream *stream);
 
 #endif

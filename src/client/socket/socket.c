@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Resolves, connects and receives for clients. */
+#include "client/socket/socket.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+int esk_socket_resolve(const char *host, const char *port, struct addrinfo **addresses) {
+    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    int result = getaddrinfo(host, port, &hints, addresses);
+    /* Minimal systems have no hosts file, but RFC 6761 reserves "localhost" for loopback. */
+    bool is_loopback = result != 0 && strcasecmp(host, "localhost") == 0;
+    return is_loopback ? getaddrinfo(NULL, port, &hints, addresses) : result;
+}
+
+int esk_socket_connect(const struct addrinfo *address, int *fd) {
+    int on = 1;
+    *fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (*fd < 0) {
+        return errno;
+    }
+    (void)setsockopt(*fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    return connect(*fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
+}
+
+int esk_socket_connected(int fd) {
+    int number = 0;
+    struct sockaddr_storage peer;
+    socklen_t size = sizeof(number), peer_size = sizeof(peer);
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &number, &size) != 0 ||
+        (number == 0 && getpeername(fd, (struct sockaddr *)&peer, &peer_size) != 0)) {
+        return errno == ENOTCONN ? EINPROGRESS : errno;
+    }
+    return number;
+}
+
+ssize_t esk_socket_receive(int fd, struct esk_tls_client *tls, void *memory, size_t size) {
+    ssize_t count;
+    if (tls == NULL) {
+        do {
+            count = recv(fd, memory, size, 0);
+        } while (count < 0 && errno == EINTR);
+        return count;
+    }
+    while ((count = gnutls_record_recv(tls->gnutls, memory, size)) < 0) {
+        bool is_drained = count == GNUTLS_E_AGAIN && gnutls_record_check_pending(tls->gnutls) == 0;
+        if (is_drained || gnutls_error_is_fatal((int)count)) {
+            tls->failure = (int)count;
+            errno = is_drained ? EAGAIN : EPROTO;
+            return -1;
+        }
+    }
+    return count;
+}

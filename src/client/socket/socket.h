@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The non-blocking TCP sockets of libesker and of esk's HTTP client. Only resolving blocks. */
+#ifndef ESK_CLIENT_SOCKET_SOCKET_H
+#define ESK_CLIENT_SOCKET_SOCKET_H
+
+#include "client/tls/session.h"
+
+#include <netdb.h>
+
+/* Returns 0 and addresses for freeaddrinfo, or an error for gai_strerror. */
+int esk_socket_resolve(const char *host, const char *port, struct addrinfo **addresses);
+/* Starts to connect, and returns 0, EINPROGRESS or the errno of a failure. The caller closes *fd
+ * unless it is -1. After EINPROGRESS, esk_socket_connected gives the result in the same way. */
+int esk_socket_connect(const struct addrinfo *address, int *fd);
+int esk_socket_connected(int fd);
+/* Works like recv(2), through `tls` unless that is NULL, and never fails with EINTR. If TLS fails,
+ * errno is EPROTO and tls->failure has the GnuTLS error. */
+ssize_t esk_socket_receive(int fd, struct esk_tls_client *tls, void *memory, size_t size);
+
+#endif
