@@ -51,6 +51,8 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         traffic.advance()
 
     with Traffic(cluster.settle()) as traffic:
+        refused = cluster[1].esk("cluster", "may-stop", "--wait", check=False)
+        assert refused.returncode == 1 and "release that lacks" in refused.stderr
         switch(1, None)
         use_more_features(cluster, "one")
         switch(2, None)

@@ -139,9 +139,10 @@ def answer(offset, value):
 def test_a_tail_waits_out_a_quota_and_reports_an_outage_once(serve, start):
     url = serve(TOPIC, *[("offset=5&", status, b"{}") for status in (429, 503, 503)],
                 ("offset=5&", 200, answer(5, "x")))
-    assert start(url, "topic", "tail", "t", "-n1").communicate(timeout=TIMEOUT_S) == (
-        b"x\n", b"esk: the broker is not ready; trying again until the broker is back\n"
-                b"esk: the broker is back\n")
+    output, trouble = start(url, "topic", "tail", "t", "-n1").communicate(timeout=TIMEOUT_S)
+    assert output == b"x\n"
+    assert trouble == (b"esk: the broker is not ready; trying again until the broker is back\n"
+                       b"esk: the broker is back\n")
 
 
 def test_the_last_commit_is_repeated_after_an_outage(serve, start):

@@ -115,6 +115,9 @@ def test_compatibility_levels_are_shown_set_and_checked(broker, client):
     for command in ("check", "register"):
         refusal(broker, "schema", command, "s", "-t", "avro", stdin='"long"')
     assert [level("s", "--reset"), level("--reset"), level("s")] == ["NONE"] + ["BACKWARD"] * 2
+    assert broker.esk("schema", "compatibility", "s").stderr == ""
+    mistyped = broker.esk("schema", "compatibility", "typo")
+    assert mistyped.stdout == "BACKWARD\n" and "'typo' has no schemas" in mistyped.stderr
     assert "FULL" in refusal(broker, "schema", "compatibility", "--set", "most")
     refusal(broker, "schema", "compatibility", "--set", "FULL", "--reset", code=2)
     refusal(broker, "schema", "compatibility", "", "--set", "FULL", code=2)

@@ -43,6 +43,7 @@ def test_a_node_may_stop_when_the_others_are_in_sync(cluster):
     asked, client = cluster[1], cluster[1].client()
     client.create_topic("orders")
     assert asked.esk("cluster", "may-stop", "--wait").stdout == "the node may stop\n"
+    assert "answered 404" in asked.esk("cluster", "may-stop", "9", check=False).stderr
     client.create_topic("single", 3, replicas=1)
     client.create_topic("strict", min_insync_replicas=3)
     cluster.settle()

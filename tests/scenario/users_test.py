@@ -100,7 +100,8 @@ def test_quotas_are_set_listed_and_deleted(guarded):
     assert ann.post("/topics/orders/produce", body).status == 413
     esk(guarded, "quota", "set", "--user", "ann", "--produce-rate", "0")
     assert ann.post("/topics/orders/produce", body).status == 200
-    esk(guarded, "quota", "delete", *others)
+    assert esk(guarded, "quota", "delete", *others).stderr == ""
+    assert "no quota was set" in esk(guarded, "quota", "delete", "--user", "anne").stderr
     assert admin.http.get("/admin/quotas").json["quotas"] == [
         {"user": "ann", "produce_bytes_per_sec": None, "consume_bytes_per_sec": 1024}]
     for arguments in (("set", "--user", "ann"), ("delete",)):

@@ -30,6 +30,21 @@ struct answer {
     struct esk_error error;
 };
 
+/* Reads the last response, and explains the 404 of a release without these routes. */
+static int read_response(struct esk_session *session, struct esk_json_value *root) {
+    static const char no_route[] = "no such path";
+    const struct esk_buffer *body = &session->client.answer.body;
+    if (session->client.answer.status == 404 && body->size > 0 &&
+        memmem(body->data, body->size, no_route, sizeof(no_route) - 1) != NULL) {
+        return esk_print_error(
+            ESK_EXIT_FAILED,
+            "the node at %s runs a release that lacks this command; use esk cluster nodes --wait, "
+            "or ask an upgraded node with esk cluster may-stop NODE",
+            session->client.server->authority);
+    }
+    return esk_session_read(session, &session->client.answer, root);
+}
+
 /* Asks once. Returns a failure, which it has printed, only if asking again is pointless. */
 static int ask_once(struct esk_session *session, const struct question *question,
                     struct answer *answer) {
@@ -52,7 +67,7 @@ static int ask_once(struct esk_session *session, const struct question *question
         return ESK_EXIT_DONE;
     }
     struct esk_json_value value;
-    int code = esk_session_read(session, &session->client.answer, &answer->root);
+    int code = read_response(session, &answer->root);
     if (code == ESK_EXIT_DONE) {
         bool is_unavoidable = esk_json_field_number(&answer->root, "blocking_count") == 0 &&
                               esk_json_field_number(&answer->root, "unavoidable_count") > 0;
@@ -153,8 +168,9 @@ int esk_cluster_ready(struct esk_session *session) {
         struct esk_json_value root;
         code = esk_confirm(session, "Declare the node ready, although it may lack records?");
         if (code == ESK_EXIT_DONE) {
-            code = esk_session_call(session, "POST", "/cluster/ready/override", esk_slice(NULL, 0),
-                                    &root);
+            code = esk_session_exchange(session, "POST", "/cluster/ready/override",
+                                        esk_slice(NULL, 0));
+            code = code == ESK_EXIT_DONE ? read_response(session, &root) : code;
         }
     }
     return code == ESK_EXIT_DONE ? ask(session, &question) : code;

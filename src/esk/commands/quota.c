@@ -20,9 +20,6 @@ static int require_either(const struct esk_arguments *arguments, const struct me
 
 static int put_quota(struct esk_session *session, bool removes) {
     const struct esk_arguments *arguments = session->arguments;
-    if (require_either(arguments, parts) || (!removes && require_either(arguments, rates))) {
-        return ESK_EXIT_USAGE;
-    }
     struct esk_buffer body = {0};
     struct esk_json_writer writer = esk_json_writer(&body);
     esk_json_open_object(&writer);
@@ -50,11 +47,37 @@ static int put_quota(struct esk_session *session, bool removes) {
 }
 
 int esk_quota_set(struct esk_session *session) {
-    return put_quota(session, false);
+    bool is_wrong =
+        require_either(session->arguments, parts) || require_either(session->arguments, rates);
+    return is_wrong ? ESK_EXIT_USAGE : put_quota(session, false);
 }
 
+/* Returns the list of quotas until the next request, or an empty slice after any failure. */
+static struct esk_slice try_to_list(struct esk_session *session) {
+    struct esk_error error;
+    bool was_sent;
+    enum esk_err err =
+        esk_session_try(session, "GET", "/admin/quotas", esk_slice(NULL, 0), &was_sent, &error);
+    return err == ESK_OK && session->client.answer.status == 200
+               ? esk_buffer_slice(&session->client.answer.body)
+               : esk_slice(NULL, 0);
+}
+
+/* Deleting a missing quota succeeds. The lists before and after are compared to notice that,
+ * because only the broker can resolve a user that is given by its key's id. */
 int esk_quota_delete(struct esk_session *session) {
-    return put_quota(session, true);
+    if (require_either(session->arguments, parts)) {
+        return ESK_EXIT_USAGE;
+    }
+    struct esk_arena arena = {0};
+    const struct esk_slice before = esk_arena_copy(&arena, try_to_list(session));
+    int code = put_quota(session, true);
+    if (code == ESK_EXIT_DONE && before.size > 0 && esk_slice_equal(before, try_to_list(session))) {
+        esk_print_error(code, "no quota was set for that user or client id, so nothing has "
+                              "changed; esk quota list shows the quotas");
+    }
+    esk_arena_fini(&arena);
+    return code;
 }
 
 int esk_quota_list(struct esk_session *session) {

@@ -147,6 +147,19 @@ static int set_level(struct esk_session *session, const char *path, const char *
     return code;
 }
 
+/* A subject has a level before its first schema, so a mistyped name is not an error. */
+static int note_unknown_subject(struct esk_session *session) {
+    struct esk_json_value root;
+    int code = exchange(session, "GET", NULL, "/versions", &root);
+    if (code == ESK_EXIT_DONE && session->client.answer.status == 404) {
+        esk_print_error(code,
+                        "subject '%s' has no schemas, so this level would apply to future ones; "
+                        "esk schema list shows the subjects",
+                        session->arguments->arguments[0]);
+    }
+    return code;
+}
+
 int esk_schema_compatibility_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     const char *level = esk_arguments_text(arguments, "set");
@@ -161,6 +174,9 @@ int esk_schema_compatibility_command(struct esk_session *session) {
     if (code == ESK_EXIT_DONE && (level || resets)) {
         code = level ? set_level(session, path, level)
                      : esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
+    }
+    if (code == ESK_EXIT_DONE && arguments->count > 0) {
+        code = note_unknown_subject(session);
     }
     code = code ? code : esk_session_get(session, path, &root);
     free(path);
