@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A worker is a set of threads that serve one FIFO queue. Its mails block for tens of microseconds
  * or more, so a mutex and a condition variable are cheap enough. Destroying a worker waits until
- * its queue is empty.
+ * its queue is empty. A worker begins with one thread, and starts the others when a mail would
+ * otherwise have to wait.
  *
  * If a worker cannot get any thread, the platform's fallback worker, created at startup, serves its
  * queue. The fallback runs one of the worker's mails at a time, so that several such workers share
@@ -14,6 +15,7 @@
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct worker {
     struct esk_executor executor;
@@ -22,15 +24,28 @@ struct worker {
     struct esk_mail *first;
     struct esk_mail **last;
     size_t queued;
+    unsigned count, count_max, idle_count; /* Threads. */
     bool stopping;
     bool is_fallback_posted; /* fallback_mail is queued or running on the fallback. */
     atomic_uint posting;     /* The number of threads inside post(). Destruction waits for them. */
     /* The remaining members are fixed after startup and need no lock. */
     struct esk_executor *fallback; /* NULL if the worker has its own threads. */
     struct esk_mail fallback_mail;
-    unsigned count;
+    char name[16];
     pthread_t threads[];
 };
+
+static void *serve(void *context);
+
+/* Starts a thread. If the system refuses, the worker continues with the threads that it has. */
+static void add_thread(struct worker *worker, struct esk_error *error) {
+    if (eski_thread_start(&worker->threads[worker->count], worker->name, serve, worker, error) ==
+        ESK_OK) {
+        worker->count++;
+    } else {
+        worker->count_max = worker->count;
+    }
+}
 
 static void post(struct esk_executor *to, struct esk_mail *mail) {
     struct worker *worker = (struct worker *)to;
@@ -40,6 +55,11 @@ static void post(struct esk_executor *to, struct esk_mail *mail) {
     *worker->last = mail;
     worker->last = &mail->next;
     worker->queued++;
+    if (worker->queued > worker->idle_count && worker->count < worker->count_max &&
+        !worker->stopping) {
+        struct esk_error ignored;
+        add_thread(worker, &ignored);
+    }
     bool calls = worker->fallback && !worker->is_fallback_posted;
     worker->is_fallback_posted |= calls;
     pthread_mutex_unlock(&worker->mutex);
@@ -80,7 +100,9 @@ static struct esk_mail *take_first(struct worker *worker) {
 static struct esk_mail *take_mail(struct worker *worker) {
     pthread_mutex_lock(&worker->mutex);
     while (!worker->first && !worker->stopping) {
+        worker->idle_count++;
         pthread_cond_wait(&worker->changed, &worker->mutex);
+        worker->idle_count--;
     }
     struct esk_mail *mail = take_first(worker);
     pthread_mutex_unlock(&worker->mutex);
@@ -128,10 +150,9 @@ struct esk_executor *eski_worker_create(const char *name, unsigned threads,
     pthread_mutex_init(&worker->mutex, NULL);
     pthread_cond_init(&worker->changed, NULL);
     error->code = ESK_OK;
-    while (worker->count < threads && eski_thread_start(&worker->threads[worker->count], name,
-                                                        serve, worker, error) == ESK_OK) {
-        worker->count++;
-    }
+    worker->count_max = threads;
+    strncpy(worker->name, name, sizeof(worker->name) - 1);
+    add_thread(worker, error);
     if (worker->count == 0) {
         worker->fallback = fallback;
     }
