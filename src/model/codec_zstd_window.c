@@ -190,52 +190,77 @@ struct backward_reader {
     int64_t bits_left; /* Negative after a read beyond the start. */
 };
 
+static inline uint64_t low_bits(uint64_t bits, unsigned count) {
+    return bits & ((UINT64_C(1) << count) - 1);
+}
+
+/* Reads at most 56 bits. */
 static inline uint64_t read_backward(struct backward_reader *reader, unsigned count) {
     reader->bits_left -= count;
-    if (reader->bits_left < 0) {
-        return 0;
-    }
-    size_t at = (size_t)reader->bits_left / 8;
+    uint64_t at = (uint64_t)reader->bits_left / 8; /* Beyond the end if bits_left is negative. */
     uint64_t word = 0;
-    if (at + 8 <= reader->bytes.size) {
+    if (__builtin_expect(at + 8 <= reader->bytes.size, 1)) {
         word = __builtin_bswap64(esk_load_u64(reader->bytes.data + at));
     } else {
         for (size_t i = reader->bytes.size; i-- > at;) {
             word = word << 8 | reader->bytes.data[i];
         }
     }
-    return word >> (reader->bits_left & 7) & ((UINT64_C(1) << count) - 1);
+    return low_bits(word >> (reader->bits_left & 7), count);
 }
 
 /* Checks the offsets of `count` sequences, and adds the lengths of their matches to *size. */
-static bool sequences_fit(struct esk_slice bytes, uint64_t count, const struct fse_table *tables,
-                          uint64_t window_bytes, uint64_t *size) {
+__attribute__((always_inline)) static inline bool
+scan_sequences(struct esk_slice bytes, uint64_t count, const struct fse_table *tables,
+               uint64_t window_bytes, uint64_t *size) {
     if (bytes.size == 0 || bytes.data[bytes.size - 1] == 0) {
         return false;
     }
     struct backward_reader reader = {bytes, 8 * (int64_t)(bytes.size - 1) +
                                                 highest_bit(bytes.data[bytes.size - 1])};
-    uint64_t states[FIELD_COUNT];
-    for (enum field field = 0; field < FIELD_COUNT; field++) {
-        states[field] = read_backward(&reader, tables[field].accuracy_log);
-    }
-    while (count-- > 0) {
-        const struct fse_state *literal = &tables[LITERAL_LENGTH].states[states[LITERAL_LENGTH]];
-        const struct fse_state *offset = &tables[OFFSET].states[states[OFFSET]];
-        const struct fse_state *match = &tables[MATCH_LENGTH].states[states[MATCH_LENGTH]];
-        if (offset->value + read_backward(&reader, offset->value_bits) >
-            window_bytes + REPEAT_OFFSET_COUNT) {
+    uint64_t literal_state = read_backward(&reader, tables[LITERAL_LENGTH].accuracy_log);
+    uint64_t offset_state = read_backward(&reader, tables[OFFSET].accuracy_log);
+    uint64_t match_state = read_backward(&reader, tables[MATCH_LENGTH].accuracy_log);
+    for (uint64_t matched = 0;;) {
+        const struct fse_state *literal = &tables[LITERAL_LENGTH].states[literal_state];
+        const struct fse_state *offset = &tables[OFFSET].states[offset_state];
+        const struct fse_state *match = &tables[MATCH_LENGTH].states[match_state];
+        uint64_t bits = read_backward(&reader, offset->value_bits + match->value_bits);
+        if (offset->value + (bits >> match->value_bits) > window_bytes + REPEAT_OFFSET_COUNT) {
             return false;
         }
-        *size += match->value + read_backward(&reader, match->value_bits);
+        matched += match->value + low_bits(bits, match->value_bits);
         reader.bits_left -= literal->value_bits;
-        if (count > 0) {
-            states[LITERAL_LENGTH] = literal->next + read_backward(&reader, literal->next_bits);
-            states[MATCH_LENGTH] = match->next + read_backward(&reader, match->next_bits);
-            states[OFFSET] = offset->next + read_backward(&reader, offset->next_bits);
+        if (--count == 0) {
+            *size += matched;
+            return reader.bits_left == 0;
         }
+        bits = read_backward(&reader, literal->next_bits + match->next_bits + offset->next_bits);
+        offset_state = offset->next + low_bits(bits, offset->next_bits);
+        bits >>= offset->next_bits;
+        match_state = match->next + low_bits(bits, match->next_bits);
+        literal_state = literal->next + (bits >> match->next_bits);
     }
-    return reader.bits_left == 0;
+}
+
+#ifdef __x86_64__
+/* The scan consists of variable shifts and masks, for which BMI2 has single instructions. */
+#define BMI2 __attribute__((target("bmi2")))
+BMI2 static bool scan_sequences_bmi2(struct esk_slice bytes, uint64_t count,
+                                     const struct fse_table *tables, uint64_t window_bytes,
+                                     uint64_t *size) {
+    return scan_sequences(bytes, count, tables, window_bytes, size);
+}
+#endif
+
+static bool sequences_fit(struct esk_slice bytes, uint64_t count, const struct fse_table *tables,
+                          uint64_t window_bytes, uint64_t *size) {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("bmi2")) {
+        return scan_sequences_bmi2(bytes, count, tables, window_bytes, size);
+    }
+#endif
+    return scan_sequences(bytes, count, tables, window_bytes, size);
 }
 
 /* Checks the offsets of a compressed block, and sets *size to its decompressed size. */
