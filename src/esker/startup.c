@@ -310,6 +310,8 @@ static enum esk_err start_broker(struct startup *startup, struct esk_error *erro
     options.backups = startup->backups;
     options.loops = startup->loops;
     options.shard_count = startup->shard_count;
+    options.journals_max = (uint32_t)number(startup, ESK_OPTION_JOURNALS);
+    options.flush_delay_ms = (uint32_t)number(startup, ESK_OPTION_FLUSH_DELAY);
     options.data_folder = data_folder(startup);
     options.log = startup->log;
     options.flush_every_records = (uint32_t)number(startup, ESK_OPTION_FLUSH_EVERY_RECORDS);

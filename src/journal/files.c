@@ -11,6 +11,8 @@
 
 #include <stdlib.h>
 
+/* The size of the first file that is prepared after a start. An idle broker needs no other. */
+#define FIRST_FILE_BYTES (16u << 20)
 #define PACE_STEPS 16 /* The fill rate is measured over steps of 1/16 of a file. */
 /* On a full disk, one truncation of the current file frees 1/16 of a file. */
 #define CUT_STEPS 16
@@ -174,7 +176,8 @@ void eski_files_prepare(struct esk_journal *journal) {
     prepare->header.previous_file = current->number;
     prepare->file = eski_file_create(journal, journal->rotation.number_next);
     prepare->file->generation = journal->rotation.header.generation;
-    prepare->fill = true;
+    bool is_small = current->prepared_bytes == 0 && journal->options.file_bytes > FIRST_FILE_BYTES;
+    prepare->fill_bytes = is_small ? FIRST_FILE_BYTES : journal->options.file_bytes;
     if (journal->rotation.spare_count > 0) {
         prepare->spare = journal->rotation.spares[0];
         journal->rotation.spare_count--;

@@ -58,7 +58,7 @@ struct eski_prepare {
     struct esk_journal *journal;
     struct eski_file_header header;
     uint64_t spare;         /* The number of the spare to reuse; 0 to create a new file. */
-    bool fill;              /* Extend the file to its full size with zeros. */
+    uint64_t fill_bytes;    /* Extend the file to this size with zeros; may be 0. */
     bool fresh;             /* Discard whatever an interrupted preparation left. */
     struct esk_slice head;  /* The first frames to write, in block-aligned memory. */
     struct eski_file *file; /* The resulting file; it has no descriptors after a failure. */

@@ -181,9 +181,8 @@ enum esk_err eski_release_run(struct esk_journal *journal, uint64_t number, bool
 /* Sets *target to the size for a file that currently has `bytes`. That is the usual size unless the
  * disk is nearly full. The file then grows by at most a quarter of the free space, but at least to
  * FILE_BYTES_LEAST. */
-static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint64_t *target,
-                              struct esk_error *error) {
-    uint64_t usual = journal->options.file_bytes;
+static enum esk_err plan_size(struct esk_journal *journal, uint64_t bytes, uint64_t usual,
+                              uint64_t *target, struct esk_error *error) {
     uint64_t least = usual < FILE_BYTES_LEAST ? usual : FILE_BYTES_LEAST;
     uint64_t free_bytes, total_bytes;
     *target = usual;
@@ -257,8 +256,8 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
         err = shrink(journal, file, bytes, error);
     }
     bytes = bytes / ESKI_BLOCK_BYTES * ESKI_BLOCK_BYTES;
-    if (err == ESK_OK && prepare->fill) {
-        err = plan_size(journal, bytes, &target, error);
+    if (err == ESK_OK && prepare->fill_bytes > 0) {
+        err = plan_size(journal, bytes, prepare->fill_bytes, &target, error);
         if (err == ESK_OK && target > bytes) {
             err = fill(journal, file, bytes, target, error);
             /* Give the disk's last free space back to other writers. */
@@ -279,7 +278,7 @@ static enum esk_err write_next(struct esk_journal *journal, struct eski_prepare 
     if (err == ESK_OK) {
         err = final_error(esk_file_sync(file, error));
     }
-    *prepared_bytes = prepare->fill || bytes >= journal->options.file_bytes ? bytes : 0;
+    *prepared_bytes = prepare->fill_bytes > 0 || bytes >= journal->options.file_bytes ? bytes : 0;
     esk_file_close(file);
     free(block);
     return err;

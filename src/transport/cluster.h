@@ -67,6 +67,7 @@ struct esk_cluster_options {
     struct esk_network *network;
     struct esk_loop **loops;
     uint32_t shard_count;
+    uint32_t owner_count; /* A Raft group belongs to the shard with its id modulo this number. */
     struct esk_uuid uuid;
     uint32_t node;
     uint64_t start;      /* Identifies this run of the process; not 0. */

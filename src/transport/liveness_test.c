@@ -182,7 +182,7 @@ static int setup(void **state) {
     static struct esk_network network = {&ops};
     memset(&world, 0, sizeof(world));
     *state = world.cluster = esk_cluster_create(
-        &(struct esk_cluster_options){&network, &loops, 1, esk_uuid(7, 7), 1, 1, "one:1",
+        &(struct esk_cluster_options){&network, &loops, 1, 1, esk_uuid(7, 7), 1, 1, "one:1",
                                       QUEUE_BYTES, &events, NULL, &world.level});
     world.transport = esk_cluster_transport(world.cluster, 0);
     esk_transport_open(world.transport, NULL);

@@ -205,7 +205,7 @@ static void deliver(struct esk_transport *transport, const struct eski_node_fram
     delivery.group_id = frame->message.group_id;
     delivery.body = frame->message.body;
     struct esk_transport *owner =
-        &cluster->transports[delivery.group_id % cluster->options.shard_count];
+        &cluster->transports[delivery.group_id % cluster->options.owner_count];
     if (delivery.group_id == ESK_ANY_SHARD || owner == transport) {
         cluster->options.events->received(transport->shard, &delivery);
     } else {

@@ -58,7 +58,7 @@ def test_connections_of_every_protocol_show_who_they_are(make_broker):
 
 
 def test_the_busiest_connections_come_first(make_broker):
-    broker = make_broker("--shards", "2")
+    broker = make_broker("--shards", "5")
     client = broker.client()
     client.create_topic("orders")
     for number in range(4):

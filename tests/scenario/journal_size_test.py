@@ -24,11 +24,12 @@ def test_records_survive_changes_of_the_journal_file_size(make_broker, monkeypat
     for options, size in (((), 64 * MIB), (("--journal-file-bytes", "4MiB"), 4 * MIB),
                           (("--journal-file-bytes", "6000000"), 5 * MIB)):
         client = broker.start(*options).client()
-        await_journal_file(broker, size)
+        await_journal_file(broker, min(size, 16 * MIB))
         if not written:
             client.create_topic("t")
         for _ in range(25):  # more than two small files hold
             written.append(f"{len(written):04}" * 100_000)
             client.produce("t", written[-1])
+        await_journal_file(broker, size)
         broker.kill9()
     assert broker.start().client().values("t") == written

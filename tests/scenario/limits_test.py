@@ -193,7 +193,8 @@ def test_full_group_memory_refuses_what_is_new_and_lets_commits_move(make_broker
 
 
 def test_members_over_http_and_lag_series_are_bounded(make_broker):
-    broker = make_broker("--memory", "32MiB", "--shards", "4", "--coord-member-timeout", "10m")
+    broker = make_broker("--memory", "32MiB", "--shards", "4", "--journals", "4",
+                         "--coord-member-timeout", "10m")
     client = broker.client()
     client.create_topic("t", 2000)
     joins = (client.post(f"/groups/{name}/join", {"topics": ["t"]})

@@ -18,7 +18,7 @@ def orphaned_count(broker):
 
 def test_an_orphan_is_listed_and_aborted_only_after_the_timeout(make_broker, data_root):
     group = name_in_offset_partition("g", 2)  # in shard 3, and the topic is in shard 1
-    broker = make_broker("--shards", "4", *OFTEN)
+    broker = make_broker("--shards", "4", "--journals", "4", *OFTEN)
     broker.client().create_topic("t")
     broker.stop()
     shutil.copytree(broker.data_dir, data_root / "before", ignore=shutil.ignore_patterns("ballast"))

@@ -208,7 +208,7 @@ def test_recovery_ends_open_transactions(make_broker, data_root, coordinator, ma
     survivor whose replicas lag by different amounts."""
     shards = {"coordinator": 0, "records": 1, "offsets": 3}  # of groups 4, 17 and 3; 18 is in 2
     name, group = name_in_offset_partition("tx", 3), name_in_offset_partition("g", 2)
-    broker = make_broker("--shards", "4")
+    broker = make_broker("--shards", "4", "--journals", "4")
 
     def save(stage):
         broker.stop()
@@ -231,7 +231,7 @@ def test_recovery_ends_open_transactions(make_broker, data_root, coordinator, ma
     if marked:
         replace_shard(folder, data_root / "decided", shards[marked])
     (folder / "reconcile").mkdir()
-    copy = make_broker("--shards", "4", data_dir=folder)
+    copy = make_broker("--shards", "4", "--journals", "4", data_dir=folder)
     kafka = copy.kafka()
     for partition in 0, 1:
         copy.client().produce("t", {"value": "later", "partition": partition})
@@ -248,7 +248,7 @@ def test_recovery_ends_open_transactions(make_broker, data_root, coordinator, ma
 def test_a_marker_is_found_behind_later_transactions(make_broker, data_root, protocol, commits):
     """Partition 1 and the coordinator are from the time when the second transaction was open.
     Partition 0, in shard 1, has gone on. The other transactions there have the opposite outcome."""
-    broker = make_broker("--shards", "4")
+    broker = make_broker("--shards", "4", "--journals", "4")
     broker.client().create_topic("t", 2)
     producer = Producer(broker.kafka(), name_in_offset_partition("tx", 3), protocol)
     producer.run(not commits, "t", "earlier")
@@ -266,7 +266,7 @@ def test_a_marker_is_found_behind_later_transactions(make_broker, data_root, pro
 
     replace_shard(folder, broker.data_dir, 1)
     (folder / "reconcile").mkdir()
-    kafka = make_broker("--shards", "4", data_dir=folder).kafka()
+    kafka = make_broker("--shards", "4", "--journals", "4", data_dir=folder).kafka()
     assert committed_values(kafka, "t", 1) == ["written"] * commits
     assert committed_values(kafka, "t", 0) == (
         ["written"] if commits else ["earlier"] + ["later"] * 300)

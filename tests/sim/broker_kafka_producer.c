@@ -115,6 +115,7 @@ static void send_batch(struct sim_client *client, const struct kafka_producer_ba
     action->append = (struct esk_append){
         .group_id = esk_partition_group(&view.groups, producer->partition),
         .batch = build_batch(producer, batch),
+        .may_wait = batch->sequence % 3 != 0,
         .done = appended,
     };
     sim_trace(&client->broker_sim->run->world, "append", producer->topic->name, batch->request->id,

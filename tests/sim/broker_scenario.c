@@ -206,6 +206,8 @@ static void draw_options(struct broker_run *broker_run) {
     broker_sim->options.platform = &broker_sim->run->world.platform;
     broker_sim->options.loops = broker_sim->loops;
     broker_sim->options.shard_count = shards;
+    broker_sim->options.journals_max =
+        sim_one_in(random, 4) ? (uint32_t)sim_between(random, 1, BROKER_SHARDS) : 2;
     broker_sim->options.data_folder = FOLDER;
     broker_sim->options.helper_threads = (unsigned)sim_between(random, 1, 2);
     broker_sim->options.log = &broker_sim->run->log;

@@ -256,7 +256,7 @@ static void begin_step(struct cluster_actor *actor, struct cluster_node *node, u
         actor->err = ESK_ERR_UNAVAILABLE;
         return;
     }
-    uint32_t shard = (uint32_t)(group_id % node->host->loop_count);
+    uint32_t shard = (uint32_t)(group_id % node->broker->journal_count);
     actor->node = node;
     actor->shard = esk_broker_shard(node->broker, shard);
     actor->begun_ns = cluster_now_ns(actor->cluster);

@@ -150,9 +150,11 @@ static void append_batches(struct cluster_actor *actor) {
         writer->batches_out = writer->count;
         writer->batches_err = ESK_OK;
         for (uint32_t i = 0; i < writer->count; i++) {
-            writer->batches[i] = (struct sent_batch){
-                {.group_id = group_id, .batch = build_batch(writer, i), .done = take_offset},
-                writer};
+            writer->batches[i] = (struct sent_batch){{.group_id = group_id,
+                                                      .batch = build_batch(writer, i),
+                                                      .may_wait = writer->count % 2 == 0,
+                                                      .done = take_offset},
+                                                     writer};
             esk_broker_append(actor->shard, &writer->batches[i].append);
         }
     }

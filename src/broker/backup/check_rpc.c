@@ -27,7 +27,7 @@ static void on_shard_checked(struct esk_file_check *check) {
 static enum eski_visited check_shard(struct eski_visits *visits, struct esk_broker_shard *shard) {
     struct shard_check *part =
         &ESK_CONTAINER(visits, struct node_check, visits)->shards[shard->index];
-    if (part->shard != NULL) {
+    if (part->shard != NULL || shard->index >= shard->broker->journal_count) {
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_check){.check.done = on_shard_checked, .visits = visits, .shard = shard};
@@ -41,7 +41,7 @@ static void on_node_checked(struct eski_visits *visits) {
     struct eski_part_rpc *call = node->call;
     struct esk_buffer all = {0};
     enum esk_err err = ESK_OK;
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
         struct esk_file_check *check = &node->shards[i].check;
         esk_buffer_append(&all, check->damaged.data, check->damaged.size);
         esk_buffer_fini(&check->damaged);

@@ -11,6 +11,7 @@
 #include "catalogue/catalogue.h"
 #include "groups/offsets/offsets.h"
 #include "partition/shard.h"
+#include "platform/pacer.h"
 #include "storage/space/ballast.h"
 #include "storage/space/pool.h"
 
@@ -19,6 +20,7 @@ struct esk_broker_shard {
     uint32_t index;
     struct esk_loop *loop;
     struct esk_shard *log;
+    struct esk_pacer pacer;          /* Paces the appends to this shard's partitions. */
     struct esk_transport *transport; /* NULL in a standalone broker. */
     struct eski_leaders *leaders;
     struct eski_replica_reconciler *replica_reconciler;
@@ -106,6 +108,9 @@ struct esk_broker {
     atomic_uint_fast64_t throttle_granted_ns[2]; /* Leader and follower; see throttle.c. */
     struct esk_broker_shard *shards;
     uint32_t shard_count;
+    /* This many shards, from shard 0 on, have a journal and own the Raft groups. The other shards
+     * only serve connections, and their `log` has no partitions. */
+    uint32_t journal_count;
     int64_t started_ms;  /* Milliseconds since 1970. */
     uint64_t started_ns; /* By the monotonic clock. */
     /* Records the metrics history. Owned by shard 0; may be NULL. */
@@ -134,7 +139,7 @@ static inline void eski_operation_end(struct esk_broker_shard *shard) {
 }
 
 static inline struct esk_broker_shard *eski_owner(struct esk_broker *broker, uint64_t group_id) {
-    return &broker->shards[group_id % broker->shard_count];
+    return &broker->shards[group_id % broker->journal_count];
 }
 
 /* Lets the other shards read the catalogue's clock. Shard 0 calls it at the start, and repeatedly
@@ -170,7 +175,7 @@ void eski_broker_fail(struct esk_broker *broker, const char *event, const struct
 /* Returns each shard's budget in bytes for the sequences of idempotent producers. All shards
  * together get an eighth of --memory. */
 static inline uint64_t eski_producer_memory_max(const struct esk_broker *broker) {
-    return broker->options.memory_bytes / 8 / broker->shard_count;
+    return broker->options.memory_bytes / 8 / broker->journal_count;
 }
 
 /* Initializes the shard's request memory (memory.c). */

@@ -19,6 +19,7 @@ struct esk_broker_options {
     struct esk_node_reporter *reporter; /* See broker/report/diagnostics.h; may be NULL. */
     struct esk_loop **loops;            /* One loop per shard, running or about to run. */
     uint32_t shard_count;
+    uint32_t journals_max; /* The most shards that have a journal and own partitions. */
     const char *data_folder;
     const struct esk_tier_options *tier; /* See tier/tier.h; NULL without tiered storage. */
     unsigned helper_threads;
@@ -57,6 +58,7 @@ struct esk_broker_options {
 
     uint32_t flush_every_records;
     uint32_t flush_interval_ms;
+    uint32_t flush_delay_ms; /* See produce/append.h; 0 disables the pacing. */
     /* When one partition gets this many bytes at once, the batches bypass the journal (a direct
      * write). With 0, all batches go through the journal. */
     uint64_t write_once_bytes;

@@ -33,7 +33,7 @@ static bool check_fits(enum esk_limit limit, uint64_t bytes, uint64_t bytes_max)
 }
 
 size_t eski_consumer_group_memory_max(const struct esk_broker *broker) {
-    size_t bytes = broker->options.memory_bytes / MEMORY_PART / broker->shard_count;
+    size_t bytes = broker->options.memory_bytes / MEMORY_PART / broker->journal_count;
     return bytes > MEMORY_BYTES_MIN ? bytes : MEMORY_BYTES_MIN;
 }
 

@@ -20,7 +20,7 @@ static enum esk_err restore_layout(struct esk_broker *broker, const struct eski_
             "esker.meta is missing or damaged, and is restored from its copy in esker.node",
             esk_field_text("data", broker->data_folder));
     *layout = (struct eski_layout){.layout = state->layout,
-                                   .shard_count = state->shard_count,
+                                   .journal_count = state->journal_count,
                                    .offset_partitions = state->offset_partitions,
                                    .node = state->node,
                                    .cluster = state->cluster,
@@ -37,7 +37,7 @@ static enum esk_err ignore_name(void *context, const char *name, bool is_folder)
  * would cause the current journals to be removed. */
 static bool has_journals(const struct esk_broker *broker, const struct eski_node_state *state) {
     enum esk_err err = ESK_ERR_NOT_FOUND;
-    for (uint32_t shard = 0; shard < state->shard_count && err != ESK_OK; shard++) {
+    for (uint32_t shard = 0; shard < state->journal_count && err != ESK_OK; shard++) {
         char *folder = eski_layout_journal(broker->data_folder, state->layout, shard);
         err = esk_folder_list(broker->options.platform, folder, ignore_name, NULL, NULL);
         free(folder);
@@ -201,7 +201,7 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
     for (size_t i = 0; i < carried_count && err == ESK_OK; i++) {
         err = recover_unplaced(broker, carried[i].group_id, carried[i].replica, &carried[i], error);
     }
-    for (uint32_t s = 0; s < broker->shard_count; s++) {
+    for (uint32_t s = 0; s < broker->journal_count; s++) {
         const struct esk_shard *log = broker->shards[s].log;
         uint64_t id;
         for (size_t i = 0; err == ESK_OK && esk_shard_stored_group(log, i, &id); i++) {
@@ -227,7 +227,7 @@ enum esk_err eski_recover_without_catalogue(struct esk_broker *broker,
 enum esk_err eski_journals_preserve(struct esk_broker *broker, struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
     enum esk_err err = ESK_OK;
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (!esk_shard_drops_entries(broker->shards[i].log)) {
             continue;
         }

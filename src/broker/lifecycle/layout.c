@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The fields of esker.meta are: magic, version, layout, shard count, offset partitions and node.
+/* The fields of esker.meta are: magic, version, layout, journal count, offset partitions and node.
  * Version 2, which only cluster nodes write, adds the cluster uuid, the catalogue replica and
  * flags. The file ends with a CRC-32C of all preceding bytes. */
 #define META_MAGIC 0x45534b4du /* "ESKM" */
@@ -86,7 +86,7 @@ static enum esk_err parse(const char *path, struct esk_slice bytes, struct eski_
     uint32_t magic = esk_read_u32(&reader);
     uint32_t version = esk_read_u32(&reader);
     layout->layout = esk_read_u64(&reader);
-    layout->shard_count = esk_read_u32(&reader);
+    layout->journal_count = esk_read_u32(&reader);
     layout->offset_partitions = esk_read_u32(&reader);
     layout->node = esk_read_u32(&reader);
     bool is_of_node = version == META_VERSION;
@@ -100,7 +100,7 @@ static enum esk_err parse(const char *path, struct esk_slice bytes, struct eski_
                         path, version, META_VERSION);
     }
     if (reader.failed || esk_reader_left(&reader) > 0 || magic != META_MAGIC ||
-        crc != esk_crc32c(0, bytes.data, bytes.size - 4) || layout->shard_count == 0 ||
+        crc != esk_crc32c(0, bytes.data, bytes.size - 4) || layout->journal_count == 0 ||
         layout->offset_partitions == 0) {
         return esk_fail(error, ESK_ERR_CORRUPT, "%s is damaged (%zu bytes)", path, bytes.size);
     }
@@ -131,7 +131,7 @@ enum esk_err eski_layout_store(struct esk_platform *platform, const char *folder
     esk_write_u32(&writer, META_MAGIC);
     esk_write_u32(&writer, is_of_node ? META_VERSION : 1);
     esk_write_u64(&writer, layout->layout);
-    esk_write_u32(&writer, layout->shard_count);
+    esk_write_u32(&writer, layout->journal_count);
     esk_write_u32(&writer, layout->offset_partitions);
     esk_write_u32(&writer, layout->node);
     if (is_of_node) {

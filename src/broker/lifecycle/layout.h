@@ -12,9 +12,9 @@
 /* The contents of esker.meta. */
 struct eski_layout {
     /* The first number in the names of the journal folders, <layout>-<shard>. Increases whenever
-     * the journals are replaced by a new set, as when the shard count changes. */
+     * the journals are replaced by a new set, as when the journal count changes. */
     uint64_t layout;
-    uint32_t shard_count; /* The number of shards of this layout. */
+    uint32_t journal_count;
     uint32_t offset_partitions;
     uint32_t node;
     /* Unset in a standalone broker's folder, where the fields below are 0. */

@@ -15,7 +15,7 @@
 #define META_BYTES 32
 
 static const struct eski_layout layout = {
-    .layout = 0x0102030405060708, .shard_count = 3, .offset_partitions = 16, .node = 1};
+    .layout = 0x0102030405060708, .journal_count = 3, .offset_partitions = 16, .node = 1};
 
 static int setup(void **state) {
     struct fake_disk *disk = esk_alloc_zeroed(1, sizeof(*disk));
@@ -54,7 +54,7 @@ static void an_identity_comes_back_and_has_its_golden_bytes(void **state) {
     store(disk);
     assert_int_equal(load(disk, &found), ESK_OK);
     assert_true(found.layout == layout.layout);
-    assert_int_equal(found.shard_count, layout.shard_count);
+    assert_int_equal(found.journal_count, layout.journal_count);
     assert_int_equal(found.offset_partitions, layout.offset_partitions);
     assert_int_equal(found.node, layout.node);
     const struct fake_node *node = fake_find(disk, META);

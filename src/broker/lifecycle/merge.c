@@ -110,7 +110,7 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     options.storage = &storage;
     enum esk_err err = esk_shard_recover(&options, &log, merge->error);
     for (size_t i = first; i < end && err == ESK_OK; i++) {
-        if (part->group_ids[i] % part->layout.shard_count == index) {
+        if (part->group_ids[i] % part->layout.journal_count == index) {
             err = recover_replica(merge, log, part->group_ids[i]);
         }
     }
@@ -132,7 +132,7 @@ static enum esk_err checkpoint_parts(struct merge *merge, const struct part *par
                                      const struct part *with_catalogue) {
     enum esk_err err = checkpoint_journal(merge, with_catalogue, 0, 0, 1);
     for (const struct part *part = parts; part < parts + count; part++) {
-        for (uint32_t index = 0; index < part->layout.shard_count && err == ESK_OK; index++) {
+        for (uint32_t index = 0; index < part->layout.journal_count && err == ESK_OK; index++) {
             err = checkpoint_journal(merge, part, index, has_catalogue(part), part->group_count);
         }
     }

@@ -114,6 +114,7 @@ void eski_node_create(struct esk_broker *broker) {
         .network = broker->options.network,
         .loops = broker->options.loops,
         .shard_count = broker->shard_count,
+        .owner_count = broker->journal_count,
         .uuid = broker->uuid,
         .node = broker->node,
         .start = broker->start,

@@ -9,7 +9,7 @@
 
 enum esk_err eski_node_identity_store(const struct esk_broker *broker, struct esk_error *error) {
     const struct eski_layout layout = {.layout = broker->layout,
-                                       .shard_count = broker->options.shard_count,
+                                       .journal_count = broker->journal_count,
                                        .offset_partitions = broker->options.offset_partitions,
                                        .node = broker->node,
                                        .cluster = broker->uuid,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recovers the data folder into shards and their partitions. If the shard count has changed,
+/* Recovers the data folder into shards and their partitions. If the journal count has changed,
  * everything is first checkpointed into segments and snapshots, and then continues in the journals
  * of a new layout. The old journals stay valid until esker.meta names the new layout. */
 #include "broker/cluster/integrity/integrity_private.h"
@@ -25,7 +25,7 @@
 /* A memory tail of this size is written to its segment. A small memory budget lowers the
  * threshold. */
 #define MOVE_BYTES (512u << 10)
-/* The segments that a shard caches; the storage layer opens their files. */
+/* The segments that the broker caches for each shard; the storage layer opens their files. */
 #define OPEN_FILES_MAX 1024
 
 /* The Raft group states taken over from the journals of another layout, sorted by group id. */
@@ -37,6 +37,11 @@ struct carried {
 
 static void shard_failed(void *context, const struct esk_error *error) {
     eski_broker_fail(context, "storage-failed", error);
+}
+
+static uint32_t journals_wanted(const struct esk_broker_options *options) {
+    return options->journals_max < options->shard_count ? options->journals_max
+                                                        : options->shard_count;
 }
 
 static uint64_t key_map_bytes(const struct esk_broker_options *options) {
@@ -72,7 +77,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                         struct esk_shard_options *options) {
     const struct esk_broker_options *given = &broker->options;
     uint64_t tails = given->tail_bytes > 0 ? given->tail_bytes : given->memory_bytes / TAIL_SHARE;
-    uint64_t share = tails / broker->shard_count;
+    uint64_t share = tails / broker->journal_count;
     *options = (struct esk_shard_options){
         .platform = given->platform,
         .loop = given->loops[index % given->shard_count],
@@ -84,7 +89,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
                 .folder = journal,
                 .shard = index,
                 .file_bytes = given->journal_file_bytes,
-                .held_bytes_max = given->journal_held_bytes_max / broker->shard_count,
+                .held_bytes_max = given->journal_held_bytes_max / broker->journal_count,
                 .frame_bytes_max = given->journal_frame_bytes_max,
                 .writes_max = given->journal_writes_max,
                 .flush_every_records = given->flush_every_records,
@@ -99,13 +104,13 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .tail_flush_bytes = MOVE_BYTES < share / 8 ? MOVE_BYTES : share / 8,
         /* A direct write waits for its sync, which relaxed flushing must avoid. */
         .range_bytes_min = given->flush_every_records == 1 ? given->write_once_bytes : 0,
-        .open_files_max = OPEN_FILES_MAX,
+        .open_files_max = OPEN_FILES_MAX * broker->shard_count / broker->journal_count,
         .scrub_bytes_per_second =
-            (given->scrub_bytes_per_second + broker->shard_count - 1) / broker->shard_count,
+            (given->scrub_bytes_per_second + broker->journal_count - 1) / broker->journal_count,
         .scrub_interval_ms = given->scrub_interval_ms,
         .active_ns = &broker->active_ns,
         .feature_level = &broker->feature_level,
-        .key_map_bytes = key_map_bytes(given) / broker->shard_count,
+        .key_map_bytes = key_map_bytes(given) / broker->journal_count,
         .log = given->log,
         .failed = shard_failed,
         .context = broker,
@@ -233,7 +238,7 @@ static enum esk_err recover_topics(struct esk_broker *broker, const struct carri
 static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
                                struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (only_group == UINT64_MAX || &broker->shards[i] == eski_owner(broker, only_group)) {
             err = esk_shard_replay(broker->shards[i].log, only_group, error);
         }
@@ -327,7 +332,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     if (salvage != NULL) {
         salvage->naming_context = &broker->shards[0];
     }
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         struct esk_shard_options options;
         struct esk_broker_shard *shard = &broker->shards[i];
         shard->journal_folder = eski_layout_journal(broker->data_folder, broker->layout, i);
@@ -364,7 +369,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
     if (err == ESK_OK) {
         err = replay_all(broker, UINT64_MAX, error);
     }
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         err = esk_shard_verify(broker->shards[i].log, error);
     }
     return err;
@@ -374,7 +379,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
  * transactions and clients may then refer to lost records, as they do after a restore. */
 static bool has_accepted_loss(const struct esk_broker *broker, const struct esk_salvage *salvage) {
     bool has_lost = salvage->failures.count > 0;
-    for (uint32_t i = 0; i < broker->shard_count; i++) {
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
         has_lost |= esk_shard_is_salvaged(broker->shards[i].log);
     }
     return salvage->accepts_loss && has_lost;
@@ -391,10 +396,10 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
         err = recover_once(broker, founded, carried, salvages ? &salvage : NULL, error);
     }
     while (err == ESK_OK && salvage.needs_another_pass) {
-        uint32_t shard_count = broker->shard_count;
+        uint32_t journal_count = broker->journal_count;
         salvage.needs_another_pass = false;
         eski_shards_destroy(broker);
-        eski_shards_create(broker, shard_count);
+        eski_shards_create(broker, journal_count);
         err = recover_once(broker, founded, carried, &salvage, error);
     }
     if (err == ESK_OK && has_accepted_loss(broker, &salvage)) {
@@ -404,12 +409,12 @@ static enum esk_err recover(struct esk_broker *broker, bool founded, const struc
     return err == ESK_OK ? eski_journals_preserve(broker, error) : err;
 }
 
-/* --- Checkpointing the old journals before the shard count changes --- */
+/* --- Checkpointing the old journals before the journal count changes --- */
 
 static enum esk_err checkpoint_all(struct esk_broker *broker, struct carried *carried,
                                    struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         struct esk_raft_group_state *states = NULL;
         size_t count = 0;
         err = esk_shard_checkpoint_all(broker->shards[i].log, &states, &count, error);
@@ -433,12 +438,12 @@ static enum esk_err checkpoint_all(struct esk_broker *broker, struct carried *ca
 static enum esk_err checkpoint_layout(struct esk_broker *broker, const struct eski_layout *old,
                                       struct carried *carried, struct esk_error *error) {
     ESK_LOG(broker->options.log, ESK_LOG_INFO, "layout-changes",
-            "redistributing partitions over a different number of shards",
-            esk_field_u64("from", old->shard_count),
-            esk_field_u64("to", broker->options.shard_count));
+            "redistributing partitions over a different number of journals",
+            esk_field_u64("from", old->journal_count),
+            esk_field_u64("to", journals_wanted(&broker->options)));
     ESK_REACHED(SHARDS_CHANGED);
     broker->layout = old->layout;
-    eski_shards_create(broker, old->shard_count);
+    eski_shards_create(broker, old->journal_count);
     enum esk_err err = recover(broker, true, NULL, error);
     if (err == ESK_OK) {
         err = checkpoint_all(broker, carried, error);
@@ -528,7 +533,7 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
 static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool founded,
                                 const struct carried *carried, struct esk_error *error) {
     broker->layout = layout;
-    eski_shards_create(broker, broker->options.shard_count);
+    eski_shards_create(broker, journals_wanted(&broker->options));
     enum esk_err err = recover(broker, founded, carried, error);
     if (err == ESK_OK && eski_trusts_catalogue(broker)) {
         err = set_leftovers_aside(broker, error);
@@ -536,12 +541,18 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
     if (err == ESK_OK) {
         err = eski_reconcile_logs(broker, error);
     }
-    for (uint32_t i = 0; i < broker->shard_count && err == ESK_OK; i++) {
+    for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (carried != NULL) {
             err = esk_shard_unpack_open_entries(broker->shards[i].log,
                                                 esk_buffer_slice(&carried->entries), error);
         }
         err = err == ESK_OK ? esk_shard_open(broker->shards[i].log, error) : err;
+    }
+    for (uint32_t i = broker->journal_count; i < broker->shard_count; i++) {
+        struct esk_shard_options options;
+        eski_shard_options(broker, i, NULL, &options);
+        options.scrub_bytes_per_second = 0;
+        broker->shards[i].log = esk_shard_create(&options);
     }
     return err;
 }
@@ -613,7 +624,7 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     if (is_new) {
         return found_layout(broker, error);
     }
-    err = layout.shard_count != broker->options.shard_count
+    err = layout.journal_count != journals_wanted(&broker->options)
               ? change_layout(broker, &layout, error)
               : open_layout(broker, layout.layout, true, NULL, error);
     if (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND) {

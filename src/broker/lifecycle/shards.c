@@ -17,8 +17,11 @@
 
 #include <stdlib.h>
 
-void eski_shards_create(struct esk_broker *broker, uint32_t count) {
+void eski_shards_create(struct esk_broker *broker, uint32_t journal_count) {
     const struct esk_broker_options *options = &broker->options;
+    /* An old layout may have more journals than this run has loops. */
+    uint32_t count = journal_count > options->shard_count ? journal_count : options->shard_count;
+    broker->journal_count = journal_count;
     broker->shard_count = count;
     broker->shards = esk_alloc_zeroed(count, sizeof(struct esk_broker_shard));
     for (uint32_t i = 0; i < count; i++) {
@@ -28,6 +31,7 @@ void eski_shards_create(struct esk_broker *broker, uint32_t count) {
         esk_list_init(&shard->revision_waits);
         eski_leaders_init(shard);
         shard->loop = options->loops[i % options->shard_count];
+        esk_pacer_init(&shard->pacer, shard->loop, options->flush_delay_ms);
         shard->offsets = esk_alloc_zeroed(options->offset_partitions, sizeof(struct esk_offsets *));
         eski_replica_reconciler_init(shard);
         eski_memory_start(shard);
@@ -75,7 +79,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
     }
     free(broker->shards);
     broker->shards = NULL;
-    broker->shard_count = 0;
+    broker->shard_count = broker->journal_count = 0;
 }
 
 static void copy_payload(void *context, struct esk_slice payload) {

@@ -74,7 +74,7 @@ enum esk_err eski_unopenable_journal_files_set_aside(const struct esk_broker *br
                                                      struct esk_error *error);
 
 /* Creates the broker's shards, still empty (shards.c). */
-void eski_shards_create(struct esk_broker *broker, uint32_t count);
+void eski_shards_create(struct esk_broker *broker, uint32_t journal_count);
 void eski_shards_destroy(struct esk_broker *broker);
 /* Copies shard 0's catalogue, including the tombstones of deleted topics, to every other shard. The
  * copies share shard 0's round-robin cursors. */

@@ -88,7 +88,7 @@ static enum esk_err check_journal(const struct esk_broker *broker, uint32_t shar
 enum esk_err eski_unopenable_journal_files_set_aside(const struct esk_broker *broker,
                                                      struct esk_error *error) {
     enum esk_err err = ESK_OK;
-    for (uint32_t shard = 0; shard < broker->shard_count && err == ESK_OK; shard++) {
+    for (uint32_t shard = 0; shard < broker->journal_count && err == ESK_OK; shard++) {
         err = check_journal(broker, shard, error);
     }
     return err;

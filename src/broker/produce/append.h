@@ -29,6 +29,9 @@ struct esk_append {
     /* Required for a transactional batch (KIP-890). */
     struct esk_verification_guard verification_guard;
     bool needs_min_in_sync; /* Set for acks=all, where the topic's min.insync.replicas applies. */
+    /* The batch may wait for up to flush_delay_ms, to share a journal write with other batches. It
+     * waits before it becomes a Raft entry, so followers get fewer messages and writes too. */
+    bool may_wait;
     /* Receives the errors of esk_partition_submit. */
     void (*done)(struct esk_append *append, enum esk_err err);
     uint64_t base_offset;                     /* Output. */

@@ -128,6 +128,7 @@ static void serve_rows(struct esk_rpc *rpc, struct esk_partition *partition) {
 const struct esk_rpc_kind esk_connections_rpc = {
     .number = ESK_RPC_CONNECTIONS,
     .size = sizeof(struct shard_rpc),
+    .names_shard = true,
     .ignores_catalogue = true,
     .request = serde_query,
     .answer = serde_rows,

@@ -77,10 +77,13 @@ static void dispatch_run(struct esk_mail *mail) {
 }
 
 void eski_rpc_dispatch_begin(struct eski_rpc_dispatch *dispatch) {
+    struct esk_broker *broker = dispatch->entry->broker;
+    struct esk_rpc *rpc = dispatch->rpc;
     dispatch->mails_out = 1;
-    dispatch->rpc->dispatch = dispatch;
-    dispatch->rpc->server = eski_owner(dispatch->entry->broker, dispatch->rpc->group_id);
-    eski_post(dispatch->rpc->server, &dispatch->mail, dispatch_run);
+    rpc->dispatch = dispatch;
+    rpc->server = rpc->kind->names_shard ? &broker->shards[rpc->group_id % broker->shard_count]
+                                         : eski_owner(broker, rpc->group_id);
+    eski_post(rpc->server, &dispatch->mail, dispatch_run);
 }
 
 static void finish_local(struct eski_rpc_dispatch *dispatch) {

@@ -75,6 +75,7 @@ struct esk_rpc_kind {
     bool is_ordered; /* The RPCs of one loop for one Raft group are served in call order. */
     /* While a majority of the replicas is dead, any live replica may serve. */
     bool allows_follower;
+    bool names_shard; /* group_id is the index of any shard, including one without partitions. */
     bool ignores_catalogue; /* A node whose catalogue is older than the caller's may serve too. */
     /* If set, a node that reaches no majority fails the RPC instead of waiting for a leader, so
      * that the client tries another node. */

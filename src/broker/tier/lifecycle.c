@@ -198,7 +198,7 @@ void esk_broker_tier_prepare(struct esk_broker_shard *shard) {
     }
     const struct esk_tier_scheduler_options options = {
         .tier = broker->tier_manager->tier,
-        .cache_bytes = broker->options.memory_bytes / CACHE_SHARE / broker->shard_count,
+        .cache_bytes = broker->options.memory_bytes / CACHE_SHARE / broker->journal_count,
         .operations = &shard->operations,
         .metrics = shard->metrics,
     };

@@ -79,7 +79,7 @@ struct listing_rpc {
     struct esk_rpc rpc;
     struct esk_orphan *orphans;
     size_t count;
-    uint32_t shard_count; /* The responding node's number of shards. */
+    uint32_t shard_count; /* The responding node's number of shards that own partitions. */
 };
 
 static void serde_orphans(struct esk_serde *serde, struct esk_rpc *rpc) {
@@ -100,7 +100,7 @@ static void serve_orphans(struct esk_rpc *rpc, struct esk_partition *partition) 
     struct esk_buffer found = {0};
     (void)partition;
     eski_orphans_collect(rpc->server, &found);
-    call->shard_count = rpc->server->broker->shard_count;
+    call->shard_count = rpc->server->broker->journal_count;
     call->count = found.size / sizeof(*call->orphans);
     call->orphans = move_to_arena(rpc->arena, &found);
     esk_rpc_respond(rpc, ESK_OK);

@@ -380,7 +380,8 @@ void esk_partition_stats(const struct esk_partition *partition, struct esk_parti
 
 bool esk_shard_has_space(const struct esk_shard *shard) {
     enum esk_err err;
-    return esk_journal_has_room(shard->journal, &err) || err != ESK_ERR_NO_SPACE;
+    return shard->journal == NULL || esk_journal_has_room(shard->journal, &err) ||
+           err != ESK_ERR_NO_SPACE;
 }
 
 bool esk_shard_has_level(const struct esk_shard *shard, enum esk_feature_level level) {
@@ -389,11 +390,11 @@ bool esk_shard_has_level(const struct esk_shard *shard, enum esk_feature_level l
 }
 
 bool esk_shard_is_open(const struct esk_shard *shard) {
-    return shard->journal != NULL;
+    return shard->journal != NULL || (shard->started && !shard->closing);
 }
 
 uint64_t esk_shard_unfinished_since_ns(const struct esk_shard *shard) {
-    return esk_journal_unfinished_since_ns(shard->journal);
+    return shard->journal == NULL ? 0 : esk_journal_unfinished_since_ns(shard->journal);
 }
 
 struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {

@@ -22,8 +22,7 @@ static void journal_failed(void *context, const struct esk_error *error) {
     eski_shard_fail(context, error);
 }
 
-enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct esk_shard **shard,
-                               struct esk_error *error) {
+struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     struct esk_shard *made = esk_alloc_zeroed(1, sizeof(*made));
     made->options = *options;
     made->loop = options->loop;
@@ -52,6 +51,12 @@ enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct e
     esk_list_init(&made->files.recent);
     eski_segment_writer_init(made);
     eski_replication_init(made);
+    return made;
+}
+
+enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct esk_shard **shard,
+                               struct esk_error *error) {
+    struct esk_shard *made = esk_shard_create(options);
     enum esk_err err = eski_journal_load(made, error);
     if (err != ESK_OK) {
         esk_shard_destroy(made);

@@ -33,8 +33,12 @@ static void stopped(void *context) {
     shard->done(shard->done_context);
 }
 
+static void stopped_without_journal(struct esk_mail *mail) {
+    stopped(ESK_CONTAINER(mail, struct esk_shard, mail));
+}
+
 static void step_stop(struct esk_shard *shard) {
-    if (!shard->stopping || shard->journal == NULL || shard->closing) {
+    if (!shard->stopping || !esk_shard_is_open(shard) || shard->closing) {
         return;
     }
     bool checkpointed =
@@ -54,7 +58,12 @@ static void step_stop(struct esk_shard *shard) {
     esk_timer_stop(shard->loop, &shard->segment_writer.timer);
     esk_timer_stop(shard->loop, &shard->batch_cache.timer);
     esk_timer_stop(shard->loop, &shard->stop_timer);
-    esk_journal_close(shard->journal, stopped, shard);
+    if (shard->journal != NULL) {
+        esk_journal_close(shard->journal, stopped, shard);
+    } else {
+        shard->mail.run = stopped_without_journal; /* The callers still use the shard. */
+        esk_post(&shard->loop->executor, &shard->mail);
+    }
 }
 
 static void advance_shard(struct esk_shard *shard) {

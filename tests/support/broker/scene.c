@@ -23,6 +23,7 @@ struct scene *scene_create(void) {
     scene->options.platform = &world->fake.disk.platform;
     scene->options.loops = scene->loops;
     scene->options.shard_count = 2;
+    scene->options.journals_max = 3;
     scene->options.data_folder = "/data/broker";
     scene->options.helper_threads = 1;
     scene->options.log = world->options.log;

@@ -142,7 +142,7 @@ void eski_node_state_identify(struct eski_integrity *integrity) {
     state->cluster = broker->uuid;
     state->node = broker->node;
     state->layout = broker->layout;
-    state->shard_count = broker->shard_count;
+    state->journal_count = broker->journal_count;
     state->offset_partitions = broker->options.offset_partitions;
     state->catalogue_replica = broker->catalogue_replica;
 }

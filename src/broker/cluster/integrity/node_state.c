@@ -32,7 +32,7 @@ void eski_node_state_encode(const struct eski_node_state *state,
     esk_write_u64(&writer, state->layout);
     esk_write_u64(&writer, state->catalogue_replica);
     esk_write_u32(&writer, state->node);
-    esk_write_u32(&writer, state->shard_count);
+    esk_write_u32(&writer, state->journal_count);
     esk_write_u32(&writer, state->offset_partitions);
     esk_write_u32(&writer, state->flags);
     esk_write_u64(&writer, state->floor);
@@ -58,7 +58,7 @@ bool eski_node_state_decode(struct esk_slice bytes, struct eski_node_state *stat
     state->layout = esk_read_u64(&reader);
     state->catalogue_replica = esk_read_u64(&reader);
     state->node = esk_read_u32(&reader);
-    state->shard_count = esk_read_u32(&reader);
+    state->journal_count = esk_read_u32(&reader);
     state->offset_partitions = esk_read_u32(&reader);
     state->flags = esk_read_u32(&reader);
     state->floor = esk_read_u64(&reader);
@@ -69,7 +69,7 @@ bool eski_node_state_decode(struct esk_slice bytes, struct eski_node_state *stat
         state->peers[i].node = esk_read_u32(&reader);
         state->peers[i].counter = read_counter(&reader);
     }
-    return state->shard_count > 0 && state->offset_partitions > 0;
+    return state->journal_count > 0 && state->offset_partitions > 0;
 }
 
 /* The run must match too, because a node that was started from an older copy of its folder may

@@ -41,7 +41,7 @@ struct eski_node_state {
     /* The next six members are a copy of esker.meta. */
     struct esk_uuid cluster;
     uint64_t layout, catalogue_replica;
-    uint32_t node, shard_count, offset_partitions;
+    uint32_t node, journal_count, offset_partitions;
 
     uint32_t flags;
     /* Counter values up to and including the floor count as part of this folder's history,

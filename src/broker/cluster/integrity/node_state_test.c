@@ -19,7 +19,7 @@ static void the_state_has_its_golden_bytes(void **unused) {
     fclose(file);
     assert_true(eski_node_state_decode(esk_slice(stored, ESKI_NODE_STATE_BYTES), &state));
     assert_int_equal(state.node, 3);
-    assert_int_equal(state.shard_count, 4);
+    assert_int_equal(state.journal_count, 4);
     assert_int_equal(state.flags, ESKI_CATALOGUE_LOST);
     assert_int_equal(state.runs[1].value, 120);
     assert_int_equal(state.peers[1].counter.value, 800);

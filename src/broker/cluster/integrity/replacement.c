@@ -34,7 +34,7 @@ static bool has_room_for_both(const struct esk_broker_shard *shard,
     esk_partition_stats(partition, &stats);
     uint64_t lost = esk_counter_get(&esk_shard_metrics(shard->log)->lost_replicas) + 1;
     uint64_t free_bytes = atomic_load(&shard->broker->registration->free_bytes);
-    return free_bytes / lost / shard->broker->shard_count > stats.size_bytes;
+    return free_bytes / lost / shard->broker->journal_count > stats.size_bytes;
 }
 
 enum eski_eviction eski_replacement_decide(struct esk_broker_shard *shard,

@@ -11,6 +11,7 @@
 #include "broker/access/needs.h"
 #include "broker/access/quotas.h"
 #include "broker/core/shards.h"
+#include "server/kafka/protocol/send_pattern.h"
 #include "wire/kafka/codes.h"
 #include "wire/kafka/messages.h"
 
@@ -48,6 +49,7 @@ struct esk_kafka_session {
     void (*bare_handler)(struct esk_kafka_call *call);
     /* State of an authentication in progress; one allocation, freed with the connection. */
     void *sasl;
+    struct esk_send_pattern produces;
     void *fetch; /* The fetch session, or NULL; freed by end_fetch. */
     void (*end_fetch)(struct esk_kafka_session *session);
 };

@@ -7,6 +7,7 @@
  * a helper thread or for verification by the transaction coordinator. */
 #include "server/kafka/records/handlers.h"
 
+#include "base/time_units.h"
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
 #include "server/connection/connection.h"
@@ -41,6 +42,7 @@ struct produce {
     struct esk_kafka_produce_response response;
     int16_t acks;
     bool has_failure;
+    bool may_wait;
     struct part *parts; /* Each part is the batch of one existing, authorized partition. */
     struct part **end;
     size_t part_count;
@@ -54,8 +56,13 @@ struct produce {
     uint32_t writing;
 };
 
+static uint64_t now_ns(const struct esk_kafka_call *call) {
+    return esk_loop_now_ns(esk_broker_shard_loop(call->broker));
+}
+
 static void answer_produce(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
+    esk_send_pattern_answer(&call->session->produces, now_ns(call));
     if (produce->has_failure) {
         (void)esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
     }
@@ -117,6 +124,7 @@ static void append_parts(struct esk_kafka_call *call) {
         part->append.batch = part->validation.batch;
         part->append.owner = call->caller->owner;
         part->append.needs_min_in_sync = produce->acks == ACKS_ALL;
+        part->append.may_wait = produce->may_wait;
         part->append.done = on_appended;
         produce->writing++;
         esk_broker_append(call->broker, &part->append);
@@ -331,6 +339,11 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     struct esk_kafka_produce_response_topic_produce_response *topics;
     struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
     produce->acks = request->acks;
+    uint64_t delay_ns = esk_broker_shard_options(call->broker)->flush_delay_ms * ESK_NS_PER_MS;
+    /* A transaction's commit waits for the responses. */
+    produce->may_wait =
+        esk_send_pattern_request(&call->session->produces, now_ns(call), delay_ns) &&
+        request->transactional_id.data == NULL;
     produce->end = &produce->parts;
     produce->response.responses.count = request->topic_data.count;
     produce->response.responses.items = ESK_KAFKA_NEW(call, topics, request->topic_data.count);

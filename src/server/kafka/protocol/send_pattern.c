@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/kafka/protocol/send_pattern.h"
+
+/* Requests that are closer together than 0.4 ms count as one burst. */
+#define BURST_NS 400000
+/* An idempotent producer with this many requests in flight can send no more. */
+#define IN_FLIGHT_MAX 5
+/* Each request that no response prompted lets this many requests wait, up to the maximum. */
+#define CREDIT_STEP 8
+#define CREDIT_MAX 32
+
+bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t now_ns,
+                              uint64_t delay_ns) {
+    bool has_paused = pattern->in_flight == 0 && now_ns >= pattern->answered_ns + delay_ns;
+    bool is_unprompted =
+        pattern->answered_ns < pattern->requested_ns && now_ns >= pattern->requested_ns + BURST_NS;
+    pattern->requested_ns = now_ns;
+    if (++pattern->in_flight >= IN_FLIGHT_MAX) {
+        pattern->credit /= 2;
+        return false;
+    }
+    if (is_unprompted && pattern->credit + CREDIT_STEP <= CREDIT_MAX) {
+        pattern->credit += CREDIT_STEP;
+    }
+    if (has_paused || pattern->credit == 0) {
+        return has_paused;
+    }
+    pattern->credit--;
+    return true;
+}
+
+void esk_send_pattern_answer(struct esk_send_pattern *pattern, uint64_t now_ns) {
+    pattern->in_flight--;
+    pattern->answered_ns = now_ns;
+}

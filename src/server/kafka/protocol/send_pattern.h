@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides from the timing of a connection's produce requests whether a short delay would slow the
+ * producer down. A producer that sends whenever it gets a response must not be delayed, because its
+ * rate is its number of requests in flight divided by the latency. A producer that sends on its own
+ * schedule loses no throughput. There are two signs of such a producer:
+ * - It pauses for longer than the delay although it has all its responses.
+ * - It sends again some time after its last request, although it got no response in between. */
+#ifndef ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
+#define ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A new connection's pattern is all zeros. */
+struct esk_send_pattern {
+    uint64_t requested_ns, answered_ns;
+    uint32_t in_flight;
+    uint32_t credit; /* The number of requests that may still wait without a new sign. */
+};
+
+/* Records a request, and returns whether it may wait for `delay_ns`. */
+bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t now_ns, uint64_t delay_ns);
+void esk_send_pattern_answer(struct esk_send_pattern *pattern, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/kafka/protocol/send_pattern.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define DELAY_NS 2000000
+
+/* Sends 100 rounds of `depth` requests, which are answered together. Returns how many may wait. */
+static unsigned count_waits(struct esk_send_pattern *pattern, unsigned depth, uint64_t gap_us,
+                            uint64_t pause_us) {
+    unsigned count = 0;
+    for (int round = 0; round < 100; round++) {
+        uint64_t now_ns = pattern->answered_ns + pause_us * 1000;
+        for (unsigned i = 0; i < depth; i++, now_ns += gap_us * 1000) {
+            count += esk_send_pattern_request(pattern, now_ns, DELAY_NS);
+        }
+        for (unsigned i = 0; i < depth; i++) {
+            esk_send_pattern_answer(pattern, now_ns);
+        }
+    }
+    return count;
+}
+
+static void a_producer_that_sends_after_each_response_never_waits(void **state) {
+    (void)state;
+    for (unsigned depth = 1; depth < 8; depth++) {
+        assert_int_equal(count_waits(&(struct esk_send_pattern){0}, depth, 50, 1000), 0);
+    }
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 9000, 100),
+                     0); /* A slow disk. */
+}
+
+static void a_producer_with_its_own_schedule_waits(void **state) {
+    (void)state;
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 1, 500, 4500), 100);
+    assert_int_equal(count_waits(&(struct esk_send_pattern){0}, 2, 1000, 100), 199);
+}
+
+static void the_waits_end_when_a_producer_changes(void **state) {
+    (void)state;
+    struct esk_send_pattern pattern = {0};
+    count_waits(&pattern, 2, 1000, 100);
+    assert_in_range(count_waits(&pattern, 1, 50, 100), 1, 32);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_producer_that_sends_after_each_response_never_waits),
+        cmocka_unit_test(a_producer_with_its_own_schedule_waits),
+        cmocka_unit_test(the_waits_end_when_a_producer_changes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
