@@ -9,6 +9,7 @@ while all three are restarted. rest: CPU and memory of idle partitions.
 """
 import argparse
 import contextlib
+import functools
 import os
 import pathlib
 import subprocess
@@ -23,6 +24,7 @@ from lib.process import Process
 from lib.run import ROOT
 from peers.clusters import EskerTrio, KafkaTrio, NatsTrio, Report, Trio
 from peers.peers import Kafka, Nats
+from peers.warmup import warm_up
 
 TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
 SomeTrio = TypeVar("SomeTrio", bound=Trio)
@@ -60,8 +62,10 @@ def rates(run: Any, title: str, **shape: int) -> dict[str, Report]:
             loads[trio.name] = trio, trio.produce
             if isinstance(trio, EskerTrio):
                 loads["Esker, ES01 through one node"] = trio, trio.produce_by_es01
-            is_slow_to_warm = kind is KafkaTrio and not run.quick
-            trio.produce(topic="load", secs=60 if is_slow_to_warm else 1, **shape)
+            first_load = functools.partial(trio.produce, topic="load", secs=2, **shape)
+            first_load()
+            if kind is KafkaTrio:
+                warm_up(run, [node.pid for node in trio.nodes], first_load)
         rounds = [{name: checked(run, name,
                                  trio.with_cpu(load, topic="load", secs=run.seconds, **shape))
                    for name, (trio, load) in loads.items()} for _ in range(run.rounds)]

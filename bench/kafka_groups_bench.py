@@ -18,6 +18,7 @@ import time
 from lib import Run, median
 from lib.run import ROOT
 from peers.peers import Kafka
+from peers.warmup import warm_up
 
 TOPIC = "wide"
 PARTITIONS = 900
@@ -103,7 +104,9 @@ def main() -> int:
             kafka.start({"group.initial.rebalance.delay.ms": DELAY_MS,
                          "group.min.session.timeout.ms": SESSION_MS})
             kafka.load_program("create", topic=TOPIC, parts=PARTITIONS)
-            compare(run, broker.door("kafka"), f"127.0.0.1:{kafka.port}")
+            address = f"127.0.0.1:{kafka.port}"
+            warm_up(run, [kafka.pid], lambda: measure(address, f"warm-{time.monotonic_ns()}"))
+            compare(run, broker.door("kafka"), address)
         finally:
             kafka.stop()
         run.stop(broker)

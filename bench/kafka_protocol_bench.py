@@ -52,7 +52,6 @@ def fetch(pair: Pair, case: Case) -> None:
     with pair.topic(case.partitions) as topic:
         for each in pair.peers:
             each.produce(topic, case, 1)
-        pair.kafka.report("fetch", topic=topic, secs=4 * pair.run.seconds)  # warms the JVM
         ours, theirs = pair.in_turn(lambda peer: peer.report(
             "fetch", topic=topic, parts=case.partitions, conns=case.connections,
             secs=pair.run.seconds))
@@ -63,8 +62,6 @@ def fetch(pair: Pair, case: Case) -> None:
 
 def main() -> int:
     with Run("Esker compared with Kafka", seconds=2, rounds=5) as run, Pair(run) as pair:
-        with pair.topic(16) as topic:  # until the JVM has compiled its paths
-            pair.kafka.produce(topic, PRODUCES[0][0], 10 * run.seconds)
         for case, rate_goal, cpu_goal in PRODUCES:
             produce(pair, case, rate_goal, cpu_goal)
         for case in FETCHES:

@@ -19,9 +19,7 @@ def measure(pair: Pair, topic: str, producers: int) -> None:
 def main() -> int:
     with Run("Transactions beside Kafka", seconds=2, rounds=5) as run, Pair(run) as pair, \
             pair.topic(SHAPE["parts"]) as topic:
-        pair.kafka.report("transactions", topic=topic, conns=64,  # until the JVM has compiled
-                          secs=3 * run.rounds * run.seconds, **SHAPE)
-        for producers in (1, 64):
+        for producers in (64, 1):  # one producer sends too little to warm a new JVM up
             measure(pair, topic, producers)
     return int(run.code)
 

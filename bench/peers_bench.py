@@ -10,6 +10,7 @@ import sys
 from lib import Process, Run, median
 from peers.pair import Case
 from peers.peers import Kafka, Nats
+from peers.warmup import warm_up
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 
@@ -63,6 +64,7 @@ def measure(peer, topic, case, seconds):
     report = peer.produce(topic, case, seconds)
     records = report["records_per_second"] * seconds
     report["cpu_us"] = used.used_cpu_seconds() * 1e6 / max(records, 1)
+    os.sync()  # The next broker must not pay for unwritten pages.
     return report
 
 
@@ -73,6 +75,8 @@ def run_case(run, peers, number, case):
     topic = f"case{number}"
     for peer in able:
         peer.prepare(topic, case.partitions)
+        if isinstance(peer, Kafka):
+            warm_up(run, [peer.pid], lambda: peer.produce(topic, case, run.seconds))
         measure(peer, topic, case, run.seconds)  # warms it
     reports = {peer.name: [] for peer in able}
     for _ in range(run.rounds):

@@ -15,6 +15,7 @@ import time
 from lib import Run, median
 from lib.run import ROOT
 from peers.peers import Kafka
+from peers.warmup import warm_up
 
 # isort: split
 from harness.kafka import KafkaClient
@@ -98,7 +99,10 @@ def main() -> int:
             try:
                 kafka.start()
                 kafka.load_program("create", topic="t900", parts=900)
-                ours, theirs = measure_joins(run, [address, f"127.0.0.1:{kafka.port}"])
+                other = f"127.0.0.1:{kafka.port}"
+                warm_up(run, [kafka.pid],
+                        lambda: measure(other, f"warm-{time.monotonic_ns()}", 900, 1, 10))
+                ours, theirs = measure_joins(run, [address, other])
             finally:
                 kafka.stop()
             run.note(f"10 served members join 900 partitions: Kafka {theirs:.2f} s")

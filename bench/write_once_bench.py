@@ -24,6 +24,7 @@ from typing import Any
 from lib import Process, Run
 from lib.held_disk import Disk
 from peers.peers import Kafka
+from peers.warmup import warm_up
 
 TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS",
                                     pathlib.Path(__file__).resolve().parents[1] / "build/peers"))
@@ -168,7 +169,7 @@ def frames(bench: Bench) -> None:
         kafka.start()
         kafka.prepare("load", case.partitions)
         bench.disk.hold(kafka.pid)
-        measure(KAFKA)  # warms it
+        warm_up(bench.run, [kafka.pid], lambda: measure(KAFKA))
         bench.goal(bench.in_turn("frames of 1,300 × 100 B", [ONCE, TWICE, KAFKA], measure),
                    RATE, KAFKA, 1.3)
     finally:

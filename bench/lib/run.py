@@ -6,6 +6,7 @@ Every benchmark takes
   --record       put the results into docs/reference/performance.md, in the place of the last ones
   --seconds N    how long each measurement is
   --rounds N     how often it is repeated; medians are reported
+  --warmup-seconds N   unmeasured load for Kafka before each case; see peers/warmup.py
 The folder for data is made below $BENCH_DIR, else below build/bench of the tree, and is removed.
 The programs come from $ESKER_BUILD, else build/release. Exit codes: 0 all goals are reached, 1 not.
 """
@@ -59,6 +60,7 @@ class Run:
         parser.add_argument("--record", action="store_true")
         parser.add_argument("--seconds", type=int)
         parser.add_argument("--rounds", type=int)
+        parser.add_argument("--warmup-seconds", type=int, default=10)
         if add_options:
             add_options(parser)
         arguments = self.arguments = parser.parse_args()
@@ -70,6 +72,7 @@ class Run:
         self.record = arguments.record
         self.seconds = arguments.seconds or (quick_seconds if self.quick else seconds)
         self.rounds = arguments.rounds or (1 if self.quick else rounds)
+        self.warmup_seconds = 0 if self.quick else arguments.warmup_seconds
         self.code = 0
         self.results = []  # lines, and
         self.headlines = []  # figures for the record, see lib/report.py
@@ -94,7 +97,8 @@ class Run:
         if self.limits:
             self.note("disk, durable 4 KiB: " + self.disk_text())
         if self.record:
-            report.record(self.name, self.as_recorded())
+            report.record(self.name, self.as_recorded(),
+                          is_partial=bool(getattr(self.arguments, "case", None)))
 
     # Texts
 
@@ -181,10 +185,10 @@ class Run:
 
     # What is started
 
-    def broker(self, *options, start=True):
+    def broker(self, *options, start=True, parent=None):
         """A broker on an empty folder, on free ports; ended with the run."""
         self._folders += 1
-        broker = Broker(self.folder / f"data-{self._folders}", *options)
+        broker = Broker((parent or self.folder) / f"data-{self._folders}", *options)
         self._stack.callback(self._end, broker)
         return broker.start() if start else broker
 

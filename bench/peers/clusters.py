@@ -2,6 +2,7 @@
 """Three nodes of Esker, Kafka or NATS on this machine, behind one interface."""
 import contextlib
 import json
+import os
 import pathlib
 import shutil
 import subprocess
@@ -80,6 +81,7 @@ class Trio:
         processes = [Process(node.pid) for node in self.nodes]
         report = load(**shape)
         used = sum(process.used_cpu_seconds() for process in processes)
+        os.sync()  # The next cluster must not pay for unwritten pages.
         return report | {"cpu_us": used * 1e6 / report["records"]}
 
     @contextlib.contextmanager

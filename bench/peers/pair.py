@@ -12,6 +12,7 @@ from typing import Any, Self
 from harness.kafka import KafkaClient
 from lib import Process
 from peers.peers import Kafka
+from peers.warmup import warm_up
 
 HERE = pathlib.Path(__file__).resolve().parent
 Figures = dict[str, float]
@@ -69,6 +70,7 @@ class Pair:
     def in_turn(self, work: Callable[[Any], Figures]) -> tuple[Figures, Figures]:
         """Medians of Esker and of Kafka, with cpu_us a record; a first round only warms them."""
         reports: tuple[list[Figures], ...] = ([], [])
+        warm_up(self.run, [self.kafka.pid], lambda: work(self.kafka))
         for _ in range(1 + self.run.rounds):
             for peer, found in zip(self.peers, reports, strict=True):
                 used = Process(peer.pid)

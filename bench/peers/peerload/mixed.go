@@ -12,7 +12,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,7 +26,6 @@ const (
 	mixedPatience   = 60 * time.Second // the longest wait for a record or a response
 	keyCount        = 100_000
 	bufferedRecords = 10_000 // of each producer
-	ticksPerSecond  = 100    // USER_HZ, the unit of CPU time in /proc
 )
 
 var codecs = map[string]kgo.CompressionCodec{
@@ -35,19 +33,22 @@ var codecs = map[string]kgo.CompressionCodec{
 
 type mixedOptions struct {
 	rate, reads                     int
-	keyed                           bool
+	keyed, keep                     bool
 	warmup                          float64
 	codec, authority, pids, configs string
+	device                          string
 }
 
 func (o *mixedOptions) declare(flags *flag.FlagSet) {
 	flags.IntVar(&o.rate, "rate", 0, "mixed: records a second from all producers; 0 is no limit")
 	flags.IntVar(&o.reads, "reads", 1, "mixed: sets of consumers, each of which reads every record")
 	flags.BoolVar(&o.keyed, "keyed", false, "mixed: give each record a key")
+	flags.BoolVar(&o.keep, "keep", false, "mixed: do not delete the topic at the end")
 	flags.Float64Var(&o.warmup, "warmup", 1, "mixed: seconds of load before the measurement")
 	flags.StringVar(&o.codec, "codec", "none", "mixed: none, lz4 or zstd")
 	flags.StringVar(&o.authority, "ca", "", "mixed: use TLS, and trust the authority in this PEM file")
 	flags.StringVar(&o.pids, "pids", "", "mixed: the brokers' processes, separated by commas")
+	flags.StringVar(&o.device, "device", "", "mixed: the stat file of the brokers' disk, in /sys")
 	flags.StringVar(&o.configs, "configs", "", "mixed: the topic's NAME=VALUE, separated by commas")
 }
 
@@ -58,11 +59,16 @@ type mixedReport struct {
 	P99              float64 `json:"p99_ms"`
 	BrokerCPU        float64 `json:"cpu_us"` // for each produced record
 	ClientCPU        float64 `json:"client_cpu_us"`
+	ProduceP99       float64 `json:"produce_p99_ms"` // until the acknowledgement; only at a fixed rate
+	Requests         float64 `json:"device_requests_per_second"`
+	Written          float64 `json:"written_per_byte"` // for each byte of the records' values
+	Memory           float64 `json:"memory_mb"`        // resident at the end of the load
 }
 
 type mixedProducer struct {
-	client *kgo.Client
-	sent   atomic.Uint64
+	client    *kgo.Client
+	sent      atomic.Uint64
+	latencies []time.Duration // franz-go calls the promises of a client one at a time
 }
 
 type mixedConsumer struct {
@@ -86,21 +92,6 @@ func commaList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
 }
 
-// cpuSeconds returns the user and system time that the processes have used so far.
-func cpuSeconds(pids string) (seconds float64) {
-	for _, pid := range commaList(pids) {
-		text, err := os.ReadFile("/proc/" + pid + "/stat")
-		fail(err)
-		fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-		for _, field := range fields[11:13] {
-			ticks, err := strconv.ParseFloat(field, 64)
-			fail(err)
-			seconds += ticks / ticksPerSecond
-		}
-	}
-	return seconds
-}
-
 // produce sends one producer's records of a phase. At a fixed rate, the time at which a record is
 // due does not depend on the broker, so the latency includes any wait for room in the buffer.
 func (m *mixedRun) produce(number int, start, end time.Duration) {
@@ -108,6 +99,10 @@ func (m *mixedRun) produce(number int, start, end time.Duration) {
 	unused := sync.Pool{New: func() any { return new(kgo.Record) }}
 	acknowledged := func(record *kgo.Record, err error) {
 		fail(err)
+		if m.rate > 0 && m.measuring.Load() {
+			id, _ := m.bodies.parse(record.Value)
+			producer.latencies = append(producer.latencies, time.Since(m.began)-id.due)
+		}
 		unused.Put(record)
 	}
 	for turn := number; ; turn += m.conns {
@@ -202,12 +197,23 @@ func (m *mixedRun) measure() (found mixedReport, sent uint64) {
 	before := m.phase(time.Duration(m.warmup * float64(time.Second)))
 	m.measuring.Store(true)
 	start, brokers, client := time.Now(), cpuSeconds(m.pids), cpuSeconds("self")
+	requests, written := deviceCounts(m.device)
 	sent = m.phase(m.duration)
 	found.Records = sent - before
 	records := float64(found.Records)
 	found.RecordsPerSecond = records / time.Since(start).Seconds()
 	found.BrokerCPU = (cpuSeconds(m.pids) - brokers) * 1e6 / records
 	found.ClientCPU = (cpuSeconds("self") - client) * 1e6 / records
+	requestsAfter, writtenAfter := deviceCounts(m.device)
+	found.Requests = (requestsAfter - requests) / time.Since(start).Seconds()
+	found.Written = (writtenAfter - written) / records / float64(m.size)
+	found.Memory = residentBytes(m.pids) / 1e6
+	var latencies []time.Duration
+	for number := range m.producers {
+		latencies = append(latencies, m.producers[number].latencies...)
+	}
+	slices.Sort(latencies)
+	found.ProduceP99 = quantile(latencies, .99)
 	return found, sent
 }
 
@@ -248,7 +254,9 @@ func (l load) mixed(options mixedOptions) mixedReport {
 	if stored != sent {
 		fail(fmt.Errorf("the topic has %d records, but the producers sent %d", stored, sent))
 	}
-	m.deleteTopic(admin)
+	if !m.keep {
+		m.deleteTopic(admin)
+	}
 	slices.Sort(latencies)
 	found.P50, found.P99 = quantile(latencies, .5), quantile(latencies, .99)
 	return found

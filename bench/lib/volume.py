@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A simulated cloud volume with ext4. It needs root, loop devices and the package libfuse3-dev.
+
+The limits are below the block device, so they also apply to the writeback of the page cache. Like a
+real network volume, the device has no write cache: a write is durable when it completes.
+"""
+import contextlib
+import pathlib
+import subprocess
+import time
+from collections.abc import Iterator
+
+SOURCE = pathlib.Path(__file__).resolve().parents[1] / "volume" / "slow_file.c"
+VOLUME_BYTES = 10 << 30  # The written part takes memory.
+OPERATIONS_PER_SECOND = 3000
+OPERATION_KIB_MAX = 256
+BYTES_PER_SECOND = 125 * 10**6
+LATENCY_SECONDS = 0.002
+
+
+def output(*command: object) -> str:
+    return subprocess.check_output([str(word) for word in command], text=True).strip()
+
+
+@contextlib.contextmanager
+def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
+    """Mounts a new volume below the folder. Its users must have ended before the block ends."""
+    program, image, mount = folder / "slow_file", folder / "volume.img", folder / "volume"
+    output("cc", "-O2", "-D_GNU_SOURCE", SOURCE, "-o", program, "-lm",
+           *output("pkg-config", "--cflags", "--libs", "fuse3").split())
+    image.touch()
+    mount.mkdir()
+    with contextlib.ExitStack() as stack:
+        # In its own process group, the server outlasts a Ctrl-C until the volume is unmounted.
+        server = stack.enter_context(subprocess.Popen(
+            [str(word) for word in (program, image, VOLUME_BYTES, OPERATIONS_PER_SECOND,
+                                    BYTES_PER_SECOND, LATENCY_SECONDS)], process_group=0))
+        stack.callback(server.terminate)
+        while image.stat().st_size == 0:
+            if server.poll() is not None:
+                raise SystemExit("The volume could not be mounted. It needs root and /dev/fuse.")
+            time.sleep(0.01)
+        device = output("losetup", "--find", "--show", "--direct-io=on", image)
+        stack.callback(output, "losetup", "--detach", device)
+        queue = pathlib.Path("/sys/block") / pathlib.Path(device).name / "queue"
+        for name, value in ("write_cache", "write through"), ("max_sectors_kb", OPERATION_KIB_MAX):
+            stack.callback((queue / name).write_bytes, (queue / name).read_bytes())
+            (queue / name).write_text(str(value), encoding="ascii")
+        output("mkfs.ext4", "-q", "-E", "nodiscard,lazy_itable_init,lazy_journal_init", device)
+        output("mount", "-o", "noinit_itable", device, mount)
+        stack.callback(output, "umount", mount)
+        yield mount

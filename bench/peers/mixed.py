@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the mixed load, in which producers and consumers work at the same time, against brokers.
+
+`peerload mixed` generates the load, measures it and checks that each record arrived once.
+"""
+import argparse
+import contextlib
+import dataclasses
+import itertools
+import json
+import os
+import pathlib
+import subprocess
+import time
+from collections.abc import Callable, Iterable, Iterator
+from statistics import median
+from typing import Any
+
+from lib.held_disk import Disk
+from lib.run import ROOT
+from peers.pair import Figures
+from peers.peers import Kafka
+from peers.warmup import warm_up
+
+TOOLS = pathlib.Path(os.environ.get("ESKER_PEERS", ROOT / "build" / "peers"))
+CLIENTS = 4  # producers, and consumers for each read of the topic
+# Kafka's defaults. The other benchmarks' lower values could delete records before they are read.
+KAFKA_TOPIC_CONFIGS = f"retention.bytes=-1,segment.bytes={1 << 30}"
+FIGURES = {
+    "records_per_second": ("rate", " records/s"),
+    "cpu_us": ("broker CPU per record", " µs"),
+    "p99_ms": ("end-to-end p99", " ms"),
+    "produce_p99_ms": ("produce p99", " ms"),
+    "memory_mb": ("memory", " MB"),
+    "device_requests_per_second": ("device requests", "/s"),
+    "written_per_byte": ("bytes written per byte", ""),
+}
+TOPIC_NUMBERS = itertools.count(1)
+
+
+@dataclasses.dataclass(frozen=True)
+class Target:
+    """One running broker or cluster, with the options that peerload needs to use it."""
+
+    name: str
+    pids: list[int]
+    options: dict[str, object]
+
+
+@dataclasses.dataclass(frozen=True)
+class Load:
+    title: str
+    partitions: int
+    rate: int = 0  # records a second; 0 is as fast as possible
+    keyed: bool = False
+    reads: int = 1
+    codec: str = "none"
+    record_bytes: int = 1024
+
+
+def add_options(cases: Iterable[str], parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--case", action="append", choices=list(cases),
+                        help="run and record only this case; may be repeated")
+    parser.add_argument("--without", choices=["kafka"], help="run only Esker, as for a profile")
+    parser.add_argument("--esker-option", action="append", default=[], metavar="=--NAME=VALUE",
+                        help="an option for a single Esker broker, such as --shards=16")
+
+
+def get_tools(run: Any) -> None:
+    if run.record and (run.arguments.without or run.arguments.esker_option):
+        raise SystemExit("--record needs Kafka and Esker's default options.")
+    subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
+    if not (TOOLS / "peerload").exists():
+        raise SystemExit("The load generator could not be built. It needs Go.")
+    if not run.arguments.without and not Kafka.is_there(TOOLS):
+        raise SystemExit("Kafka could not be downloaded. `--without kafka` runs only Esker.")
+
+
+def kafka_targets(name: str, pids: list[int], **options: object) -> Iterator[Target]:
+    """The same Kafka nodes, with topics that they do not flush and with topics that they flush."""
+    yield Target(name, pids, options | {"configs": KAFKA_TOPIC_CONFIGS})
+    yield Target("Kafka, flush.messages=1", pids,
+                 options | {"configs": KAFKA_TOPIC_CONFIGS + ",flush.messages=1"})
+
+
+def start_esker(run: Any, stack: contextlib.ExitStack, *options: object,
+                parent: pathlib.Path | None = None) -> tuple[int, str]:
+    broker = run.broker(*map(str, options), *run.arguments.esker_option, start=False, parent=parent)
+    broker.start(ready=False)  # The harness would ask for /readyz without TLS.
+    broker.wait_for_event("ready")
+    stack.callback(run.stop, broker)
+    return broker.pid, broker.door("kafka")
+
+
+def start_kafka(kafka: Kafka, stack: contextlib.ExitStack, settings: dict[str, object]) -> None:
+    stack.callback(kafka.stop)
+    kafka.format("AOneNodeForTheBenchmaA", settings)
+    kafka.launch()
+    kafka.load_program("ready", secs=180)
+
+
+def peerload_command(verb: str, options: dict[str, object]) -> list[str]:
+    return [str(TOOLS / "peerload"), verb, *(f"-{name}={value}" for name, value in options.items())]
+
+
+def turn(run: Any, target: Target, load: Load, **more: object) -> Figures:
+    """Runs the load once, on a new topic. A failed check of the records ends the benchmark."""
+    device = Disk(run.folder).device / "stat"
+    options: dict[str, object] = {
+        "topic": f"mixed{next(TOPIC_NUMBERS)}", "parts": load.partitions, "conns": CLIENTS,
+        "size": load.record_bytes, "rate": load.rate, "keyed": load.keyed, "reads": load.reads,
+        "codec": load.codec, "secs": run.seconds, "warmup": 0.2 if run.quick else 1,
+        "pids": ",".join(map(str, target.pids)), "device": device if device.exists() else ""}
+    result = subprocess.run(peerload_command("mixed", options | target.options | more),
+                            capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        raise SystemExit(f"FAIL  {load.title}, {target.name}: {result.stderr.strip()}")
+    # The next turn must not pay for this one's deletion, checkpoints or unwritten pages.
+    deadline = time.monotonic() + (0 if run.quick else 10)
+    while time.monotonic() < deadline and is_writing(target):
+        pass
+    os.sync()
+    return dict(json.loads(result.stdout))
+
+
+def is_writing(target: Target) -> bool:
+    """Watches the brokers. Esker checkpoints a topic that stays after 2 s without records."""
+    def written_bytes() -> int:
+        return sum(int(pathlib.Path(f"/proc/{pid}/io").read_bytes().split()[11])
+                   for pid in target.pids)
+
+    before = written_bytes()
+    time.sleep(2.2 if target.options.get("keep") else 1)
+    return written_bytes() - before > 10**6
+
+
+def age_journals(run: Any, esker: Target) -> Target:
+    """Brings Esker to the state of a broker that has run for a while, which reuses its journal
+    files instead of filling new ones. Deleting a topic would discard those files."""
+    aged = dataclasses.replace(esker, options=esker.options | {"keep": True})
+    turn(run, aged, Load("filling the journals", 100, 40000, keyed=True),
+         secs=1 if run.quick else 12)
+    return aged
+
+
+def measure(run: Any, targets: list[Target], load: Load,
+            take_turn: Callable[[Any, Target, Load], Figures] = turn) -> dict[str, Figures]:
+    """Returns and prints the medians of each target, by its name."""
+    kafka = next((target for target in targets if target.name.startswith("Kafka")), None)
+    if kafka is not None:
+        warm_up(run, kafka.pids, lambda: take_turn(run, kafka, load))
+    rounds = [[take_turn(run, target, load) for target in targets] for _ in range(run.rounds)]
+    medians = {target.name: {name: median(each[name] for each in reports) for name in reports[0]}
+               for target, *reports in zip(targets, *rounds, strict=True)}
+    for name, found in medians.items():
+        # At full speed, the latency only shows how long the producers' buffers are.
+        latency = f", p50 {found['p50_ms']:.2f} ms, p99 {found['p99_ms']:.2f} ms"
+        run.note(f"{load.title}, {name}: {found['records_per_second']:,.0f} records/s, "
+                 f"CPU per record {found['cpu_us']:.2f} µs in the broker and "
+                 f"{found['client_cpu_us']:.1f} µs in the client{latency if load.rate else ''}, "
+                 f"{found['device_requests_per_second']:,.0f} device requests/s, "
+                 f"{found['written_per_byte']:.2f} bytes written per byte, "
+                 f"{found['memory_mb']:,.0f} MB of memory")
+    return medians
+
+
+def headlines(run: Any, title: str, medians: dict[str, Figures], *figures: str) -> None:
+    """Records these figures of the first target, each beside those of the other targets."""
+    (_, ours), *others = medians.items()
+    for figure in figures:
+        label, unit = FIGURES[figure]
+        run.headline(f"{title}: {label}", ours[figure], unit,
+                     {name: found[figure] for name, found in others})
