@@ -8,6 +8,6 @@ install(DIRECTORY docs examples monitoring DESTINATION share/doc/esker USE_SOURC
 install(FILES packaging/esker.conf packaging/esker.service packaging/compose.yaml
         DESTINATION share/doc/esker/packaging)
 install(DIRECTORY packaging/helm DESTINATION share/doc/esker/packaging)
-foreach(folder src tests/interop tests/sim)
+foreach(folder bench src tests/interop tests/sim)
     install(FILES ${folder}/README.md DESTINATION share/doc/esker/${folder})
 endforeach()

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Generates docs/reference/performance.md, and the table and the chart of README.md.
+"""Generates docs/reference/performance.md, bench/README.md, and the README's table and chart.
 
 bench/benchmarks.toml has the text. bench/results.json has the latest recorded run of each
 benchmark, with these fields:
   date, commit, machine  when the run took place, which commit it measured, and on which hardware
   headlines              the rows for the page: [{what, value, unit, beside}], where `beside` maps
-                         the name of each thing that was compared to its figure from the same run
+                         the name of each thing that was compared to its figure from the same run;
+                         a row from an earlier run of other cases has its own commit and machine
   results                all lines that the run printed, including its goals; not shown on the page
 """
 import json
@@ -24,6 +25,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "bench" / "results.json"
 PAGE = ROOT / "docs/reference/performance.md"
 README = ROOT / "README.md"
+INVENTORY = ROOT / "bench" / "README.md"
 CHART = ROOT / "docs/images/mixed-load.svg"
 TEXTS = tomllib.loads((ROOT / "bench" / "benchmarks.toml").read_text(encoding="utf-8"))
 README_TABLE = re.compile(r"^\| workload \|.*\n(?:\|.*\n)*", re.MULTILINE)
@@ -37,43 +39,67 @@ HEAD = """\
 In every figure on this page, Esker acknowledges a record only after it has flushed the record.
 *Ratio* is Esker's figure divided by the other figure, so a higher ratio is better for rates and a
 lower ratio is better for times. Compare figures only within a row: the benchmarks ran on small
-virtual machines whose speed varies. [The last table](#benchmarks-and-hardware) names the hardware.
+virtual machines whose speed varies. [Benchmarks](../../bench/README.md) has the method, the
+commands and the hardware.
 
 In the labels, "100 B × 1,300" is a batch of 1,300 records of 100 bytes, and "16 × 5 in flight"
 means 16 connections with 5 outstanding requests each. One MB is 10^6 bytes.
 """
-METHOD = """
-## Method
+SATURATION = """
+## Where two journals saturate
+
+The two shards that own the partitions can use two cores, whether the machine has 16 or 64. These
+limits for one broker are estimates from their share of a CPU profile (`perf`) of the mixed load
+with `--shards 64` on two cores. No larger machine has been measured.
+
+| batches of 1 KiB records | case | share of the CPU | estimated limit |
+|---|---|---:|---:|
+| about one record each | `20k` | 40 % | 150,000 records/s |
+| tens of records each | `keyed` | 20 % | 2 GB/s |
+| hundreds of records each | `full` | 8 % | 10 GB/s |
+
+The two shards are thus full when the broker uses about 5, 10 or 25 cores. To use all of 16 cores
+with the smallest batches takes `--journals 7`, and all of 64 cores `--journals 26`. A cloud volume
+is full long before that. In a cluster, the same shards also encrypt the traffic between replicas.
+"""
+MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
+METHOD = """\
+<!-- Made from bench/results.json and benchmarks.toml by bench/lib/report.py; do not edit. -->
+# Benchmarks
+
+[Performance](../docs/reference/performance.md) has the results.
 
     ./do bench NAME             # runs one benchmark
-    ./do bench NAME --record    # also replaces its figures on this page and in README.md
+    ./do bench NAME --record    # also replaces its figures in the manual and in README.md
 
 - The brokers and the load generator share one machine, which should otherwise be idle.
 - A benchmark alternates between Esker and the program that it is compared with, repeats the
   measurement, and reports medians. It stores its data below `build/bench`, or below `$BENCH_DIR`.
+- With `--case`, `--record` replaces only the figures of those cases.
+- Before each case, Kafka gets that case's load for 10 s (`--warmup-seconds`), so that the JVM
+  compiles its code. A Kafka that has just started gets three times as much, and a cluster six.
 - When a load is sent at a fixed rate, latency counts from the time at which a request was due.
 - Each benchmark has goals, and exits with 1 if it misses a goal. Some goals are not met today.
-  [`bench/results.json`](../../bench/results.json) has the goals and all other output of the
+  [`bench/results.json`](results.json) has the goals and all other output of the
   recorded runs, including CPU time per record and latencies.
-- [`bench/peers`](../../bench/peers/README.md) describes how the other brokers are configured, and
+- [`bench/peers`](peers/README.md) describes how the other brokers are configured, and
   lists common mistakes in comparing brokers.
 
-### The mixed load
+## The mixed load
 
-    ./do bench mixed_load                           # all ten cases
+    ./do bench mixed_load                           # all cases
     ./do bench mixed_load --case 5k --case tls      # some cases; --help lists their names
     ./do bench mixed_load --seconds 3 --rounds 1 --warmup-seconds 3    # a shorter run
     ./do bench mixed_load --case full --without kafka --seconds 20     # only Esker, for a profile
 
-All ten cases take about 15 minutes. They need Go, Java and Maven, and download Kafka on first use.
+A case takes under two minutes. The cases need Go, Java and Maven, and download Kafka.
 
 - Four idempotent producers send JSON records of 1 KiB with `acks=all` and a linger of 1 ms. Keyed
   records have 100,000 different keys. Batches are uncompressed unless the case names a codec.
 - Four consumers each read a fixed quarter of the partitions, without a consumer group. When each
   record is read three times, there are twelve consumers. All clients are franz-go, in one process.
 - A round creates a topic, runs the load for 1 s, and then measures it for 5 s. Each figure is the
-  median of three rounds. Before each case, Kafka gets 10 s of unmeasured load (`--warmup-seconds`)
-  so that the JVM compiles its code, or three times as much if Kafka has just started.
+  median of three rounds. The same Kafka process serves topics with and without `flush.messages=1`.
 - On three nodes, each partition has three replicas and Kafka's `min.insync.replicas` is 2. Even at
   5,000/s, Kafka's three brokers use most of two cores, so their latency reflects a lack of CPU.
 - *Broker CPU per record* is the user and system time of all broker processes, divided by the
@@ -83,7 +109,14 @@ All ten cases take about 15 minutes. They need Go, Java and Maven, and download 
   The clients share the cores with the broker, so they limit the rate too.
 - *End-to-end p99* counts from the time at which a record was due until a consumer receives it. The
   fixed rates are an open loop: a slow broker does not change when later records are due.
+- *Device requests* are the writes and flushes in the kernel's counters for the whole disk. Kafka
+  writes most of its bytes only after a round has ended.
+- The cases `shards-5k` and `shards-20k` compare 16 shards with 2. They first write 500 MB, because
+  a new broker also fills its journal files with zeros, which doubles the journal's bytes.
 - The benchmark fails if a record is lost, duplicated or changed.
+
+`./do bench cloud_volume` runs the same load on ext4 on a loop device, whose file in memory delays
+and limits all reads and writes. It needs root, `libfuse3-dev` and 10 GB of memory.
 
 ## Benchmarks and hardware
 
@@ -113,59 +146,87 @@ def headline_rows(headline: dict[str, Any]) -> Iterator[list[str]]:
         yield [*first, "", "", ""]
 
 
+def mixed_table(results: Results, titles: list[str] | None = None) -> str:
+    """Returns a row for each broker in each case of the mixed load, or in the given cases."""
+    cases: dict[str, dict[str, dict[str, str]]] = {}
+    for headline in results.get("mixed_load", {}).get("headlines", []):
+        title, _, column = headline["what"].removeprefix(chart.PREFIX).rpartition(": ")
+        if headline["what"].startswith(chart.PREFIX) and (titles is None or title in titles):
+            for broker, value in {"**Esker**": headline["value"], **headline["beside"]}.items():
+                cells = cases.setdefault(title, {}).setdefault(broker, {})
+                cells[column] = number(value) + headline["unit"].removeprefix(" records")
+    table = f"| workload | broker | {' | '.join(MIXED_COLUMNS)} |\n|---|---|{'---:|' * 4}\n"
+    for title, brokers in cases.items():
+        for row, (broker, cells) in enumerate(brokers.items()):
+            figures = " | ".join(cells.get(column, "") for column in MIXED_COLUMNS)
+            table += f"| {'' if row else title} | {broker} | {figures} |\n"
+    return table
+
+
 def section_text(section: dict[str, Any], results: Results) -> str:
     rows = ""
     for name in section["benchmarks"]:
         for headline in results.get(name, {}).get("headlines", []):
+            if headline["what"].startswith(chart.PREFIX):
+                continue
             labelled = headline | {"what": headline["what"] + section.get("suffix", "")}
             for cells in headline_rows(labelled):
                 rows += "| " + " | ".join([*cells, f"`{name}`" if cells[0] else ""]) + " |\n"
-    if not rows:
+    tables = [mixed_table(results)] if "mixed_load" in section["benchmarks"] else []
+    if rows:
+        tables.append("| workload | Esker | compared with | its figure | ratio | benchmark |\n"
+                      f"|---|---:|---|---:|---:|---|\n{rows}")
+    if not tables:
         return ""
-    introduction = section["text"] and section["text"] + "\n"
-    return (f"\n## {section['title']}\n\n{introduction}"
-            "| workload | Esker | compared with | its figure | ratio | benchmark |\n"
-            f"|---|---:|---|---:|---:|---|\n{rows}")
+    return "\n".join(filter(None, [f"\n## {section['title']}\n", section["text"], *tables]))
 
 
 def page(results: Results) -> str:
     listed = {name for section in TEXTS["section"] for name in section["benchmarks"]}
     others = {"title": "Other figures", "text": "", "benchmarks": sorted(set(results) - listed)}
     text = HEAD + "".join(section_text(section, results) for section in [*TEXTS["section"], others])
-    text += METHOD
+    return text + SATURATION
+
+
+def inventory(results: Results) -> str:
+    text = METHOD
     for name, description in TEXTS["benchmarks"].items():
-        run = results.get(name, {"machine": "not recorded", "commit": ""})
-        hardware = run["machine"].partition(", load average")[0]
-        text += f"| `{name}` | {description} | {hardware} | {run['commit']} |\n"
+        run = results.get(name, {"machine": "not recorded", "commit": "", "headlines": []})
+        runs = [run, *(each for each in run["headlines"] if "commit" in each)]
+        hardware = dict.fromkeys(each["machine"].partition(", load average")[0] for each in runs)
+        commits = dict.fromkeys(each["commit"] for each in runs)
+        text += f"| `{name}` | {description} | {', '.join(hardware)} | {', '.join(commits)} |\n"
     return text
 
 
 def readme(text: str, results: Results) -> str:
     """Returns the README's text with current figures in its table."""
-    headlines = {each["what"]: each for run in results.values() for each in run["headlines"]}
-    table = "| workload | Esker, records/s | Kafka, records/s | ratio |\n|---|---:|---:|---:|\n"
-    for row in TEXTS["readme"]:
-        headline = headlines.get(row["what"], {"beside": {}})
-        for name, other in headline["beside"].items():
-            if name.startswith("Kafka"):
-                value = headline["value"]
-                table += (f"| {row['label']} | {number(value)} | {number(other)} "
-                          f"| {ratio(value, other)} |\n")
-    return README_TABLE.sub(lambda _: table, text, count=1)
+    return README_TABLE.sub(lambda _: mixed_table(results, TEXTS["readme"]["cases"]), text, count=1)
 
 
 def make_pages() -> None:
     results = json.loads(RESULTS.read_text(encoding="utf-8"))
     PAGE.write_text(page(results), encoding="utf-8")
+    INVENTORY.write_text(inventory(results), encoding="utf-8")
     README.write_text(readme(README.read_text(encoding="utf-8"), results), encoding="utf-8")
     if "mixed_load" in results:
         CHART.write_text(chart.svg(results["mixed_load"]), encoding="utf-8")
 
 
-def record(name: str, run: dict[str, Any]) -> None:
-    """Replaces the benchmark's recorded run, and regenerates the pages."""
+def merged(old: dict[str, Any], new: dict[str, Any]) -> dict[str, Any]:
+    """Adds what only the old run has measured to the new run."""
+    origin = {"commit": old["commit"], "machine": old["machine"]}
+    headlines = {each["what"]: origin | each for each in old["headlines"]}
+    headlines |= {each["what"]: each for each in new["headlines"]}
+    subjects = {line.partition(":")[0] for line in new["results"]}
+    kept = [line for line in old["results"] if line.partition(":")[0] not in subjects]
+    return new | {"headlines": list(headlines.values()), "results": kept + new["results"]}
+
+
+def record(name: str, run: dict[str, Any], is_partial: bool = False) -> None:
+    """Replaces the benchmark's recorded run or some of its cases, and regenerates the pages."""
     results = json.loads(RESULTS.read_text(encoding="utf-8"))
-    results[name] = run
+    results[name] = merged(results[name], run) if is_partial and name in results else run
     RESULTS.write_text(json.dumps(results, ensure_ascii=False, indent=1) + "\n", encoding="utf-8")
     make_pages()
 

@@ -27,6 +27,7 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr(report, "PAGE", page)
     monkeypatch.setattr(report, "README", tmp_path / "README.md")
     monkeypatch.setattr(report, "CHART", tmp_path / "chart.svg")
+    monkeypatch.setattr(report, "INVENTORY", tmp_path / "inventory.md")
     report.README.write_text("before\n\n| workload | old |\n|---|---|\n\nafter\n")
     monkeypatch.setenv("BENCH_DIR", str(tmp_path / "data"))
     return results, page
@@ -55,25 +56,33 @@ def test_a_run_takes_the_place_of_the_last_one(files, monkeypatch):
 
 
 def test_a_benchmark_without_a_run_gets_one(files, monkeypatch):
-    results, page = files
+    results, _ = files
     measure(monkeypatch, "soak", "--record")
     assert list(json.loads(results.read_text(encoding="utf-8"))) == ["first", "consume", "soak"]
-    text = page.read_text(encoding="utf-8")
+    text = report.INVENTORY.read_text(encoding="utf-8")
     rows = {line.split("`")[1]: line for line in text.splitlines() if line.startswith("| `")}
     assert " cores (" in rows["soak"] and "not recorded" in rows["idle_connections"]
 
 
-def test_the_readme_gets_the_recorded_figures(files):
-    row = report.TEXTS["readme"][0]
-    report.record("kafka_protocol", a_run(0, "") | {"headlines": [
-        {"what": row["what"], "value": 3000, "unit": " records/s", "beside": {"Kafka": 2000}}]})
-    text = report.README.read_text(encoding="utf-8")
-    assert text.startswith("before\n\n| workload | Esker")
-    assert text.endswith(f"|\n| {row['label']} | 3,000 | 2,000 | 1.5 |\n\nafter\n")
+def test_the_readme_has_a_row_for_each_broker(files):
+    title = report.TEXTS["readme"]["cases"][0]
+    text = report.readme(report.README.read_text(encoding="utf-8"), {"mixed_load": {"headlines": [
+        {"what": chart.PREFIX + what, "value": 3, "unit": unit, "beside": {"Kafka": 2000}}
+        for what, unit in ((f"{title}: memory", " MB"), (f"{title}: rate", " records/s"),
+                           ("another case: rate", ""))]}})
+    assert text.startswith("before\n\n| workload | broker")
+    assert text.endswith(f"|\n| {title} | **Esker** | 3/s |  |  | 3 MB |\n"
+                         "|  | Kafka | 2,000/s |  |  | 2,000 MB |\n\nafter\n")
 
 
-def test_the_readme_repeats_only_figures_for_kafkas_protocol():
-    assert all(row["what"].startswith("Kafka protocol") for row in report.TEXTS["readme"])
+def test_a_run_of_some_cases_keeps_the_others_with_their_commit(files):
+    for value in 1, 2:
+        report.record("consume", a_run(0, f"case: {value}") | {"commit": "def5678", "headlines": [
+            {"what": "case", "value": value, "unit": "", "beside": {}}]}, is_partial=True)
+    run = json.loads(report.RESULTS.read_text(encoding="utf-8"))["consume"]
+    assert [each["value"] for each in run["headlines"]] == [7, 2]
+    assert run["results"] == ["kept", "case: 2"]
+    assert "| def5678, abc1234 |" in report.INVENTORY.read_text(encoding="utf-8")
 
 
 def test_the_chart_has_a_bar_to_scale_for_each_series(files):
@@ -111,6 +120,7 @@ def test_the_page_is_made_of_the_results():
     results = json.loads(report.RESULTS.read_text(encoding="utf-8"))
     assert report.PAGE.read_text(encoding="utf-8") == report.page(results), \
         "python3 -B bench/lib/report.py"
+    assert report.INVENTORY.read_text(encoding="utf-8") == report.inventory(results)
     readme = report.README.read_text(encoding="utf-8")
     assert report.README_TABLE.search(readme)
     assert readme == report.readme(readme, results), "python3 -B bench/lib/report.py"
