@@ -11,6 +11,7 @@
 /* The number of index entries whose checksums a segment read copies, enough for the largest
  * read. */
 #define COPIED_ENTRIES (ESKI_SEGMENT_READ_BYTES_MAX / ESK_INDEX_INTERVAL_BYTES)
+#define SLICE_BYTES (128u << 10) /* The kernel's default readahead. */
 
 static enum esk_err damaged(struct eski_segment_read *io, uint64_t position, const char *what) {
     ESK_REACHED(SEGMENT_DAMAGE);
@@ -182,6 +183,20 @@ void eski_segment_read_seek(struct eski_segment_read *io, const struct esk_index
     io->unchecked_entry = 0;
 }
 
+/* Reads into io->block in slices. The kernel sends all missing pages of a read to the disk at once,
+ * even with ESK_READ_NOWAIT, and on a saturated disk the journal's writes wait behind them. */
+static enum esk_err read_slices(struct eski_segment_read *io, size_t size, unsigned flags,
+                                size_t *got) {
+    enum esk_err err = ESK_OK;
+    *got = 0;
+    for (size_t count = SLICE_BYTES; err == ESK_OK && count == SLICE_BYTES; *got += count) {
+        err = esk_segment_read(io->file, io->block->data + *got,
+                               size - *got < SLICE_BYTES ? size - *got : SLICE_BYTES,
+                               io->position + *got, io->bytes_end, flags, &count, &io->error);
+    }
+    return err == ESK_ERR_AGAIN && *got > 0 ? ESK_OK : err;
+}
+
 enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flags) {
     for (;;) {
         uint64_t left = io->bytes_end - io->position;
@@ -201,8 +216,7 @@ enum esk_err eski_segment_read_bytes(struct eski_segment_read *io, unsigned flag
             esk_block_release(io->block);
             io->block = esk_block_create((uint32_t)size);
         }
-        enum esk_err err = esk_segment_read(io->file, io->block->data, size, io->position,
-                                            io->bytes_end, flags, &got, &io->error);
+        enum esk_err err = read_slices(io, size, flags, &got);
         if (err != ESK_OK && (err != ESK_ERR_CORRUPT || got == 0)) {
             /* A file that is too short (ESK_ERR_CORRUPT) fails here only if nothing was read. */
             return err;
