@@ -92,6 +92,11 @@ static bool make_room(struct eski_kafka_request *request, size_t have) {
         return true;
     }
     size_t ahead = have > AHEAD_BYTES_MAX ? have : smaller(have * AHEAD_FACTOR, AHEAD_BYTES_MAX);
+    /* Growing copies the buffer, so a client that has just sent large frames starts with as much.
+     */
+    size_t usual = request->client->usual_frame_bytes;
+    ahead = usual > AHEAD_BYTES_MAX && ahead < 2 * usual && have >= DIRECT_BYTES_MIN ? 2 * usual
+                                                                                     : ahead;
     size_t capacity = smaller(have + ahead, request->frame_bytes);
     if (!reserve_frame_bytes(request, capacity)) {
         return false;
@@ -137,6 +142,8 @@ static bool collect_frame(struct eski_kafka_client *client) {
         esk_connection_consume(connection, size);
     }
     if (frame->size == request->frame_bytes) {
+        size_t faded = client->usual_frame_bytes / 8 * 7;
+        client->usual_frame_bytes = frame->size > faded ? frame->size : faded;
         limit_wait(request);
         eski_kafka_dispatch(take_incoming(client));
         return true;

@@ -70,6 +70,7 @@ struct eski_kafka_client {
     bool is_throttled;
     struct esk_timer throttle;
     uint64_t partial_since_ns; /* When the current incomplete frame began; 0 if there is none. */
+    size_t usual_frame_bytes;  /* The largest of the recent complete frames. */
     struct eski_kafka_request *incoming; /* The request whose frame is being read, or NULL. */
     struct esk_link requests; /* Requests whose responses are not yet sent, in arrival order. */
     uint32_t holds; /* Reference count: one per request, plus one until the connection closes. */
