@@ -23,7 +23,7 @@ void *esk_map_put(struct esk_map *map, struct esk_slice key, void *value);
 /* Returns the removed value, or NULL if the key was absent. */
 void *esk_map_remove(struct esk_map *map, struct esk_slice key);
 /* Gets the next entry, or returns false at the end. *position must start at 0. `key` may be NULL.
- * The map must not change during the iteration. */
+ * Entries may be removed during the iteration, but not added. */
 bool esk_map_next(const struct esk_map *map, size_t *position, struct esk_slice *key, void **value);
 
 struct esk_u64_map_slot;

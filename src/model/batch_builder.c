@@ -54,7 +54,7 @@ static void make_room(struct esk_batch_builder *builder, uint64_t needed) {
 enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk_slice key,
                                    struct esk_slice value, const struct esk_record_header *headers,
                                    int32_t header_count) {
-    uint64_t delta = (uint64_t)(uint32_t)builder->record_count << 1;
+    uint64_t delta = (uint64_t)(uint32_t)(builder->record_count + builder->skipped_offsets) << 1;
     uint64_t count = (uint64_t)(uint32_t)header_count << 1;
     uint64_t time = ((uint64_t)builder->delta_ms << 1) ^ (uint64_t)(builder->delta_ms >> 63);
     uint64_t size = 1 + esk_uvarint_size(time) + esk_uvarint_size(delta) + sized_bytes_size(key) +
@@ -89,17 +89,32 @@ enum esk_err esk_batch_builder_add(struct esk_batch_builder *builder, struct esk
     return ESK_OK;
 }
 
+void esk_batch_seal(uint8_t *batch, uint32_t size) {
+    esk_store_u32(batch + ESK_BATCH_AT_LENGTH, size - ESK_BATCH_LENGTH_BYTES);
+    esk_store_u32(batch + ESK_BATCH_AT_CRC,
+                  esk_crc32c(0, batch + ESK_BATCH_AT_ATTRIBUTES, size - ESK_BATCH_AT_ATTRIBUTES));
+}
+
+void esk_batch_write_empty(uint8_t batch[ESK_BATCH_HEADER_BYTES], uint64_t offset_count) {
+    memset(batch, 0, ESK_BATCH_HEADER_BYTES);
+    /* The timestamps and the producer's fields are -1. */
+    memset(batch + ESK_BATCH_AT_BASE_TIMESTAMP, 0xff,
+           ESK_BATCH_AT_RECORD_COUNT - ESK_BATCH_AT_BASE_TIMESTAMP);
+    batch[ESK_BATCH_AT_MAGIC] = ESK_BATCH_MAGIC;
+    esk_store_u32(batch + ESK_BATCH_AT_LAST_DELTA, (uint32_t)(offset_count - 1));
+    esk_batch_seal(batch, ESK_BATCH_HEADER_BYTES);
+}
+
 struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
     ESK_ASSERT(builder->block != NULL);
     bool is_empty = builder->record_count == 0; /* An empty batch still takes one offset. */
     struct esk_block *block = builder->block;
     uint8_t *at = block->data;
     esk_batch_patch(at, 0, -1);
-    esk_store_u32(at + ESK_BATCH_AT_LENGTH, block->size - ESK_BATCH_LENGTH_BYTES);
     at[ESK_BATCH_AT_MAGIC] = ESK_BATCH_MAGIC;
     esk_store_u16(at + ESK_BATCH_AT_ATTRIBUTES, 0);
     esk_store_u32(at + ESK_BATCH_AT_LAST_DELTA,
-                  is_empty ? 0 : (uint32_t)(builder->record_count - 1));
+                  is_empty ? 0 : (uint32_t)(builder->record_count - 1 + builder->skipped_offsets));
     esk_store_u64(at + ESK_BATCH_AT_BASE_TIMESTAMP, (uint64_t)builder->timestamp_ms);
     esk_store_u64(at + ESK_BATCH_AT_MAX_TIMESTAMP,
                   (uint64_t)(builder->timestamp_ms + (is_empty ? 0 : builder->delta_ms_max)));
@@ -107,8 +122,7 @@ struct esk_block *esk_batch_builder_finish(struct esk_batch_builder *builder) {
     esk_store_u16(at + ESK_BATCH_AT_PRODUCER_EPOCH, (uint16_t)builder->producer_epoch);
     esk_store_u32(at + ESK_BATCH_AT_BASE_SEQUENCE, (uint32_t)builder->base_sequence);
     esk_store_u32(at + ESK_BATCH_AT_RECORD_COUNT, (uint32_t)builder->record_count);
-    esk_store_u32(at + ESK_BATCH_AT_CRC, esk_crc32c(0, at + ESK_BATCH_AT_ATTRIBUTES,
-                                                    block->size - ESK_BATCH_AT_ATTRIBUTES));
+    esk_batch_seal(at, block->size);
     builder->block = NULL;
     return block;
 }

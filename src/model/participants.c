@@ -32,12 +32,17 @@ bool esk_participants_have_ended(const struct esk_participants *participants, ui
     return row != NULL && (serial < row->serial || (serial == row->serial && !row->is_open));
 }
 
+void esk_participants_remove(struct esk_participants *participants, uint64_t producer_id) {
+    struct esk_participant *row = esk_u64_map_remove(&participants->by_id, producer_id);
+    esk_list_remove(&row->link);
+    free(row);
+}
+
 static void forget_ended_before(struct esk_participants *participants, int64_t time_ms) {
     struct esk_participant *row;
     while ((row = (void *)esk_list_first(&participants->ended)) != NULL &&
            row->changed_ms < time_ms) {
-        esk_list_remove(&row->link);
-        free(esk_u64_map_remove(&participants->by_id, row->producer_id));
+        esk_participants_remove(participants, row->producer_id);
     }
 }
 

@@ -48,5 +48,7 @@ bool esk_participants_have_ended(const struct esk_participants *participants, ui
 /* Stores a copy of `row` as the producer's state, at the end of the open or ended list. Also
  * removes the rows that ended more than ESK_PARTICIPANT_IDLE_MS before row->changed_ms. */
 void esk_participants_put(struct esk_participants *participants, const struct esk_participant *row);
+/* Forgets a producer that has a row. */
+void esk_participants_remove(struct esk_participants *participants, uint64_t producer_id);
 
 #endif

@@ -30,6 +30,7 @@
 #define ESK_BATCH_HEADER_BYTES 61
 #define ESK_BATCH_LENGTH_BYTES 12 /* The base offset and length, which the length excludes. */
 #define ESK_BATCH_MAGIC 2
+#define ESK_BATCH_OFFSETS_MAX (UINT64_C(1) << 31) /* The last offset delta is an int32. */
 /* The smallest record has one byte each for its length, attributes, two deltas, key length, value
  * length and header count. */
 #define ESK_RECORD_BYTES_MIN 7
@@ -150,6 +151,11 @@ static inline int64_t esk_record_timestamp_ms(const struct esk_batch_header *hea
 
 /* --- Building a batch --- */
 
+/* Writes a batch without records that spans 1 to ESK_BATCH_OFFSETS_MAX offsets. */
+void esk_batch_write_empty(uint8_t batch[ESK_BATCH_HEADER_BYTES], uint64_t offset_count);
+/* Recomputes the length and the CRC of a changed batch of `size` bytes. */
+void esk_batch_seal(uint8_t *batch, uint32_t size);
+
 /* Builds an uncompressed batch directly in the block that will be journalled. Call begin, then add
  * for each record, then finish or abandon. A builder is not thread-safe. */
 struct esk_batch_builder {
@@ -159,6 +165,7 @@ struct esk_batch_builder {
      * it. */
     int64_t delta_ms;
     int64_t delta_ms_max;
+    int32_t skipped_offsets; /* The caller may raise it to leave a gap before the next record. */
     /* The producer id, epoch and base sequence start at -1. The caller may set them before
      * finishing. */
     int64_t producer_id;

@@ -147,6 +147,16 @@ static void write_combined(enum esk_setting_id id, const struct esk_setting_valu
     esk_map_fini(&seen);
 }
 
+enum esk_err esk_topic_config_check_writable(const struct esk_topic_config *config,
+                                             struct esk_slice topic, struct esk_error *error) {
+    return config->mirror_phase != ESK_MIRROR_FOLLOWING
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_POLICY,
+                          "the topic '%.*s' is read-only while a mirror copies it; promote it with "
+                          "esk mirror promote",
+                          (int)topic.size, (const char *)topic.data);
+}
+
 enum esk_err esk_topic_config_check(const struct esk_topic_config *config,
                                     struct esk_error *error) {
     if (config->min_compaction_lag_ms > config->max_compaction_lag_ms) {

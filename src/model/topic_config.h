@@ -127,6 +127,9 @@ void esk_topic_config_overlay(struct esk_topic_config *config,
  * defaults. Both stored forms must be valid. */
 void esk_topic_config_resolve(struct esk_topic_config *config, struct esk_slice defaults,
                               struct esk_slice own);
+/* Returns ESK_ERR_POLICY with the reason while a mirror copies the topic. */
+enum esk_err esk_topic_config_check_writable(const struct esk_topic_config *config,
+                                             struct esk_slice topic, struct esk_error *error);
 /* Returns ESK_ERR_INVALID with the reason if two of the settings contradict each other. */
 enum esk_err esk_topic_config_check(const struct esk_topic_config *config, struct esk_error *error);
 union esk_setting_value esk_topic_config_get(const struct esk_topic_config *config,

@@ -18,6 +18,10 @@ struct esk_verification_guard {
     bool has_own_epoch;
 };
 
+/* The producer id of the marker with which a fetch takes a client across a gap. No producer has
+ * this id, so the marker ends no transaction. */
+#define ESK_GAP_PRODUCER_ID INT64_MAX
+
 struct esk_marker {
     uint64_t producer_id;
     uint64_t serial;

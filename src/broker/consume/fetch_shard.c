@@ -17,8 +17,6 @@
 #include "partition/transactions.h"
 #include "storage/segment/loan.h"
 
-/* No producer has this id, so a marker with it ends no transaction. */
-#define GAP_PRODUCER_ID INT64_MAX
 #define ITEMS_PER_ITERATION 512
 /* A shard fetch stops reading once it has discarded this many bytes because they exceeded the
  * fetch's byte limits. */
@@ -160,7 +158,7 @@ static bool cross_gap(struct esk_fetch_item *item, uint64_t offset) {
         return true;
     }
     struct esk_block *marker =
-        esk_marker_batch(&(struct esk_marker){.producer_id = GAP_PRODUCER_ID}, -1);
+        esk_marker_batch(&(struct esk_marker){.producer_id = ESK_GAP_PRODUCER_ID}, -1);
     esk_batch_patch(marker->data, (int64_t)end_of(item) - 1, -1);
     (void)take_batches(item, &(struct esk_read_part){marker, 0, marker->size});
     esk_block_release(marker);

@@ -67,6 +67,8 @@ struct esk_broker_shard {
     struct esk_counter step_entries_max;
     struct esk_connection_source *connection_source; /* Borrowed; see report/connections.h. */
     struct eski_rpc_state *rpcs;
+    struct eski_mirror_records *mirror_records; /* NULL until the shard sees a mirror. */
+    struct esk_counter mirror_copied_bytes;
     struct eski_coordinator_terms *coordinator_terms; /* A single allocation. */
     struct esk_mail mail; /* Runs the steps of a start or stop in this shard. */
 };

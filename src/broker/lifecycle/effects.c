@@ -6,6 +6,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"
+#include "broker/mirror/records/records.h"
 #include "broker/produce/producers_private.h"
 #include "broker/tier/tier.h"
 #include "broker/topics/topics_private.h"
@@ -51,7 +52,9 @@ static void finish_effect(const struct eski_effect *effect) {
     struct esk_broker_shard *shard = effect->shard;
     if (effect->is_snapshot_install) {
         eski_group_coordinator_on_topic_grown(shard);
+        esk_mirror_records_start(shard);
     }
+    esk_mirror_records_notify(shard);
     switch (effect->entry.kind) {
     case ESK_CATALOGUE_TOPIC_DEFINED:
         serve_partitions(effect);

@@ -78,10 +78,12 @@ static void record_all_commits(struct eski_reconciliation *work) {
 
 static enum esk_err resume_log(const struct eski_reconciliation *work,
                                struct eski_reconciled_log *row, struct esk_error *error) {
-    esk_recovered_log_choose_resume(&row->log, work->has_gap);
+    /* A mirror copies the lost records again, at the same offsets. */
+    bool has_gap = work->has_gap && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING;
+    esk_recovered_log_choose_resume(&row->log, has_gap);
     esk_partition_raise_epoch(row->partition, row->log.highest_epoch);
     /* A log that is rebuilt from a manifest gets its offset gap from that manifest. */
-    bool needs_segment = work->has_gap && row->manifest.size == 0;
+    bool needs_segment = has_gap && row->manifest.size == 0;
     enum esk_err err = needs_segment
                            ? esk_partition_skip_to(row->partition, row->log.resume_offset, error)
                            : ESK_OK;

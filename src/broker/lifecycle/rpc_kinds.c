@@ -10,6 +10,7 @@
 #include "broker/groups/forward_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/catalogue_barrier.h"
+#include "broker/mirror/records/records.h"
 #include "broker/offsets/queries.h"
 #include "broker/produce/produce.h"
 #include "broker/produce/producers.h"
@@ -53,6 +54,8 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_TRANSACTION_LISTING] = &eski_transaction_listing_rpc,
     [ESK_RPC_SHARES] = &esk_queue_rpc,
     [ESK_RPC_REDRIVE_LOCK] = &esk_redrive_lock_rpc,
+    [ESK_RPC_MIRROR_STATUS] = &esk_mirror_status_rpc,
+    [ESK_RPC_MIRROR_VERIFY] = &esk_mirror_verify_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
     [ESK_RPC_DIAGNOSTICS] = &esk_diagnostics_rpc,
     [ESK_RPC_TIER] = &esk_tier_rpc,

@@ -13,6 +13,7 @@
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "base/assert.h"
+#include "broker/mirror/records/records.h"
 #include "observe/exposition.h"
 
 #include <stdlib.h>
@@ -70,6 +71,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         eski_orphans_fini(shard);
         esk_broker_backup_fini(shard);
         esk_rpc_shard_fini(shard);
+        esk_mirror_records_fini(shard);
         free(shard->coordinator_terms);
         esk_metrics_destroy(shard->metrics);
         free(shard->journal_folder);

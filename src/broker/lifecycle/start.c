@@ -30,6 +30,7 @@
 
 #include "base/assert.h"
 #include "base/time_units.h"
+#include "broker/mirror/records/records.h"
 #include "broker/tier/tier.h"
 #include "platform/descriptors.h"
 #include "platform/disk_timer.h"
@@ -76,6 +77,7 @@ static void serve_run(struct esk_mail *mail) {
         eski_history_start(shard);
     }
     eski_cleaning_start(shard);
+    esk_mirror_records_start(shard);
     esk_broker_tier_start(shard);
     eski_group_coordinator_start(shard);
     esk_coordinator_terms_start(shard);
@@ -277,6 +279,7 @@ static void drain_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
     shard->stopping = true;
     eski_cleaning_stop(shard);
+    esk_mirror_records_stop(shard);
     esk_broker_tier_stop(shard);
     eski_history_stop(shard);
     eski_key_monitor_stop(shard);

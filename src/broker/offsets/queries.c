@@ -291,7 +291,8 @@ static enum esk_err find_group(const struct esk_broker_shard *shard, bool finds_
     if (topic == NULL || query->partition >= topic->partition_count) {
         return ESK_ERR_NOT_FOUND;
     }
-    if (query->kind == ESK_OFFSET_TRIM && topic->config.cleanup_policy == ESK_CLEANUP_COMPACT) {
+    if (query->kind == ESK_OFFSET_TRIM &&
+        (topic->config.cleanup_policy == ESK_CLEANUP_COMPACT || esk_topic_is_following(topic))) {
         return ESK_ERR_POLICY;
     }
     query->group_id = esk_partition_group(&topic->groups, query->partition);
@@ -328,11 +329,11 @@ void esk_broker_query_offsets(struct esk_broker_shard *shard, struct esk_offset_
 enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
                                       const struct esk_offset_query *query,
                                       struct esk_error *error) {
+    const struct esk_topic *topic = eski_serving_topic(shard, query->topic);
     switch (query->err) {
     case ESK_ERR_NOT_FOUND:
-        return eski_serving_topic(shard, query->topic) == NULL
-                   ? eski_unknown_topic(query->topic, error)
-                   : eski_unknown_partition(query->topic, query->partition, error);
+        return topic == NULL ? eski_unknown_topic(query->topic, error)
+                             : eski_unknown_partition(query->topic, query->partition, error);
     case ESK_ERR_OUT_OF_RANGE:
         return esk_fail(error, query->err,
                         "offset %" PRId64 " lies outside partition %" PRIu32
@@ -341,6 +342,9 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
     case ESK_ERR_COLD_STORAGE:
         return esk_fail(error, query->err, "%s", query->cause->text);
     case ESK_ERR_POLICY:
+        if (topic != NULL && esk_topic_is_following(topic)) {
+            return esk_topic_config_check_writable(&topic->config, query->topic, error);
+        }
         return esk_fail(error, query->err,
                         "a topic whose cleanup_policy is compact alone cannot be trimmed");
     case ESK_ERR_NOT_LEADER:

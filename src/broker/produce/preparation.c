@@ -45,6 +45,9 @@ enum esk_err esk_produce_open(struct esk_broker_shard *shard, struct esk_produce
     if (topic == NULL) {
         return eski_unknown_topic(produce->topic, &produce->error);
     }
+    if (esk_topic_is_following(topic)) {
+        return esk_topic_config_check_writable(&topic->config, produce->topic, &produce->error);
+    }
     struct eski_produce_job *job = esk_alloc_zeroed(1, sizeof(*job));
     job->home = shard;
     job->produce = produce;

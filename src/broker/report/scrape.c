@@ -650,6 +650,8 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
     eski_transaction_coordinator_register_metrics(shard);
     esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
                     &shard->step_entries_max);
+    esk_metrics_add(shard->metrics, ESK_METRIC_MIRROR_COPIED_BYTES_TOTAL, NULL,
+                    &shard->mirror_copied_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_RECEIVED_BYTES_TOTAL, NULL,
                     &metrics->received_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_WRITTEN_ONCE_BYTES_TOTAL, NULL,

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
+#include "partition/copy.h"
 
 #include <stdlib.h>
 
@@ -240,7 +241,8 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
     const struct esk_topic_config *settings = &partition->settings;
     uint64_t start = partition->log_start;
     uint64_t bytes = 0;
-    if (!eski_remote_expire(partition, &start)) {
+    /* The log start of a mirrored partition follows that of its source. */
+    if (esk_partition_is_mirrored(partition) || !eski_remote_expire(partition, &start)) {
         return start;
     }
     for (size_t i = 0; i < partition->segment_count; i++) {
@@ -391,7 +393,7 @@ static void expire_idle_producers(struct eski_retention *retention,
 /* Returns whether retention would delete the active segment if it were sealed. */
 static bool open_segment_has_expired(const struct esk_partition *partition) {
     if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
-        !eski_partition_takes_entries(partition)) {
+        esk_partition_is_mirrored(partition) || !eski_partition_takes_entries(partition)) {
         return false;
     }
     const struct eski_segment *segment = eski_active_segment(partition);

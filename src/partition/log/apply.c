@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "partition/log/tier.h"
+#include "partition/producers/copy.h"
 
 static void apply_batch(struct esk_partition *partition, struct eski_entry *entry) {
     struct eski_segment *segment = eski_active_segment(partition);
@@ -20,7 +21,7 @@ static void apply_batch(struct esk_partition *partition, struct eski_entry *entr
         .segment_offset = segment->base_offset,
         .segment_position = segment->bytes,
         .timestamp_ms = entry->timestamp_ms,
-        .record_count = entry->record_count,
+        .record_count = esk_load_u32(entry->block->data + ESK_BATCH_AT_RECORD_COUNT),
     };
     uint32_t size = entry->direct_bytes > 0 ? entry->direct_bytes : entry->block->size;
     segment->bytes += size;
@@ -82,6 +83,26 @@ static enum esk_err apply_idempotent(struct esk_partition *partition, struct esk
     /* A follower creates producer states without a submit, so the limit is enforced here. */
     if (partition->replica != NULL) {
         eski_producer_state_trim(partition->producers.index);
+    }
+    return err;
+}
+
+static enum esk_err apply_copied(struct esk_partition *partition, struct eski_entry *entry,
+                                 struct esk_error *error) {
+    enum esk_err err =
+        eski_copy_apply_batch(&partition->producers, &entry->entry, entry->block->size, error);
+    if (err == ESK_OK) {
+        apply_batch(partition, entry);
+    }
+    return err;
+}
+
+static enum esk_err apply_copy_state(struct esk_partition *partition, const struct esk_entry *entry,
+                                     struct esk_error *error) {
+    uint64_t end_offset;
+    enum esk_err err = eski_copy_apply_state(&partition->producers, entry, &end_offset, error);
+    if (err == ESK_OK && partition->next_offset == 0 && end_offset > 0) {
+        eski_empty_log_move(partition, end_offset, end_offset);
     }
     return err;
 }
@@ -183,6 +204,8 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_EXPIRE_PRODUCERS:
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
     case ESK_ENTRY_MANIFEST:
+    case ESK_ENTRY_COPIED_BATCH:
+    case ESK_ENTRY_COPY_STATE:
         return partition->machine == NULL;
     default:
         return partition->machine != NULL && partition->machine->entry_kind == kind;
@@ -226,6 +249,10 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return eski_manifest_apply(partition, &entry->entry, error);
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
         return apply_empty_stays(partition, entry, error);
+    case ESK_ENTRY_COPIED_BATCH:
+        return apply_copied(partition, entry, error);
+    case ESK_ENTRY_COPY_STATE:
+        return apply_copy_state(partition, &entry->entry, error);
     default:
         partition->machine_changed = true;
         return partition->machine->ops->apply(partition->machine, &entry->entry, error);

@@ -214,6 +214,16 @@ struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t 
     return segment;
 }
 
+/* The only segment of an empty log has no file, so its base offset can simply be changed. */
+void eski_empty_log_move(struct esk_partition *partition, uint64_t start, uint64_t end) {
+    struct eski_segment *segment = partition->segments[0];
+    ESK_ASSERT(partition->segment_count == 1 && segment->bytes == 0);
+    segment->base_offset = segment->end_offset = end;
+    partition->next_offset = partition->flush.offset = partition->epoch_start = end;
+    partition->submit.offset = partition->submit.segment_offset = end;
+    partition->log_start = start;
+}
+
 struct eski_segment *eski_segment_at(const struct esk_partition *partition, uint64_t offset) {
     size_t low = 0;
     size_t high = partition->segment_count - 1;

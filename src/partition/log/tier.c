@@ -39,8 +39,7 @@ static void restore_aborted(struct eski_transactions *transactions, struct esk_s
     transactions->index = index;
 }
 
-/* Moves an empty log to the end of a restored manifest. The only segment of an empty log has no
- * file, so its base offset can simply be changed. */
+/* Moves an empty log to the end of a restored manifest. */
 static enum esk_err restore_log(struct esk_partition *partition, struct esk_slice bytes,
                                 bool takes_manifest, struct esk_error *error) {
     struct esk_manifest_copy copy;
@@ -49,13 +48,7 @@ static enum esk_err restore_log(struct esk_partition *partition, struct esk_slic
         return err;
     }
     ESK_REACHED(TIER_RESTORED);
-    struct eski_segment *segment = partition->segments[0];
-    uint64_t end = copy.manifest->end_offset;
-    ESK_ASSERT(partition->segment_count == 1 && segment->bytes == 0);
-    segment->base_offset = segment->end_offset = end;
-    partition->next_offset = partition->flush.offset = partition->epoch_start = end;
-    partition->submit.offset = partition->submit.segment_offset = end;
-    partition->log_start = copy.start_offset;
+    eski_empty_log_move(partition, copy.start_offset, copy.manifest->end_offset);
     esk_manifest_destroy(takes_manifest ? partition->producers.manifest : copy.manifest);
     partition->producers.manifest = takes_manifest ? copy.manifest : partition->producers.manifest;
     return ESK_OK;

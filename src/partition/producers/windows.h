@@ -31,6 +31,7 @@ struct eski_producers {
     struct esk_u64_map states_by_id;
     struct esk_link states; /* The least recently used state comes first. */
     struct esk_link *state_cursor;
+    struct eski_copy *copy; /* NULL unless the partition is or was mirrored (copy.h). */
     struct eski_transactions transactions;
     uint64_t aborted_bytes; /* The memory of the aborted transactions, as counted in `index`. */
     /* The first offset from a writer that distinguishes null from empty values; UINT64_MAX if none.

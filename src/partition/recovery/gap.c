@@ -8,7 +8,6 @@
  * the next start removes them. */
 #include "partition/gap.h"
 
-#include "base/hash.h"
 #include "partition/log/gaps.h"
 #include "partition/recovery/recovery.h"
 
@@ -21,20 +20,6 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
         state->term = (uint64_t)seen_epoch;
     }
     state->term += ESKI_EPOCH_GAP;
-}
-
-static void write_empty_batch(uint8_t batch[ESK_BATCH_HEADER_BYTES], uint64_t offset,
-                              int32_t leader_epoch) {
-    memset(batch, 0, ESK_BATCH_HEADER_BYTES);
-    /* The timestamps and the producer's fields are -1. */
-    memset(batch + ESK_BATCH_AT_BASE_TIMESTAMP, 0xff,
-           ESK_BATCH_AT_RECORD_COUNT - ESK_BATCH_AT_BASE_TIMESTAMP);
-    esk_store_u32(batch + ESK_BATCH_AT_LENGTH, ESK_BATCH_HEADER_BYTES - ESK_BATCH_AT_LEADER_EPOCH);
-    batch[ESK_BATCH_AT_MAGIC] = 2;
-    esk_store_u32(batch + ESK_BATCH_AT_CRC,
-                  esk_crc32c(0, batch + ESK_BATCH_AT_ATTRIBUTES,
-                             ESK_BATCH_HEADER_BYTES - ESK_BATCH_AT_ATTRIBUTES));
-    esk_batch_patch(batch, (int64_t)offset, leader_epoch);
 }
 
 /* Syncs the file and writes its index. Sets summary->largest_ms. */
@@ -86,7 +71,8 @@ static enum esk_err add_gap_segment(struct esk_partition *partition, uint64_t en
                                           .horizon_ms = ESK_HORIZON_NONE,
                                           .revision = GAP_REVISION};
     struct esk_segment *file = NULL;
-    write_empty_batch(batch, end_offset - 1, (int32_t)partition->recovered.term);
+    esk_batch_write_empty(batch, 1);
+    esk_batch_patch(batch, (int64_t)end_offset - 1, (int32_t)partition->recovered.term);
     enum esk_err err = esk_segment_create_revision(storage, partition->group_id,
                                                    summary.base_offset, GAP_REVISION, &file, error);
     err = err ? err : esk_segment_append(file, 0, &bytes, 1, 0, error);

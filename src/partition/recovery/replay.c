@@ -85,7 +85,8 @@ static enum esk_err check_batch(const struct esk_partition *partition,
                                 const struct esk_batch_header *header, struct esk_error *error) {
     /* Other kinds have a trailer, which eski_apply checks. */
     bool alone = entry->kind == ESK_ENTRY_BATCH;
-    if ((alone && held_bytes != entry->payload.size) || header->record_count < 1 ||
+    if ((alone && held_bytes != entry->payload.size) ||
+        header->record_count < (entry->kind == ESK_ENTRY_COPIED_BATCH ? 0 : 1) ||
         header->last_offset_delta < 0 || (uint64_t)header->base_offset != partition->next_offset) {
         return esk_fail(error, ESK_ERR_CORRUPT, "its batch begins at offset %lld, not %llu",
                         (long long)header->base_offset, (unsigned long long)partition->next_offset);

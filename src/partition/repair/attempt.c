@@ -14,6 +14,7 @@
 #include "base/mutation.h"
 #include "base/time_units.h"
 #include "model/record_batch.h"
+#include "partition/follower_reads.h"
 #include "storage/repair/patch.h"
 
 #include <stdlib.h>
@@ -204,19 +205,29 @@ static enum esk_err patch(struct eski_repair_attempt *attempt) {
     return err == ESK_OK ? verify(attempt) : err;
 }
 
+/* Returns whether a batch that looks compacted must have come so from a mirror's source. No replica
+ * has compacted a segment that is still active on a replica that is up to date. */
+static bool holds_uncompacted_copy(const struct eski_segment_read *io) {
+    struct esk_partition *partition = io->partition;
+    return partition->producers.copy != NULL &&
+           eski_active_segment(partition)->base_offset == io->base_offset &&
+           (eski_is_leading(partition) || esk_partition_admit_follower_read(partition));
+}
+
 /* Returns the size of the leading batches that are unchanged since they were produced and that
  * continue the segment at the damaged position. Compaction changes a batch only by removing records
  * or setting its delete horizon, so those are the changes checked for. */
 static size_t original_bytes(const struct eski_segment_read *io, const struct esk_block *batches) {
     struct esk_batch_header header;
     uint64_t offset = io->due_offset;
+    bool is_copy = holds_uncompacted_copy(io);
     size_t size = 0;
     for (; size < batches->size; size += header.size_bytes) {
         ESK_ASSERT(esk_batch_parse_stored(batches->data + size, batches->size - size, &header) ==
                    NULL);
         bool is_original = (uint64_t)header.base_offset == offset &&
-                           header.record_count - 1 == header.last_offset_delta &&
-                           (header.attributes & ESK_BATCH_DELETE_HORIZON) == 0;
+                           (is_copy || (header.record_count - 1 == header.last_offset_delta &&
+                                        (header.attributes & ESK_BATCH_DELETE_HORIZON) == 0));
         if ((!is_original && !ESK_MUTATED(PATCH_TAKES_COMPACTED)) ||
             io->position + size + header.size_bytes > io->bytes_end) {
             break;

@@ -192,7 +192,8 @@ void eski_es01_merge_flush(struct eski_es01_shard *shard, struct esk_slice topic
 static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct esk_slice topic,
                                           const struct esk_caller *caller) {
     struct esk_topic_view view;
-    if (!esk_broker_topic_find(shard->broker, topic, &view)) {
+    if (!esk_broker_topic_find(shard->broker, topic, &view) ||
+        view.config.mirror_phase == ESK_MIRROR_FOLLOWING) {
         return NULL;
     }
     if (shard->merge_count == ESKI_ES01_MERGES_MAX) {
@@ -218,7 +219,8 @@ static struct eski_es01_merge *open_merge(struct eski_es01_shard *shard, struct 
     return merge;
 }
 
-/* Returns a merge of the topic with room for the records, or NULL if the topic does not exist. */
+/* Returns a merge of the topic with room for the records, or NULL if the topic does not exist or is
+ * mirrored. */
 static struct eski_es01_merge *merge_with_room(struct eski_es01_client *client,
                                                struct esk_slice topic, uint32_t record_count,
                                                size_t bytes) {

@@ -53,9 +53,13 @@ struct conversion {
     size_t inflatable_bytes;
     enum esk_codec codec;
     struct esk_error *error;
+    bool keeps_offsets; /* The remaining members apply only if this is set. */
+    int64_t from_offset, base_offset;
+    uint64_t inner_shift; /* What to add to the offsets inside a compressed message. */
 };
 
 struct message {
+    int64_t offset;
     uint8_t magic;
     enum esk_codec codec;
     int64_t timestamp_ms;
@@ -89,6 +93,16 @@ static const char *read_message(struct esk_slice bytes, struct message *message)
 static enum esk_err add_messages(struct conversion *conversion, struct esk_slice set,
                                  bool is_inner);
 
+static uint64_t last_offset_of(struct esk_slice set) {
+    struct esk_reader reader = esk_reader(set);
+    uint64_t offset = 0;
+    while (!reader.failed && esk_reader_left(&reader) > 0) {
+        offset = esk_read_u64(&reader);
+        (void)esk_read_bytes(&reader, esk_read_u32(&reader));
+    }
+    return offset;
+}
+
 static enum esk_err add_compressed(struct conversion *conversion, const struct message *message) {
     struct esk_buffer fixed = {0};
     struct esk_buffer inner = {0};
@@ -100,6 +114,11 @@ static enum esk_err add_compressed(struct conversion *conversion, const struct m
                                    conversion->error);
     if (err == ESK_OK) {
         conversion->inflatable_bytes -= inner.size;
+        /* With magic 1, inner offsets are relative, and the outer offset is the last one's. */
+        if (conversion->keeps_offsets && message->magic == 1 && message->offset != 0) {
+            conversion->inner_shift =
+                (uint64_t)message->offset - last_offset_of(esk_buffer_slice(&inner));
+        }
         err = add_messages(conversion, esk_buffer_slice(&inner), true);
     }
     esk_buffer_fini(&fixed);
@@ -111,6 +130,19 @@ static enum esk_err add_plain(struct conversion *conversion, const struct messag
     struct esk_batch_builder *builder = &conversion->builder;
     if (builder->record_count == 0) {
         builder->timestamp_ms = message->timestamp_ms;
+        conversion->base_offset = message->offset;
+    }
+    if (conversion->keeps_offsets) {
+        uint64_t delta = (uint64_t)message->offset - (uint64_t)conversion->base_offset;
+        if (message->offset < 0 || delta >= INT32_MAX ||
+            (int32_t)delta < builder->record_count + builder->skipped_offsets) {
+            return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: offset out of order",
+                            builder->record_count);
+        }
+        if (message->offset < conversion->from_offset) {
+            return ESK_OK;
+        }
+        builder->skipped_offsets = (int32_t)delta - builder->record_count;
     }
     if (__builtin_sub_overflow(message->timestamp_ms, builder->timestamp_ms, &builder->delta_ms)) {
         return esk_fail(conversion->error, ESK_ERR_CORRUPT, "message %d: time out of range",
@@ -125,9 +157,9 @@ static enum esk_err add_messages(struct conversion *conversion, struct esk_slice
     struct esk_reader reader = esk_reader(set);
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {
-        (void)esk_read_i64(&reader); /* Ignore the offset; the broker assigns offsets. */
+        struct message message = {.offset =
+                                      (int64_t)(esk_read_u64(&reader) + conversion->inner_shift)};
         struct esk_slice bytes = esk_read_bytes(&reader, esk_read_u32(&reader));
-        struct message message;
         const char *fault = read_message(bytes, &message);
         if (fault == NULL && is_inner && message.codec != ESK_CODEC_NONE) {
             fault = "compressed twice";
@@ -153,6 +185,47 @@ enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
     }
     *batch = err == ESK_OK ? esk_batch_builder_finish(&conversion.builder) : NULL;
     *codec = conversion.codec;
+    esk_batch_builder_abandon(&conversion.builder);
+    return err;
+}
+
+/* Takes an uncompressed batch, and gives it the attributes of the message that it was made of. */
+static enum esk_err restore_attributes(struct esk_block **batch, const uint8_t *message,
+                                       struct esk_error *error) {
+    uint8_t kept = ESK_BATCH_CODEC_MASK | (message[AT_MAGIC] > 0 ? ESK_BATCH_LOG_APPEND_TIME : 0);
+    uint8_t attributes = message[AT_MAGIC + 1] & kept;
+    struct esk_buffer bytes = {0};
+    esk_buffer_append(&bytes, (*batch)->data, ESK_BATCH_HEADER_BYTES);
+    esk_store_u16(bytes.data + ESK_BATCH_AT_ATTRIBUTES, attributes);
+    if (attributes & ESK_BATCH_LOG_APPEND_TIME) {
+        esk_store_u64(bytes.data + ESK_BATCH_AT_MAX_TIMESTAMP,
+                      esk_load_u64(message + AT_MAGIC + 2));
+    }
+    enum esk_err err = esk_compress(
+        (enum esk_codec)(attributes & ESK_BATCH_CODEC_MASK),
+        esk_slice((*batch)->data + ESK_BATCH_HEADER_BYTES, (*batch)->size - ESK_BATCH_HEADER_BYTES),
+        &bytes, error);
+    esk_batch_seal(bytes.data, (uint32_t)bytes.size);
+    esk_block_release(*batch);
+    *batch = err == ESK_OK ? esk_block_copy(esk_buffer_slice(&bytes)) : NULL;
+    esk_buffer_fini(&bytes);
+    return err;
+}
+
+enum esk_err esk_message_convert_stored(struct esk_slice message, int64_t from_offset,
+                                        struct esk_block **batch, struct esk_error *error) {
+    struct conversion conversion = {.inflatable_bytes = ESK_INFLATED_BYTES_MAX,
+                                    .error = error,
+                                    .keeps_offsets = true,
+                                    .from_offset = from_offset};
+    esk_batch_builder_begin(&conversion.builder, -1, message.size + ESK_BATCH_HEADER_BYTES);
+    enum esk_err err = add_messages(&conversion, message, false);
+    *batch = NULL;
+    if (err == ESK_OK && conversion.builder.record_count > 0) {
+        *batch = esk_batch_builder_finish(&conversion.builder);
+        esk_batch_patch((*batch)->data, conversion.base_offset, -1);
+        err = restore_attributes(batch, message.data, error);
+    }
     esk_batch_builder_abandon(&conversion.builder);
     return err;
 }

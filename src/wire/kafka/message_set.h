@@ -13,6 +13,12 @@ enum esk_err esk_message_set_to_batch(struct esk_slice set, size_t limit_bytes,
                                       struct esk_block **batch, enum esk_codec *codec,
                                       struct esk_error *error);
 
+/* Converts one stored message, which may be a compressed set, into a batch with the same offsets,
+ * timestamps and codec. Leaves out the records below from_offset, and sets *batch to NULL if none
+ * remains. The errors are those of esk_message_set_to_batch. */
+enum esk_err esk_message_convert_stored(struct esk_slice message, int64_t from_offset,
+                                        struct esk_block **batch, struct esk_error *error);
+
 struct esk_message_set_writer {
     int8_t magic;
     int64_t offset;   /* The first offset to convert. Records below this offset are skipped. */

@@ -99,6 +99,7 @@ enum esk_err world_recover(struct world *world) {
             .settings = {.segment_bytes = (uint32_t)world->segment_bytes,
                          .segment_ms = world->segment_ms,
                          .max_compaction_lag_ms = INT64_MAX,
+                         .mirror_phase = world->membership.settings.mirror_phase,
                          .min_cleanable_dirty_ratio = 0.5,
                          .retention_ms = world->retention_ms,
                          .retention_bytes = world->retention_bytes,

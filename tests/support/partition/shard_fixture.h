@@ -37,7 +37,7 @@ struct world {
     struct esk_partition *partitions[PARTITIONS_MAX];
     struct numbers numbers; /* The state machine of partition 0, if `machine` is set. */
     bool machine;
-    /* The replica and membership fields for all partitions. */
+    /* The replica, the membership and the mirror phase of all partitions. */
     struct esk_partition_spec membership;
     uint64_t segment_bytes;
     int64_t retention_ms;

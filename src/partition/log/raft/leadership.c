@@ -138,8 +138,13 @@ void esk_partition_refuse(struct esk_partition *partition, struct esk_submit *su
     submit->block = NULL;
     if (partition->replica == NULL || why == ESK_OK || ESK_MUTATED(REFUSES_UNCONFIRMED)) {
         eski_submit_end(submit, why);
-        return;
+    } else {
+        eski_submit_end_confirmed(partition, submit, why);
     }
+}
+
+void eski_submit_end_confirmed(struct esk_partition *partition, struct esk_submit *submit,
+                               enum esk_err why) {
     struct refusal *refusal = esk_alloc(sizeof(*refusal));
     *refusal = (struct refusal){.read_barrier.done = notify_refusal, .submit = submit};
     submit->err = why;

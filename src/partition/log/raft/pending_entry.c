@@ -132,7 +132,10 @@ void eski_pending_store(struct eski_pending_entry *pending) {
     struct esk_partition *partition = pending->partition;
     pending->append.group_id = partition->group_id;
     pending->append.entry = pending->entry.entry;
-    pending->append.records = pending->entry.record_count;
+    pending->append.records =
+        pending->batch_bytes > 0
+            ? esk_load_u32(pending->entry.block->data + ESK_BATCH_AT_RECORD_COUNT)
+            : pending->entry.record_count;
     pending->append.persisted = on_persisted;
     pending->append.durable = on_durable;
     esk_counter_add(&partition->shard->metrics.received_bytes, pending->batch_bytes);

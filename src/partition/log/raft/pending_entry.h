@@ -15,7 +15,7 @@ struct eski_entry {
     struct eski_producer *producer;
     uint64_t journal_position;
     uint64_t base_offset;
-    uint32_t record_count;
+    uint32_t record_count; /* The batch's offsets. A copied batch may have fewer records. */
     /* In recovery, the size of a batch that is already in its segment; `block` may then hold only
      * the batch header. */
     uint32_t direct_bytes;

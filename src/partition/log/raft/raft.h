@@ -77,6 +77,9 @@ void eski_leadership_begin(struct esk_partition *partition);
 void eski_leadership_end(struct esk_partition *partition, enum esk_err why);
 /* Returns the error for a submit that the partition cannot accept now. */
 enum esk_err eski_leadership_refusal(const struct esk_partition *partition);
+/* Completes a submit with `why` after a read barrier, or with the barrier's error. */
+void eski_submit_end_confirmed(struct esk_partition *partition, struct esk_submit *submit,
+                               enum esk_err why);
 struct esk_node_health eski_replica_health(const struct esk_shard *shard, uint64_t replica);
 bool eski_majority_lives(const struct esk_partition *partition);
 

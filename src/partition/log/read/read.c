@@ -19,8 +19,9 @@ static void read_memory(struct esk_read *read, const struct esk_tail *tail) {
          i < tail->count && !eski_read_is_complete(read); i++) {
         const struct esk_tail_batch *batch = esk_tail_at(tail, i);
         uint64_t size = batch->block->size;
-        uint64_t records = batch->end_offset - read->next_offset;
-        uint64_t content = eski_read_content(size, batch->end_offset - batch->base_offset, records);
+        uint64_t before = read->next_offset - batch->base_offset;
+        uint64_t records = batch->record_count > before ? batch->record_count - before : 0;
+        uint64_t content = eski_read_content(size, batch->record_count, records);
         eski_read_add(read, batch->block, 0, size, records, content, batch->end_offset);
     }
 }

@@ -2,8 +2,8 @@
 /* Finds file ranges that can be sent with sendfile. A span begins at an index entry, and ends at
  * another index entry or at the end of the written data. Its batches are verified here through a
  * small buffer, because many clients do not check CRCs. A span still saves the copy into the socket
- * and the memory for a response. Damage, small batches and compacted segments are left to a normal
- * read. */
+ * and the memory for a response. Damage, small or empty batches and compacted segments are left to
+ * a normal read. */
 #include "partition/span.h"
 
 #include "model/batch_cursor.h"
@@ -66,7 +66,7 @@ static bool are_batches_sound(const struct eski_segment *segment, uint64_t offse
     for (uint64_t count = 0; cursor->position < end; count++) {
         if (count > SMALL_BATCHES + (cursor->position - first.position) / BATCH_BYTES_MIN ||
             !feed_cached(segment, &stream, ESK_BATCH_HEADER_BYTES) ||
-            esk_batch_end_offset(&cursor->header) <= offset ||
+            esk_batch_end_offset(&cursor->header) <= offset || cursor->header.record_count == 0 ||
             !feed_cached(segment, &stream, cursor->header.size_bytes - ESK_BATCH_HEADER_BYTES)) {
             return false;
         }

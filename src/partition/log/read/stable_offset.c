@@ -2,6 +2,7 @@
 /* Gives readers a partition's last stable offset and transaction state. */
 #include "base/mutation.h"
 #include "partition/log/log.h"
+#include "partition/producers/copy.h"
 #include "partition/transactions.h"
 
 uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
@@ -9,6 +10,9 @@ uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
                           ? partition->next_offset
                           : eski_transactions_stable_offset(&partition->producers.transactions,
                                                             partition->next_offset);
+    if (partition->producers.copy != NULL) {
+        stable = eski_copy_stable_offset(partition->producers.copy, stable);
+    }
     return stable > partition->log_start ? stable : partition->log_start;
 }
 

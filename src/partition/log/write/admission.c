@@ -256,6 +256,10 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     ESK_ASSERT((submit->kind == ESK_ENTRY_PRODUCER) == (submit->sequences != NULL));
     struct eski_replica *replica = partition->replica;
     if (eski_is_leading(partition)) {
+        if (partition->settings.mirror_phase != ESK_MIRROR_NONE &&
+            submit->kind != ESK_ENTRY_COPIED_BATCH && eski_submit_refuse_mirrored(submit)) {
+            return;
+        }
         eski_downtime_prepare_write(partition);
     }
     if (!eski_is_leading(partition) || shard->stopping ||

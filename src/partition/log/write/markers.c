@@ -1,13 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes transaction markers. A marker takes the same path as a Kafka producer's batch, so markers
  * and batches are validated in a single order. */
+#include "partition/copy.h"
 #include "partition/log/log.h"
+#include "partition/log/raft/raft.h"
 #include "partition/transactions.h"
 
 void esk_partition_write_marker(struct esk_partition *partition, const struct esk_marker *marker,
                                 struct esk_submit *submit) {
     ESK_ASSERT(partition->machine == NULL);
     ESK_ASSERT(marker->serial > 0);
+    /* The partition has refused the transaction's batches, so there is nothing to end. */
+    if (eski_is_leading(partition) && esk_partition_is_mirrored(partition)) {
+        *submit = (struct esk_submit){.partition = partition, .done = submit->done};
+        eski_submit_end_confirmed(partition, submit, ESK_OK);
+        return;
+    }
     struct esk_block *batch = esk_marker_batch(marker, esk_wall_ms(partition->shard->platform));
     if (esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
         esk_marker_batch_set_serial(batch, marker->serial);

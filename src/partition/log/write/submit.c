@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "model/record_batch.h"
+#include "partition/copy.h"
 
 static void notify_submitter(struct esk_mail *mail) {
     struct esk_submit *submit = ESK_CONTAINER(mail, struct esk_submit, mail);
@@ -86,6 +87,21 @@ static void roll_if_full(struct esk_partition *partition, uint32_t size) {
     }
 }
 
+/* Rolls the segment before a copied batch that would give it more than 2^31 offsets, because an
+ * index holds 32-bit deltas. The fillers of a wider gap share a segment, which marks it as a gap.
+ */
+static void roll_if_wide(struct esk_partition *partition, const struct esk_submit *submit) {
+    const struct eski_submit_state *log = &partition->submit;
+    uint64_t base = eski_active_segment(partition)->base_offset;
+    uint64_t span = log->offset - (log->segment_offset > base ? log->segment_offset : base);
+    bool continues_gap =
+        submit->block->size == ESK_BATCH_HEADER_BYTES &&
+        log->segment_bytes == span / ESK_BATCH_OFFSETS_MAX * ESK_BATCH_HEADER_BYTES;
+    if (span + submit->record_count > ESK_BATCH_OFFSETS_MAX && !continues_gap) {
+        eski_submit_roll(partition, NULL);
+    }
+}
+
 /* Validates the batch if it has a Kafka producer id. Returns false if the batch must not be
  * written, and then arranges the submit's completion. Otherwise appends a trailer of *trailer_bytes
  * to a producer's batch. */
@@ -150,11 +166,15 @@ void eski_submit_now(struct esk_submit *submit) {
     if (submit->keeps_empty_values) {
         submit_keep_empty_values(partition);
     }
+    uint8_t kind = trailer_bytes > 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : submit->kind;
+    if (kind == ESK_ENTRY_COPIED_BATCH) {
+        trailer_bytes = ESK_COPY_TRAILER_BYTES;
+        roll_if_wide(partition, submit);
+    }
     if (batch) {
         roll_if_full(partition, submit->block->size);
     }
-    struct eski_pending_entry *pending = eski_pending_create(
-        partition, trailer_bytes > 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : submit->kind, submit->block);
+    struct eski_pending_entry *pending = eski_pending_create(partition, kind, submit->block);
     pending->append.strict = submit->strict || submit->is_conditional || trailer_bytes > 0;
     submit->block = NULL;
     pending->submit = submit;
@@ -183,6 +203,25 @@ void eski_submit_now(struct esk_submit *submit) {
     append(pending, trailer_bytes);
 }
 
+bool eski_submit_refuse_mirrored(struct esk_submit *submit) {
+    const struct esk_partition *partition = submit->partition;
+    if (!esk_partition_is_mirrored(partition)) {
+        return false;
+    }
+    /* After the promotion, the client retries until the leader has ended the copy. */
+    bool is_promoted = partition->settings.mirror_phase != ESK_MIRROR_FOLLOWING;
+    eski_submit_fail(submit, is_promoted ? eski_leadership_refusal(partition) : ESK_ERR_POLICY);
+    return true;
+}
+
+void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
+                           struct esk_submit *submit) {
+    if (offset == partition->submit.offset && partition->submit.segment_bytes > 0) {
+        eski_submit_roll(partition, NULL); /* Retention never deletes the active segment. */
+    }
+    eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
+}
+
 void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
                         struct esk_submit *submit) {
     struct esk_shard *shard = partition->shard;
@@ -193,18 +232,18 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
         eski_submit_fail(submit, eski_leadership_refusal(partition));
         return;
     }
+    if (eski_submit_refuse_mirrored(submit)) {
+        return;
+    }
     if (offset > partition->next_offset || offset <= partition->log_start) {
         esk_partition_refuse(partition, submit,
                              offset > partition->next_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK);
         return;
     }
     ESK_REACHED(TRIM);
-    if (offset == partition->submit.offset && partition->submit.segment_bytes > 0) {
-        eski_submit_roll(partition, NULL); /* Retention never deletes the active segment. */
-    }
     if (ESK_MUTATED(TRIM_BEFORE_DURABLE)) {
         eski_submit_fail(submit, ESK_OK);
         submit = NULL;
     }
-    eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(offset), submit);
+    eski_submit_log_start(partition, offset, submit);
 }

@@ -28,6 +28,11 @@ void eski_submit_internal(struct esk_partition *partition, uint8_t kind, struct 
 struct esk_block *eski_offset_payload(uint64_t offset);
 /* Submits a segment roll. Calls submit->done unless `submit` is NULL. */
 void eski_submit_roll(struct esk_partition *partition, struct esk_submit *submit);
+/* Submits a new log start, and a roll if that frees the active segment. `submit` may be NULL. */
+void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
+                           struct esk_submit *submit);
+/* Fails a client's submit and returns true if the partition is mirrored. */
+bool eski_submit_refuse_mirrored(struct esk_submit *submit);
 /* These two functions complete a submit by calling `done` from a mail. eski_submit_fail first
  * releases the submit's block and producer lock. */
 void eski_submit_end(struct esk_submit *submit, enum esk_err err);

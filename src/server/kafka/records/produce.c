@@ -283,6 +283,12 @@ static int16_t add_part(const struct eski_batch_validation *validation,
     if (produce->acks < -1 || produce->acks > 1) {
         return ESK_KAFKA_ERR_INVALID_REQUIRED_ACKS;
     }
+    struct esk_error error;
+    if (esk_topic_config_check_writable(&topic->config, topic->name, &error) != ESK_OK) {
+        validation->result->error_message =
+            esk_arena_copy(&call->arena, esk_slice_text(error.text));
+        return esk_kafka_fail(call, error.code, error.text);
+    }
     struct part *part = esk_kafka_alloc(call, 1, sizeof *part);
     part->validation = *validation;
     part->validation.schemas =

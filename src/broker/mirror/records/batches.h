@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the batches of a source's Fetch response, and compares them with a copy. The functions do
+ * no I/O, but they decompress, so they run on helper threads. */
+#ifndef ESK_BROKER_MIRROR_RECORDS_BATCHES_H
+#define ESK_BROKER_MIRROR_RECORDS_BATCHES_H
+
+#include "model/copy_state.h"
+#include "model/record_batch.h"
+#include "wire/kafka/messages.h"
+
+/* Consecutive batches of one log. A zeroed struct is empty. */
+struct esk_mirror_batches {
+    struct esk_copied_batch *at;
+    size_t count, capacity;
+    uint64_t bytes;
+    uint64_t end_offset; /* The log has no further batch below this offset. */
+};
+
+/* Appends a copy of the batch, and moves end_offset behind it. */
+void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice batch,
+                            enum esk_copy_role role);
+void esk_mirror_batches_fini(struct esk_mirror_batches *batches); /* Leaves them empty. */
+struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches *batches, size_t i);
+
+/* Fills the empty `batches` from an untrusted response to a fetch with read_committed. Ignores the
+ * batches that end below from_offset, and an incomplete last batch. Returns ESK_ERR_TOO_LARGE for
+ * an intact batch beyond Esker's limits, and another error for malformed input. The batches before
+ * the fault remain valid. */
+enum esk_err esk_mirror_batches_read(const struct esk_kafka_fetch_response_partition_data *data,
+                                     uint64_t from_offset, struct esk_mirror_batches *batches,
+                                     struct esk_error *error);
+
+struct esk_mirror_comparison {
+    uint64_t from_offset, end_offset;
+    uint64_t stable_offset; /* The copy knows the outcomes of transactions only below it. */
+    bool is_compacted;      /* Either side may lack a record. */
+    uint64_t *fault_offsets;
+    uint32_t faults_max;
+    uint32_t fault_count; /* Output. */
+    uint64_t records;     /* Output: the records that both sides hold, without markers. */
+};
+/* Compares the offset, timestamp, key, value, headers and outcome of each record. */
+void esk_mirror_compare(const struct esk_mirror_batches *source,
+                        const struct esk_mirror_batches *copy,
+                        struct esk_mirror_comparison *comparison);
+
+#endif

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A feed lives for one term of local leadership. It holds nothing that a new leader needs, because
+ * the position of the copy is in the partition's log. */
+#include "broker/mirror/records/records_private.h"
+
+#include "partition/replicas.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PAUSE_NS_MIN (50 * ESK_NS_PER_MS)
+#define PAUSE_NS_MAX ESK_NS_PER_S
+#define BLOCKED_PAUSE_NS_MAX (5 * ESK_NS_PER_S)
+#define BATCH_OVERHEAD_BYTES 512 /* A batch's submit and pending entry. */
+
+struct eski_feed *eski_feed_create(struct eski_mirror_records *records,
+                                   const struct esk_partition *partition, uint64_t mirror_id) {
+    struct eski_feed *feed = esk_alloc(sizeof(*feed));
+    *feed = (struct eski_feed){.records = records,
+                               .group_id = esk_partition_group_id(partition),
+                               .mirror_id = mirror_id,
+                               .term = esk_partition_leader_epoch(partition),
+                               .node = -1,
+                               .lag = {.end_offset = -1, .stable_offset = -1}};
+    esk_u64_map_put(&records->feeds, feed->group_id, feed);
+    return feed;
+}
+
+void eski_feed_destroy(struct eski_feed *feed) {
+    ESK_ASSERT(!feed->is_writing);
+    esk_u64_map_remove(&feed->records->feeds, feed->group_id);
+    free(feed->error);
+    free(feed);
+}
+
+bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
+                    struct eski_feed_view *view) {
+    const struct esk_broker_shard *shard = records->shard;
+    *view = (struct eski_feed_view){.feed = esk_u64_map_get(&records->feeds, group_id),
+                                    .partition = esk_shard_find(shard->log, group_id),
+                                    .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
+    if (view->feed == NULL || view->partition == NULL || view->topic == NULL || shard->stopping) {
+        return false;
+    }
+    view->state = esk_partition_copy_state(view->partition);
+    return view->state != NULL && view->state->stage == ESK_COPY_FOLLOWING &&
+           esk_topic_is_following(view->topic) && esk_partition_leads(view->partition) &&
+           esk_partition_leader_epoch(view->partition) == view->feed->term &&
+           esk_group_partition(&view->topic->groups, group_id, &view->number);
+}
+
+bool eski_feed_claim(struct eski_mirror_records *records, uint64_t request,
+                     const struct esk_topic *topic, uint32_t number, struct eski_feed_view *view) {
+    if (topic == NULL || number >= topic->groups.count ||
+        !eski_feed_find(records, esk_partition_group(&topic->groups, number), view) ||
+        view->feed->request != request) {
+        return false;
+    }
+    view->feed->request = 0;
+    return true;
+}
+
+static void report(const struct eski_feed *feed, const char *event, const char *text) {
+    const struct esk_broker_shard *shard = feed->records->shard;
+    const struct esk_topic *topic = esk_catalogue_topic_of(&shard->catalogue, feed->group_id);
+    uint32_t number;
+    if (topic != NULL && esk_group_partition(&topic->groups, feed->group_id, &number)) {
+        ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, event,
+                "a mirror cannot continue to copy a partition",
+                esk_field_text("topic", topic->name), esk_field_u64("partition", number),
+                esk_field_text("detail", text));
+    }
+}
+
+/* --- Errors that may pass --- */
+
+void eski_feed_retry(struct eski_feed *feed, const char *error) {
+    uint64_t pause_ns_max = feed->is_blocked ? BLOCKED_PAUSE_NS_MAX : PAUSE_NS_MAX;
+    feed->step = ESKI_FEED_METADATA;
+    feed->request = 0;
+    feed->retry_ns = eski_records_now_ns(feed->records) + feed->pause_ns;
+    feed->pause_ns = 2 * feed->pause_ns + PAUSE_NS_MIN;
+    feed->pause_ns = feed->pause_ns < pause_ns_max ? feed->pause_ns : pause_ns_max;
+    if (error != NULL && !feed->is_blocked) {
+        free(feed->error);
+        feed->error = esk_text_copy(error);
+    }
+}
+
+void eski_feed_block(struct eski_feed *feed, const char *error) {
+    if (!feed->is_blocked) {
+        report(feed, "mirror-partition-blocked", error);
+    }
+    feed->is_blocked = true;
+    free(feed->error);
+    feed->error = esk_text_copy(error);
+    eski_feed_retry(feed, NULL);
+}
+
+void eski_feed_refused(struct eski_feed *feed, int16_t kafka_code) {
+    char text[ESK_COPY_FAILURE_BYTES];
+    snprintf(text, sizeof(text), "the source responds with %s", esk_source_error_name(kafka_code));
+    eski_feed_retry(feed, text);
+}
+
+void eski_feed_recover(struct eski_feed *feed) {
+    free(feed->error);
+    feed->error = NULL;
+    feed->is_blocked = feed->was_out_of_range = false;
+    feed->pause_ns = 0;
+}
+
+/* --- Writing to the partition --- */
+
+static uint64_t memory_of(const struct esk_mirror_batches *batches) {
+    return batches->bytes + batches->count * BATCH_OVERHEAD_BYTES;
+}
+
+static void on_written(struct esk_copy_write *write, enum esk_err err) {
+    struct eski_feed *feed = ESK_CONTAINER(write, struct eski_feed, write);
+    struct esk_broker_shard *shard = feed->records->shard;
+    const struct esk_partition *partition = esk_shard_find(shard->log, feed->group_id);
+    const struct esk_copy_state *state = partition ? esk_partition_copy_state(partition) : NULL;
+    feed->records->writing_bytes -= memory_of(&feed->written);
+    esk_broker_memory_release(shard, memory_of(&feed->written));
+    if (err != ESK_OK) {
+        struct esk_error error;
+        (void)eski_explain(err, &error);
+        esk_wrap(&error, "the copied records cannot be stored");
+        feed->lag.complete_sent_ns = 0;
+        eski_feed_retry(feed, err == ESK_ERR_NOT_LEADER ? NULL : error.text);
+    } else if (state != NULL && state->stage == ESK_COPY_FAILED) {
+        report(feed, "mirror-partition-failed", state->failure);
+    } else if (write->is_from_source) {
+        esk_counter_add(&shard->mirror_copied_bytes, feed->written.bytes);
+        if (feed->step == ESKI_FEED_RECORDS) {
+            eski_feed_recover(feed);
+        }
+    } else {
+        esk_mirror_records_notify(shard);
+    }
+    feed->written.count = 0; /* The partition has taken the blocks. */
+    esk_mirror_batches_fini(&feed->written);
+    free(feed->written_failure);
+    *write = (struct esk_copy_write){0};
+    feed->is_writing = false;
+    eski_fetcher_on_written(feed);
+    eski_operation_end(shard);
+}
+
+void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, const char *failure) {
+    ESK_ASSERT(!feed->is_writing);
+    feed->is_writing = true;
+    feed->request = 0;
+    feed->write.batches = feed->written.at;
+    feed->write.batch_count = feed->written.count;
+    feed->write.failure = feed->written_failure = failure != NULL ? esk_text_copy(failure) : NULL;
+    feed->write.done = on_written;
+    feed->records->writing_bytes += memory_of(&feed->written);
+    esk_broker_memory_count(feed->records->shard, memory_of(&feed->written));
+    eski_operation_begin(feed->records->shard);
+    esk_partition_copy(partition, &feed->write);
+}
+
+void eski_feed_fail(const struct eski_feed_view *view, const char *format, ...) {
+    char text[ESK_COPY_FAILURE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    eski_feed_retry(view->feed, NULL);
+    eski_feed_write(view->feed, view->partition, text);
+}

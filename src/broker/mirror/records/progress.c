@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides what a feed stores after a fetch, and measures its lag. */
+#include "broker/mirror/records/records_private.h"
+
+#include "partition/span.h"
+
+#include <stdlib.h>
+
+/* After this many fetches without the batches that are due, they are not expected any more. */
+#define FUTILE_FETCHES_MAX 6
+/* The bounds on how often an idle partition stores that its copy is complete. */
+#define RENEWAL_MS_MIN 10000
+#define RENEWAL_MS_MAX 3600000
+
+/* Counts the fetches that bring nothing although the source's log is longer. Returns false if the
+ * feed has given up. */
+static bool watch_progress(const struct eski_feed_view *view, struct eski_fetched *fetched,
+                           uint64_t response_bytes) {
+    struct eski_feed *feed = view->feed;
+    uint64_t stable_offset = (uint64_t)fetched->data->last_stable_offset;
+    if (fetched->batches.end_offset > feed->fetch_offset || feed->fetch_offset >= stable_offset) {
+        feed->futile_count = feed->empty_count = 0;
+        return true;
+    }
+    feed->futile_count += response_bytes == fetched->data->records.size;
+    feed->empty_count =
+        fetched->data->records.size > 0 ? 0 : feed->empty_count + (response_bytes == 0);
+    /* Older Kafka releases compact away the last batches of a log. Other topics may be tiered, and
+     * their responses are then empty for a while although records exist. */
+    if (view->topic->config.cleanup_policy & ESK_CLEANUP_COMPACT && feed->empty_count > 0) {
+        feed->empty_count =
+            feed->lag.stable_offset == (int64_t)stable_offset ? feed->empty_count : 1;
+        if (feed->empty_count >= FUTILE_FETCHES_MAX) {
+            fetched->batches.end_offset = stable_offset;
+        }
+    } else if (feed->futile_count >= FUTILE_FETCHES_MAX) {
+        eski_feed_retry(feed, "the source returns no complete batch, although its log is longer");
+        return false;
+    }
+    return true;
+}
+
+/* Returns the time at which the source had no more than the offsets below end_offset. */
+static int64_t find_complete_ms(const struct eski_feed_view *view, uint64_t end_offset,
+                                uint64_t sent_ns) {
+    struct eski_feed_lag *lag = &view->feed->lag;
+    int64_t late_ms = (int64_t)((lag->heard_ns - sent_ns) / ESK_NS_PER_MS) - ESKI_FETCH_WAIT_MS;
+    int64_t read_ms = esk_partition_time_ms(view->partition) - (late_ms > 0 ? late_ms : 0);
+    int64_t complete_ms = view->state->has_started ? lag->complete_ms : read_ms;
+    if (end_offset >= lag->target_offset) {
+        complete_ms = lag->target_ms > complete_ms ? lag->target_ms : complete_ms;
+        lag->target_offset = (uint64_t)lag->end_offset;
+        lag->target_ms = read_ms;
+    }
+    if (end_offset == (uint64_t)lag->end_offset) {
+        lag->complete_sent_ns = sent_ns;
+        return read_ms;
+    }
+    return complete_ms;
+}
+
+/* A new leader measures the lag from the stored time, and compares it with delete.retention.ms. */
+static bool needs_renewal(const struct eski_feed_view *view, int64_t complete_ms) {
+    const struct esk_topic_config *config = &view->topic->config;
+    int64_t age_ms = complete_ms - view->state->complete_ms;
+    return age_ms > RENEWAL_MS_MAX ||
+           ((config->cleanup_policy & ESK_CLEANUP_COMPACT) && age_ms > RENEWAL_MS_MIN &&
+            age_ms > config->tombstone_retention_ms / 4);
+}
+
+static void store(const struct eski_feed_view *view, struct eski_fetched *fetched,
+                  uint64_t sent_ns) {
+    struct eski_feed *feed = view->feed;
+    uint64_t copied = view->state->end_offset, end_offset = fetched->batches.end_offset;
+    /* The source's log start may be inside a batch, unless the log is empty. */
+    bool is_known = end_offset > feed->fetch_offset || (int64_t)end_offset == feed->lag.end_offset;
+    end_offset = is_known && end_offset > copied ? end_offset : copied;
+    int64_t complete_ms = find_complete_ms(view, end_offset, sent_ns);
+    uint64_t start_offset = feed->start_offset < end_offset ? feed->start_offset : end_offset;
+    const char *failure = fetched->err == ESK_ERR_TOO_LARGE ? fetched->error : NULL;
+    if (end_offset == copied && start_offset <= esk_partition_start_offset(view->partition) &&
+        (view->state->has_started || !is_known) && failure == NULL &&
+        !needs_renewal(view, complete_ms)) {
+        feed->lag.complete_ms = view->state->has_started ? complete_ms : feed->lag.complete_ms;
+        return;
+    }
+    feed->write = (struct esk_copy_write){.is_from_source = true,
+                                          .source_start_offset = feed->start_offset,
+                                          .source_end_offset = (uint64_t)feed->lag.end_offset,
+                                          .gap_end_offset = end_offset,
+                                          .complete_ms = complete_ms};
+    feed->written = fetched->batches;
+    fetched->batches = (struct esk_mirror_batches){0};
+    eski_feed_write(feed, view->partition, failure);
+}
+
+static void record_offsets(struct eski_feed *feed,
+                           const struct esk_kafka_fetch_response_partition_data *data) {
+    feed->lag.stable_offset = data->last_stable_offset;
+    feed->lag.end_offset = data->high_watermark > data->last_stable_offset
+                               ? data->high_watermark
+                               : data->last_stable_offset;
+    feed->lag.heard_ns = eski_records_now_ns(feed->records);
+    /* A higher log start would have made the fetch fail. */
+    if (data->log_start_offset > (int64_t)feed->start_offset &&
+        data->log_start_offset <= (int64_t)feed->fetch_offset) {
+        feed->start_offset = (uint64_t)data->log_start_offset;
+    }
+}
+
+void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
+                          uint64_t sent_ns, uint64_t response_bytes) {
+    struct eski_feed *feed = view->feed;
+    bool is_malformed = fetched->err != ESK_OK && fetched->err != ESK_ERR_TOO_LARGE;
+    if (fetched->err != ESK_OK && fetched->batches.count == 0) {
+        if (is_malformed) {
+            eski_feed_block(feed, fetched->error); /* Another attempt or replica may succeed. */
+        } else {
+            eski_feed_fail(view, "%s", fetched->error);
+        }
+        return;
+    }
+    bool continues = watch_progress(view, fetched, response_bytes);
+    record_offsets(feed, fetched->data);
+    if (feed->lag.complete_ms < view->state->complete_ms) {
+        feed->lag.complete_ms = view->state->complete_ms;
+    }
+    if (continues && (uint64_t)feed->lag.end_offset < view->state->last.end_offset) {
+        /* A new leader's high watermark may be behind for a while. */
+        eski_feed_retry(feed, "the source's log ends before the copy does");
+        return;
+    }
+    bool has_news = fetched->batches.end_offset > feed->fetch_offset;
+    if (!continues || (feed->step == ESKI_FEED_LAST_BATCH && !has_news) ||
+        !eski_feed_check_batches(view, &fetched->batches)) {
+        return;
+    }
+    store(view, fetched, sent_ns);
+    if (is_malformed) {
+        eski_feed_block(feed, fetched->error);
+    } else if (!feed->is_writing && (int64_t)view->state->end_offset >= feed->lag.stable_offset) {
+        eski_feed_recover(feed);
+    }
+}

@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Serves the RPCs that compare a copy with its source, one at a time. A call finds the source's
+ * leader and log start, fetches once, reads the same offsets locally, and compares them on a helper
+ * thread. The verifier has its own connections, so that it does not wait for long polls. */
+#include "broker/mirror/records/records_private.h"
+
+#include "partition/read.h"
+#include "partition/span.h"
+#include "partition/transactions.h"
+
+#include <stdlib.h>
+
+#define STEP_BYTES ESK_MIB
+#define ATTEMPTS_MAX 4
+#define TIMEOUT_MS 5000
+#define IDLE_NS (5 * ESK_NS_PER_S)
+
+struct eski_verifier {
+    struct eski_mirror_records *records;
+    struct esk_link queue; /* The first call is being served. */
+    uint64_t used_ns;
+    struct eski_upstream *upstream;
+    struct esk_source_call metadata; /* Its response is kept for further partitions of topic_id. */
+    uint64_t topic_id;
+    struct esk_source_call call;
+    bool is_calling;
+    unsigned attempts;
+    const struct esk_kafka_fetch_response_partition_data *data;
+    struct esk_read read;
+    struct esk_aborted aborted;
+    uint64_t copied_offset;
+    struct esk_mirror_comparison comparison;
+    struct esk_error error;
+    struct esk_mail mail;
+};
+
+static void begin_attempt(struct esk_mail *mail);
+
+static struct esk_mirror_verify_call *current(const struct eski_verifier *verifier) {
+    return ESK_CONTAINER(verifier->queue.next, struct esk_mirror_verify_call, link);
+}
+
+/* Responds to the current call. `text` explains an error, and may be NULL. */
+static void finish(struct eski_verifier *verifier, enum esk_err err, const char *text) {
+    struct esk_mirror_verify_call *call = current(verifier);
+    if (text != NULL) {
+        (void)esk_fail(&call->rpc.error, err, "%s", text);
+    }
+    call->next_offset = verifier->comparison.end_offset;
+    call->is_done = call->next_offset >= verifier->copied_offset;
+    call->records = verifier->comparison.records;
+    call->fault_count = verifier->comparison.fault_count;
+    esk_source_release(&verifier->call);
+    esk_list_remove(&call->link);
+    verifier->attempts = 0;
+    verifier->used_ns = eski_records_now_ns(verifier->records);
+    if (!esk_list_empty(&verifier->queue)) {
+        eski_post(verifier->records->shard, &verifier->mail, begin_attempt);
+    }
+    esk_rpc_respond(&call->rpc, err);
+    eski_operation_end(verifier->records->shard);
+}
+
+/* Reports that the source's log ends below the offsets that remain. */
+static void finish_missing(struct eski_verifier *verifier) {
+    struct esk_mirror_comparison *comparison = &verifier->comparison;
+    comparison->fault_offsets[comparison->fault_count++] = comparison->from_offset;
+    comparison->end_offset = verifier->copied_offset;
+    finish(verifier, ESK_OK, NULL);
+}
+
+static void retry(struct eski_verifier *verifier, const char *text) {
+    verifier->topic_id = 0;
+    if (++verifier->attempts == ATTEMPTS_MAX) {
+        finish(verifier, ESK_ERR_UNAVAILABLE, text);
+    } else {
+        esk_source_release(&verifier->call);
+        eski_post(verifier->records->shard, &verifier->mail, begin_attempt);
+    }
+}
+
+static void retry_refused(struct eski_verifier *verifier, int16_t kafka_code) {
+    (void)esk_fail(&verifier->error, ESK_ERR_UNAVAILABLE, "the source responds with %s",
+                   esk_source_error_name(kafka_code));
+    retry(verifier, verifier->error.text);
+}
+
+/* Finds the current call's partition. Returns false, and has ended the attempt, if the partition is
+ * gone or the source's response has failed. `response` may be NULL. */
+static bool find(struct eski_verifier *verifier, const struct esk_source_call *response,
+                 struct eski_feed_view *view) {
+    const struct esk_broker_shard *shard = verifier->records->shard;
+    uint64_t group_id = current(verifier)->rpc.group_id;
+    verifier->is_calling = false;
+    *view = (struct eski_feed_view){.partition = esk_shard_find(shard->log, group_id),
+                                    .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
+    if (shard->stopping || view->partition == NULL || view->topic == NULL ||
+        !esk_group_partition(&view->topic->groups, group_id, &view->number)) {
+        finish(verifier, ESK_ERR_UNAVAILABLE, "the partition's leader has changed; try again");
+        return false;
+    }
+    if (response != NULL && response->error.code != ESK_OK) {
+        verifier->attempts =
+            response == &verifier->metadata ? ATTEMPTS_MAX - 1 : verifier->attempts;
+        retry(verifier, response->error.text);
+        return false;
+    }
+    return true;
+}
+
+/* --- Comparing --- */
+
+static void on_compared(struct esk_mail *mail) {
+    struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
+    struct esk_mirror_comparison *comparison = &verifier->comparison;
+    if (comparison->end_offset > comparison->from_offset) {
+        finish(verifier, ESK_OK, NULL);
+    } else if (verifier->error.code != ESK_OK) {
+        retry(verifier, verifier->error.text);
+    } else if (verifier->data->high_watermark <= (int64_t)comparison->from_offset) {
+        finish_missing(verifier);
+    } else if (comparison->is_compacted && verifier->data->records.size == 0 &&
+               verifier->attempts == ATTEMPTS_MAX - 1) {
+        comparison->end_offset = verifier->copied_offset; /* The source's log ends in a gap. */
+        finish(verifier, ESK_OK, NULL);
+    } else {
+        retry(verifier, "the source returns no complete batch, although its log is longer");
+    }
+}
+
+static void compare_on_helper(struct esk_mail *mail) {
+    struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
+    struct esk_mirror_comparison *comparison = &verifier->comparison;
+    struct esk_mirror_batches source = {0}, copy = {0};
+    verifier->error.code =
+        esk_mirror_batches_read(verifier->data, comparison->from_offset, &source, &verifier->error);
+    for (uint32_t i = 0; i < verifier->read.part_count; i++) {
+        const struct esk_read_part *part = &verifier->read.parts[i];
+        struct esk_batch_header header;
+        for (uint32_t at = 0; at < part->size; at += header.size_bytes) {
+            const uint8_t *batch = part->block->data + part->position + at;
+            ESK_ASSERT(esk_batch_parse_stored(batch, part->size - at, &header) == NULL);
+            bool is_aborted = !(header.attributes & ESK_BATCH_CONTROL) &&
+                              esk_aborted_has_batch(&verifier->aborted, &header);
+            esk_mirror_batches_add(&copy, esk_slice(batch, header.size_bytes),
+                                   is_aborted ? ESK_COPY_ABORTED : ESK_COPY_PLAIN);
+        }
+    }
+    uint64_t end = verifier->read.next_offset;
+    end = source.end_offset < end ? source.end_offset : end;
+    comparison->end_offset = end < comparison->end_offset ? end : comparison->end_offset;
+    esk_mirror_compare(&source, &copy, comparison);
+    esk_mirror_batches_fini(&source);
+    esk_mirror_batches_fini(&copy);
+    esk_read_release(&verifier->read);
+    esk_aborted_fini(&verifier->aborted);
+    eski_post(verifier->records->shard, mail, on_compared);
+}
+
+static void on_read(struct esk_read *read, enum esk_err err) {
+    struct eski_verifier *verifier = ESK_CONTAINER(read, struct eski_verifier, read);
+    if (err == ESK_OK && read->start_offset <= verifier->comparison.from_offset) {
+        verifier->mail.run = compare_on_helper;
+        esk_post(verifier->records->shard->broker->helpers, &verifier->mail);
+        return;
+    }
+    esk_read_release(read);
+    esk_aborted_fini(&verifier->aborted);
+    verifier->comparison.end_offset = read->start_offset;
+    finish(verifier, err, err != ESK_OK ? read->error.text : NULL);
+}
+
+/* --- Asking the source --- */
+
+static void ask_leader(struct eski_verifier *verifier, const struct eski_feed_view *view,
+                       enum esk_source_api api, void (*done)(struct esk_source_call *call)) {
+    const struct eski_source_partition partition = {view->topic, view->number, -1,
+                                                    (int64_t)verifier->comparison.from_offset};
+    esk_arena_reset(&verifier->upstream->arena);
+    verifier->call.api = api;
+    verifier->call.request = eski_source_request(&verifier->upstream->arena, api, &partition, 1,
+                                                 ESKI_FETCH_WAIT_MS, STEP_BYTES);
+    verifier->call.done = done;
+    verifier->is_calling = true;
+    esk_source_send(verifier->upstream->source, &verifier->call);
+}
+
+static void on_log_start(struct esk_source_call *call) {
+    struct eski_verifier *verifier = ESK_CONTAINER(call, struct eski_verifier, call);
+    const struct esk_kafka_list_offsets_response *response = call->response;
+    struct eski_feed_view view;
+    if (!find(verifier, call, &view)) {
+        return;
+    }
+    if (response->topics.count != 1 || response->topics.items->partitions.count != 1) {
+        retry(verifier, "the source's response omits the partition");
+    } else if (response->topics.items->partitions.items->error_code != ESK_KAFKA_ERR_NONE) {
+        retry_refused(verifier, response->topics.items->partitions.items->error_code);
+    } else if (response->topics.items->partitions.items->offset >
+               (int64_t)verifier->comparison.from_offset) {
+        verifier->comparison.end_offset =
+            (uint64_t)response->topics.items->partitions.items->offset;
+        finish(verifier, ESK_OK, NULL);
+    } else {
+        finish_missing(verifier);
+    }
+}
+
+static void on_fetched(struct esk_source_call *call) {
+    struct eski_verifier *verifier = ESK_CONTAINER(call, struct eski_verifier, call);
+    const struct esk_kafka_fetch_response *response = call->response;
+    struct eski_feed_view view;
+    if (!find(verifier, call, &view)) {
+        return;
+    }
+    if (response->responses.count != 1 || response->responses.items->partitions.count != 1) {
+        retry(verifier, "the source's response omits the partition");
+        return;
+    }
+    verifier->data = response->responses.items->partitions.items;
+    if (verifier->data->error_code == ESK_KAFKA_ERR_OFFSET_OUT_OF_RANGE) {
+        ask_leader(verifier, &view, ESK_SOURCE_LIST_OFFSETS, on_log_start);
+    } else if (verifier->data->error_code != ESK_KAFKA_ERR_NONE) {
+        retry_refused(verifier, verifier->data->error_code);
+    } else {
+        verifier->comparison.stable_offset = esk_partition_stable_offset(view.partition);
+        verifier->aborted = esk_aborted_view(esk_partition_aborted(view.partition), 0);
+        verifier->read = (struct esk_read){.offset = verifier->comparison.from_offset,
+                                           .bytes_max = STEP_BYTES,
+                                           .records_max = UINT32_MAX,
+                                           .as_stored = true,
+                                           .done = on_read};
+        esk_partition_read(view.partition, &verifier->read);
+    }
+}
+
+static void on_metadata(struct esk_source_call *call) {
+    struct eski_verifier *verifier = ESK_CONTAINER(call, struct eski_verifier, metadata);
+    const struct esk_kafka_metadata_response *response = call->response;
+    struct eski_feed_view view;
+    if (!find(verifier, call, &view)) {
+        return;
+    }
+    int16_t code = ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE;
+    if (response->topics.count == 1) {
+        const struct esk_kafka_metadata_response_metadata_response_topic *topic =
+            response->topics.items;
+        code = topic->error_code;
+        for (int32_t i = 0; i < topic->partitions.count; i++) {
+            if (topic->partitions.items[i].partition_index != (int32_t)view.number) {
+                continue;
+            }
+            code = ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE;
+            if ((verifier->call.node = topic->partitions.items[i].leader_id) >= 0) {
+                verifier->topic_id = view.topic->first_group;
+                ask_leader(verifier, &view, ESK_SOURCE_FETCH, on_fetched);
+                return;
+            }
+        }
+    }
+    if ((code == ESK_KAFKA_ERR_NONE || code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION) &&
+        verifier->attempts > 0) {
+        finish_missing(verifier);
+    } else {
+        retry_refused(verifier, code);
+    }
+}
+
+static void disconnect(struct eski_verifier *verifier) {
+    esk_source_release(&verifier->metadata);
+    esk_source_release(&verifier->call);
+    eski_upstream_destroy(verifier->upstream);
+    verifier->upstream = NULL;
+    verifier->topic_id = 0;
+}
+
+static void begin_attempt(struct esk_mail *mail) {
+    struct eski_verifier *verifier = ESK_CONTAINER(mail, struct eski_verifier, mail);
+    struct esk_mirror_verify_call *call = current(verifier);
+    struct eski_feed_view view;
+    if (!find(verifier, NULL, &view)) {
+        return;
+    }
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&verifier->records->shard->catalogue.mirrors, view.topic->mirror_id);
+    const struct esk_copy_state *state = esk_partition_copy_state(view.partition);
+    uint64_t start = esk_partition_start_offset(view.partition);
+    verifier->copied_offset = state != NULL ? state->end_offset : 0;
+    verifier->comparison = (struct esk_mirror_comparison){
+        .from_offset = call->from_offset > start ? call->from_offset : start,
+        .end_offset = verifier->copied_offset,
+        .is_compacted = (view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0,
+        .fault_offsets = call->fault_offsets,
+        .faults_max = ESK_MIRROR_VERIFY_FAULTS_MAX};
+    if (mirror == NULL || verifier->comparison.from_offset >= verifier->copied_offset) {
+        finish(verifier, mirror == NULL ? ESK_ERR_NOT_FOUND : ESK_OK, NULL);
+        return;
+    }
+    if (verifier->upstream == NULL || !eski_upstream_is_current(verifier->upstream, mirror)) {
+        disconnect(verifier);
+        verifier->upstream = eski_upstream_create(verifier->records, mirror);
+    }
+    if (verifier->topic_id == view.topic->first_group) {
+        on_metadata(&verifier->metadata);
+    } else {
+        verifier->topic_id = 0;
+        verifier->is_calling = true;
+        eski_upstream_ask(verifier->upstream, &view.topic, 1, &verifier->metadata);
+    }
+}
+
+void eski_verifier_tidy(struct eski_mirror_records *records) {
+    struct eski_verifier *verifier = records->verifier;
+    if (verifier != NULL && verifier->is_calling && records->shard->stopping) {
+        disconnect(verifier);
+        begin_attempt(&verifier->mail); /* It fails at once. */
+    }
+    if (verifier != NULL && esk_list_empty(&verifier->queue) &&
+        (records->shard->stopping || eski_records_now_ns(records) - verifier->used_ns > IDLE_NS)) {
+        disconnect(verifier);
+        free(verifier);
+        records->verifier = NULL;
+    }
+}
+
+/* --- The RPC --- */
+
+static void serve_verify(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct eski_mirror_records *records = eski_records_of(rpc->server);
+    (void)partition;
+    if (records->verifier == NULL) {
+        records->verifier = esk_alloc(sizeof(*records->verifier));
+        /* Fetching by name also compares a topic that the source has re-created. */
+        *records->verifier = (struct eski_verifier){
+            .records = records,
+            .metadata = {.timeout_ms = TIMEOUT_MS, .done = on_metadata},
+            .call = {.timeout_ms = TIMEOUT_MS, .version_max = ESKI_FETCH_VERSION_WITH_NAMES}};
+        esk_list_init(&records->verifier->queue);
+    }
+    if (esk_list_empty(&records->verifier->queue)) {
+        eski_post(rpc->server, &records->verifier->mail, begin_attempt);
+    }
+    esk_list_append(&records->verifier->queue,
+                    &ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc)->link);
+    eski_operation_begin(rpc->server);
+}
+
+static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
+    ESK_SERDE(serde, ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc)->from_offset);
+}
+
+static void serde_result(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct esk_mirror_verify_call *call = ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc);
+    ESK_SERDE(serde, call->records);
+    ESK_SERDE(serde, call->next_offset);
+    ESK_SERDE(serde, call->is_done);
+    ESK_SERDE(serde, call->fault_count);
+    if (!esk_serde_require(serde, call->fault_count <= ESK_MIRROR_VERIFY_FAULTS_MAX)) {
+        call->fault_count = 0;
+    }
+    for (uint32_t i = 0; i < call->fault_count; i++) {
+        ESK_SERDE(serde, call->fault_offsets[i]);
+    }
+}
+
+const struct esk_rpc_kind esk_mirror_verify_rpc = {
+    .number = ESK_RPC_MIRROR_VERIFY,
+    .size = sizeof(struct esk_mirror_verify_call),
+    .is_idempotent = true,
+    .request = serde_request,
+    .answer = serde_result,
+    .serve = serve_verify,
+};
