@@ -4,6 +4,7 @@ import { coldDialog, coldPanel } from './cold.js';
 import { disksPanel } from './disks.js';
 import { h } from './dom.js';
 import { listPanel } from './list.js';
+import { mirrorsPanel } from './mirrors.js';
 import { nodesPanel } from './nodes.js';
 import { badge, button, heading } from './widgets.js';
 
@@ -41,6 +42,6 @@ export function clusterPage(page) {
     empty: () => 'The broker reports no Raft groups.',
   });
   const refresh = () => [nodes, disks, list].forEach(each => each.refresh());
-  return [heading('Cluster', button('Refresh', refresh)), nodes, disks, coldPanel(page),
-    h('h2', 'Raft groups on this node'), list];
+  return [heading('Cluster', button('Refresh', refresh)), nodes, disks, mirrorsPanel(page),
+    coldPanel(page), h('h2', 'Raft groups on this node'), list];
 }

@@ -6,6 +6,7 @@
 #include "broker/groups/coordinator_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/leaders_private.h"
+#include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/produce/producers_private.h"
 #include "broker/tier/tier.h"
@@ -26,6 +27,7 @@ static void begin_effect(struct eski_effect *effect) {
     if (shard->index != 0) {
         return;
     }
+    esk_mirror_control_notify(shard);
     /* New partitions are placed evenly, so they need no pass of the balancer over all others. */
     bool adds_partitions = effect->entry.kind == ESK_CATALOGUE_TOPIC_DEFINED ||
                            effect->entry.kind == ESK_CATALOGUE_PARTITIONS_ADDED;

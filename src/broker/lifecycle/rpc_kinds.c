@@ -10,6 +10,8 @@
 #include "broker/groups/forward_private.h"
 #include "broker/lifecycle/start_private.h"
 #include "broker/metadata/catalogue_barrier.h"
+#include "broker/mirror/control/commits_rpc.h"
+#include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/offsets/queries.h"
 #include "broker/produce/produce.h"
@@ -58,6 +60,8 @@ const struct esk_rpc_kind *const eski_rpc_kinds[ESK_RPC_NUMBER_LIMIT] = {
     [ESK_RPC_MIRROR_VERIFY] = &esk_mirror_verify_rpc,
     [ESK_RPC_CONNECTIONS] = &esk_connections_rpc,
     [ESK_RPC_DIAGNOSTICS] = &esk_diagnostics_rpc,
+    [ESK_RPC_MIRROR_CONTROL] = &esk_mirror_control_rpc,
+    [ESK_RPC_MIRROR_COMMITS] = &esk_mirror_commits_rpc,
     [ESK_RPC_TIER] = &esk_tier_rpc,
     [ESK_RPC_REVISION] = &esk_empty_rpc,
     [ESK_RPC_TOPIC_DROP] = &eski_topic_drop_rpc,

@@ -13,6 +13,7 @@
 #include "broker/transactions/transaction_coordinator_private.h"
 
 #include "base/assert.h"
+#include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "observe/exposition.h"
 
@@ -66,6 +67,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
             }
         }
         free(shard->offsets);
+        esk_mirror_control_fini(shard);
         eski_group_coordinator_fini(shard);
         eski_transaction_coordinator_fini(shard);
         eski_orphans_fini(shard);

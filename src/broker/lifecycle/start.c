@@ -30,6 +30,7 @@
 
 #include "base/assert.h"
 #include "base/time_units.h"
+#include "broker/mirror/control/leader.h"
 #include "broker/mirror/records/records.h"
 #include "broker/tier/tier.h"
 #include "platform/descriptors.h"
@@ -75,6 +76,7 @@ static void serve_run(struct esk_mail *mail) {
     if (shard->index == 0) {
         eski_producers_start(shard);
         eski_history_start(shard);
+        esk_mirror_control_notify(shard);
     }
     eski_cleaning_start(shard);
     esk_mirror_records_start(shard);
@@ -282,6 +284,7 @@ static void drain_run(struct esk_mail *mail) {
     esk_mirror_records_stop(shard);
     esk_broker_tier_stop(shard);
     eski_history_stop(shard);
+    esk_mirror_control_notify(shard);
     eski_key_monitor_stop(shard);
     esk_timer_stop(shard->loop, &shard->producers_timer);
     eski_group_coordinator_stop(shard);

@@ -16,6 +16,7 @@
 #include "base/version.h"
 #include "broker/access/refusals.h"
 #include "broker/core/steps.h"
+#include "broker/mirror/control/leader.h"
 #include "broker/report/node_stats.h"
 #include "broker/report/topic_stats.h"
 #include "groups/consumer_protocol.h"
@@ -525,6 +526,9 @@ static enum eski_visited collect_groups(struct eski_visits *visits,
     if (job->offset_partition == shard->broker->options.offset_partitions) {
         job->offset_partition = 0;
         eski_limits_measure(shard, job->limits);
+        if (sees_all(job)) {
+            esk_mirror_control_metrics(shard, &job->scrape->text);
+        }
         eski_transaction_coordinator_refresh_metrics(shard);
         return ESKI_VISIT_DONE;
     }

@@ -33,13 +33,19 @@ void esk_progress_show(struct esk_progress *progress, uint64_t done, uint64_t re
     if (records) {
         esk_buffer_format(&line, "%" PRIu64 " records, ", records);
     }
-    esk_buffer_format(&line, "%s/s",
-                      esk_formatted_size((uint64_t)((double)bytes * 1000 / passed_ms)).text);
+    if (bytes) {
+        esk_buffer_format(&line, "%s/s, ",
+                          esk_formatted_size((uint64_t)((double)bytes * 1000 / passed_ms)).text);
+    }
     if (is_known) {
         double left_ms =
             passed_ms * (double)(progress->total - done) / (double)(done - progress->before);
-        esk_buffer_format(&line, ", %s left", esk_formatted_duration((uint64_t)left_ms).text);
+        esk_buffer_format(&line, "%s left, ", esk_formatted_duration((uint64_t)left_ms).text);
     }
+    if (line.size == 0) {
+        return;
+    }
+    line.size -= strlen(", ");
     size_t width = esk_terminal_width(STDERR_FILENO) - 1; /* A wrapped line could not be erased. */
     fprintf(stderr, "\r%.*s\x1b[K", (int)(line.size < width ? line.size : width),
             (const char *)line.data);

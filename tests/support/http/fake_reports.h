@@ -21,6 +21,7 @@
 #include "broker/transactions/orphans.h"
 #include "support/http/fake_broker.h"
 #include "support/http/fake_maintenance.h"
+#include "support/http/fake_mirrors.h"
 
 void esk_broker_set_connection_source(struct esk_broker_shard *shard,
                                       struct esk_connection_source *source) {

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Mirrors on #/cluster: the progress and warnings of each, and the state of their partitions.
+import { call, path } from './api.js';
+import { h, update } from './dom.js';
+import { count, duration } from './format.js';
+import { panel } from './panel.js';
+import { Table } from './table.js';
+import { badge, facts } from './widgets.js';
+
+const TONES = { following: 'plain', failed: 'bad', promoted: 'good' };
+
+const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
+const remaining = row => Math.max(0, Number(row.source_end_offset) - Number(row.copied_offset));
+const withStatus = ({ mirrors }, signal) => Promise.all(
+  mirrors.map(({ name }) => call({ path: path`/admin/mirrors/${name}` }, signal)));
+
+function summaryOf({ name, bootstrap_servers, partitions, warnings }) {
+  const states = Object.entries(TONES).map(([state, tone]) => {
+    const { length } = partitions.filter(row => row.state === state);
+    return length > 0 && [badge(tone, `${count(length)} ${state}`), ' '];
+  });
+  return h('div.card.stack', facts({
+    Mirror: name,
+    Source: bootstrap_servers,
+    Partitions: partitions.length > 0 ? states : 'none',
+    'Offsets not copied': count(partitions.reduce((sum, row) => sum + remaining(row), 0)),
+    Lag: duration(partitions.reduce((most, row) => Math.max(most, row.lag_ms), 0)),
+  }), warnings.map(warning => h('p.notice.warn', warning)));
+}
+
+/** Shows nothing on a cluster without mirrors. */
+export function mirrorsPanel(page) {
+  const figure = (title, name, format) =>
+    ({ title, kind: 'number', width: 8, cell: row => row[name] == null ? '–' : format(row[name]) });
+  const table = new Table(page, {
+    label: 'Mirrored partitions',
+    keyOf: nameOf,
+    columns: [
+      { title: 'Partition', kind: 'main', cell: nameOf },
+      { title: 'State', width: 8, cell: ({ state }) => badge(TONES[state], state) },
+      figure('Copied to', 'copied_offset', String),
+      figure('Source end', 'source_end_offset', String),
+      figure('Lag', 'lag_ms', duration),
+      { title: 'Error', cell: ({ error }) => error ? h('span', { title: error }, error) : '–' },
+    ],
+  });
+  const summaries = h('div.stack');
+  const body = h('div.stack');
+
+  function show(mirrors) {
+    if (mirrors.length === 0) {
+      body.replaceChildren();
+      return;
+    }
+    if (!body.firstChild) body.append(h('h2', 'Mirrors'), summaries, table.node);
+    update(summaries, mirrors.map(summaryOf));
+    const rows = mirrors.flatMap(mirror => mirror.partitions);
+    table.show(rows.sort((a, b) => !a.error - !b.error), { empty: 'No topic is copied yet.' });
+  }
+
+  const request = { path: '/admin/mirrors' };
+  return panel(page, { request, expand: withStatus, show, polls: true }, body);
+}

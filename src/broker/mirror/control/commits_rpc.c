@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the differences between the source's commits and a coordinator's, with at most one entry
+ * for each group. It ignores topics that have been switched since the caller read the source. */
+#include "broker/mirror/control/commits_rpc.h"
+
+#include "broker/groups/coordinator_private.h"
+#include "model/limits.h"
+#include "model/names.h"
+
+#include <stdlib.h>
+
+struct write {
+    struct esk_submit submit;
+    struct esk_mirror_commits_call *call;
+};
+
+struct comparison {
+    struct esk_mirror_commits_call *call;
+    struct esk_partition *log;
+    struct esk_u64_map topics;
+    struct esk_buffer changes; /* An array of struct esk_committed, for the current group. */
+    size_t added_bytes;        /* The memory that the call's new commits need. */
+};
+
+static struct esk_mirror_commits_call *call_of(struct esk_rpc *rpc) {
+    return ESK_CONTAINER(rpc, struct esk_mirror_commits_call, rpc);
+}
+
+static void release(struct esk_mirror_commits_call *call, enum esk_err err) {
+    call->err = err != ESK_OK ? err : call->err;
+    if (--call->holds == 0) {
+        esk_rpc_respond(&call->rpc, call->err);
+    }
+}
+
+static void written(struct esk_submit *submit, enum esk_err err) {
+    struct write *write = ESK_CONTAINER(submit, struct write, submit);
+    release(write->call, err);
+    free(write);
+}
+
+static void write_changes(struct comparison *comparison, struct esk_copied_group *group) {
+    struct esk_buffer commits = {0}, payload = {0};
+    esk_commits_encode((const void *)comparison->changes.data,
+                       comparison->changes.size / sizeof(struct esk_committed), &commits);
+    const struct esk_offsets_change copied = {
+        .kind = ESK_OFFSETS_OFFSETS_COPIED,
+        .offsets_copied = {group->name, esk_buffer_slice(&commits)}};
+    const struct esk_offsets_change overridden = {
+        .kind = ESK_OFFSETS_OFFSETS_OVERRIDDEN,
+        .offsets_overridden = {group->name, esk_buffer_slice(&commits)}};
+    esk_offsets_encode(&payload, comparison->call->overwrites ? &overridden : &copied);
+    if (payload.size > ESK_ENTRY_BYTES_MAX) {
+        group->outcome = ESK_COPIED_GROUP_NO_ROOM;
+    } else {
+        struct write *write = esk_alloc(sizeof(*write));
+        *write = (struct write){{.kind = ESK_ENTRY_OFFSETS,
+                                 .strict = true,
+                                 .block = esk_block_copy(esk_buffer_slice(&payload)),
+                                 .done = written},
+                                comparison->call};
+        comparison->call->holds++;
+        esk_partition_submit(comparison->log, &write->submit);
+    }
+    esk_buffer_fini(&payload);
+    esk_buffer_fini(&commits);
+}
+
+/* Compares one partition's commits, of which either may be NULL. */
+static void compare_commit(struct comparison *comparison, struct esk_copied_group *group,
+                           const struct esk_committed *local, const struct esk_committed *source) {
+    struct esk_committed change = source != NULL
+                                      ? *source
+                                      : (struct esk_committed){.topic = local->topic,
+                                                               .partition = local->partition,
+                                                               .offset = ESK_NO_COMMIT};
+    if (esk_u64_map_get(&comparison->topics, change.topic) == NULL ||
+        (source != NULL && source->offset == ESK_NO_COMMIT)) {
+        return;
+    }
+    bool is_equal = esk_committed_position(local) == change.offset;
+    if (local != NULL && local->retention_ms != ESK_COMMIT_COPIED &&
+        !comparison->call->overwrites) {
+        group->outcome = is_equal ? group->outcome : ESK_COPIED_GROUP_DIFFERS;
+    } else if (local == NULL || !is_equal || !esk_slice_equal(local->metadata, change.metadata)) {
+        change.leader_epoch = -1;
+        change.retention_ms = ESK_COMMIT_COPIED;
+        change.time_ms = esk_partition_time_ms(comparison->log);
+        esk_buffer_append(&comparison->changes, &change, sizeof change);
+        comparison->added_bytes += local == NULL ? sizeof change + change.metadata.size : 0;
+    }
+}
+
+static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_group *group) {
+    struct esk_rpc *rpc = &comparison->call->rpc;
+    const struct esk_consumer_group_state *state = esk_offsets_group(
+        rpc->server->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], group->name);
+    const struct esk_commits local = state != NULL ? state->commits : (struct esk_commits){0};
+    struct esk_committed *source;
+    size_t count, bytes_before = comparison->added_bytes;
+    if (esk_id_check(group->name, "group", &rpc->error) != ESK_OK ||
+        esk_commits_decode(group->commits, &source, &count, &rpc->error) != ESK_OK) {
+        return rpc->error.code;
+    }
+    group->outcome = ESK_COPIED_GROUP_EQUAL;
+    comparison->changes.size = 0;
+    for (size_t l = 0, s = 0; l < local.count || s < count;) {
+        int order = l == local.count ? 1
+                    : s == count     ? -1
+                                     : esk_committed_compare(&local.items[l], &source[s]);
+        compare_commit(comparison, group, order <= 0 ? &local.items[l++] : NULL,
+                       order >= 0 ? &source[s++] : NULL);
+    }
+    if (state != NULL && state->is_queue) {
+        group->outcome = count > 0 ? ESK_COPIED_GROUP_IS_QUEUE : ESK_COPIED_GROUP_EQUAL;
+    } else if (comparison->added_bytes > bytes_before &&
+               !eski_groups_have_room(rpc->server, comparison->added_bytes)) {
+        group->outcome = ESK_COPIED_GROUP_NO_ROOM;
+    } else if (comparison->changes.size > 0) {
+        write_changes(comparison, group);
+    }
+    free(source);
+    return ESK_OK;
+}
+
+static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct esk_mirror_commits_call *call = call_of(rpc);
+    struct comparison comparison = {.call = call, .log = partition};
+    for (size_t i = 0; i < call->topic_count; i++) {
+        struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, call->topics[i]);
+        if (topic != NULL && esk_topic_is_following(topic)) {
+            esk_u64_map_put(&comparison.topics, call->topics[i], topic);
+        }
+    }
+    enum esk_err err = call->err = ESK_OK;
+    call->holds = 1;
+    for (size_t i = 0; i < call->group_count && err == ESK_OK; i++) {
+        err = copy_group(&comparison, &call->groups[i]);
+    }
+    esk_buffer_fini(&comparison.changes);
+    esk_u64_map_fini(&comparison.topics);
+    release(call, err);
+}
+
+static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
+    struct esk_mirror_commits_call *call = call_of(rpc);
+    ESK_SERDE(serde, call->overwrites);
+    ESK_SERDE_ARRAY(serde, call->topics, call->topic_count);
+    for (size_t i = 0; i < call->topic_count; i++) {
+        ESK_SERDE(serde, call->topics[i]);
+    }
+    ESK_SERDE_ARRAY(serde, call->groups, call->group_count);
+    for (size_t i = 0; i < call->group_count; i++) {
+        esk_serde_bytes(serde, &call->groups[i].name);
+        esk_serde_bytes(serde, &call->groups[i].commits);
+    }
+}
+
+static void serde_outcomes(struct esk_serde *serde, struct esk_rpc *rpc) {
+    for (size_t i = 0; i < call_of(rpc)->group_count; i++) {
+        ESK_SERDE(serde, call_of(rpc)->groups[i].outcome);
+    }
+}
+
+const struct esk_rpc_kind esk_mirror_commits_rpc = {
+    .number = ESK_RPC_MIRROR_COMMITS,
+    .size = sizeof(struct esk_mirror_commits_call),
+    .is_idempotent = true,
+    .request = serde_request,
+    .answer = serde_outcomes,
+    .serve = serve,
+};

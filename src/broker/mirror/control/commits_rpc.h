@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The RPC that gives a coordinator the source's committed offsets of some of its groups. */
+#ifndef ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
+#define ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
+
+#include "broker/rpc/rpc.h"
+
+enum esk_copied_group_outcome {
+    ESK_COPIED_GROUP_EQUAL,
+    ESK_COPIED_GROUP_DIFFERS, /* A client has committed another offset here. */
+    ESK_COPIED_GROUP_IS_QUEUE,
+    ESK_COPIED_GROUP_NO_ROOM,
+};
+
+struct esk_copied_group {
+    struct esk_slice name;
+    /* All the group's commits on the call's topics, from esk_commits_encode. Here ESK_NO_COMMIT
+     * means that the offset is unknown, and the local commit stays. */
+    struct esk_slice commits;
+    uint32_t offset_partition;             /* Not sent. */
+    enum esk_copied_group_outcome outcome; /* Output. */
+};
+
+struct esk_mirror_commits_call {
+    struct esk_rpc rpc;
+    uint64_t *topics; /* The ids of the topics whose commits are copied. */
+    size_t topic_count;
+    struct esk_copied_group *groups;
+    size_t group_count;
+    bool overwrites; /* The source's offsets also replace those that clients committed here. */
+    /* The coordinator's state: */
+    unsigned holds;
+    enum esk_err err;
+};
+extern const struct esk_rpc_kind esk_mirror_commits_rpc;
+
+#endif

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Creates, configures and deletes mirrors. None of this contacts the source. A deletion with topics
+ * takes several entries; if it is interrupted, repeating it finishes it. */
+#include "broker/mirror/control/job_private.h"
+
+#include "broker/mirror/control/patterns.h"
+#include "broker/source/source.h"
+#include "broker/topics/topics.h"
+
+#include <stdlib.h>
+
+static struct eski_mirror_job *job_of(struct esk_change *change) {
+    return ESK_CONTAINER(change, struct eski_mirror_job, change);
+}
+
+static void end_with_change(struct esk_change *change, enum esk_err err) {
+    eski_mirror_job_end(job_of(change), err, &change->error);
+}
+
+/* --- Creating and configuring --- */
+
+static enum esk_err check_patterns(const char *field, struct esk_slice list,
+                                   struct esk_error *error) {
+    struct esk_mirror_patterns patterns;
+    if (list.size > UINT16_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s must have less than 64 KiB", field);
+    }
+    enum esk_err err = esk_mirror_patterns_init(&patterns, list, error);
+    esk_mirror_patterns_fini(&patterns);
+    if (err != ESK_OK) {
+        esk_wrap(error, "%s", field);
+    }
+    return err;
+}
+
+static enum esk_err check_registry(const char *url, struct esk_error *error) {
+    size_t host = strncmp(url, "http://", 7) == 0 ? 7 : strncmp(url, "https://", 8) == 0 ? 8 : 0;
+    if (host == 0 || strcspn(url + host, ":/") == 0 || strpbrk(url, "@?# ") != NULL) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "schema_registry must be an http or https URL without a user or a query; "
+                        "put its password in the credentials file");
+    }
+    return ESK_OK;
+}
+
+static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error *error) {
+    const struct esk_catalogue_mirror_defined *given = &job->operation->settings;
+    struct esk_arena *arena = &job->operation->arena;
+    enum esk_err err = check_patterns("topics", given->topics, error);
+    err = err ? err : check_patterns("groups", given->groups, error);
+    if (err == ESK_OK && given->bootstrap_servers.data != NULL) {
+        err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
+    }
+    if (err == ESK_OK && given->credentials.size > 0) {
+        err = esk_source_check_credentials(job->shard, esk_arena_text(arena, given->credentials),
+                                           error);
+    }
+    if (err == ESK_OK && given->schema_registry.size > 0) {
+        err = check_registry(esk_arena_text(arena, given->schema_registry), error);
+    }
+    if (err == ESK_OK && !esk_broker_has_level(job->shard->broker, ESK_LEVEL_3)) {
+        err = esk_fail(error, ESK_ERR_CONFLICT,
+                       "mirrors need feature level %d: upgrade all nodes first", ESK_LEVEL_3);
+    }
+    return err;
+}
+
+static struct esk_slice given_or(struct esk_slice given, struct esk_slice old) {
+    return given.data != NULL ? given : old;
+}
+
+static struct esk_catalogue_change overlay(const struct esk_mirror_operation *operation,
+                                           struct esk_catalogue_mirror_defined settings) {
+    const struct esk_catalogue_mirror_defined *given = &operation->settings;
+    if (given->topics.size > 0 && !esk_slice_equal(given->topics, settings.topics)) {
+        settings.phase = ESK_MIRROR_FOLLOWING;
+    }
+    settings.bootstrap_servers = given_or(given->bootstrap_servers, settings.bootstrap_servers);
+    settings.credentials = given_or(given->credentials, settings.credentials);
+    settings.schema_registry = given_or(given->schema_registry, settings.schema_registry);
+    settings.topics = given_or(given->topics, settings.topics);
+    settings.groups = given_or(given->groups, settings.groups);
+    settings.acls = operation->gives_acls ? given->acls : settings.acls;
+    settings.bytes_per_sec = operation->gives_rate ? given->bytes_per_sec : settings.bytes_per_sec;
+    return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DEFINED,
+                                         .mirror_defined = settings};
+}
+
+static enum esk_err decide_creation(struct esk_change *change,
+                                    const struct esk_catalogue *catalogue,
+                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_mirror_operation *operation = job_of(change)->operation;
+    const struct esk_catalogue_mirror_defined defaults = {.id = catalogue->revision + 1,
+                                                          .phase = ESK_MIRROR_FOLLOWING,
+                                                          .name = operation->settings.name,
+                                                          .topics = esk_slice_text(".*\n"),
+                                                          .groups = esk_slice_text(".*\n")};
+    if (esk_mirrors_find(&catalogue->mirrors, defaults.name) != NULL) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "mirror '%.*s' exists", ESKI_NAME(defaults.name));
+    }
+    if (catalogue->mirrors.count == ESK_MIRRORS_MAX) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d mirrors; delete one",
+                        ESK_MIRRORS_MAX);
+    }
+    *entry = overlay(operation, defaults);
+    return esk_tier_state_check_not_restoring(&catalogue->tier_state, error);
+}
+
+static enum esk_err decide_configuration(struct esk_change *change,
+                                         const struct esk_catalogue *catalogue,
+                                         struct esk_catalogue_change *entry,
+                                         struct esk_error *error) {
+    const struct eski_mirror_job *job = job_of(change);
+    const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, job->mirror_id);
+    if (mirror == NULL) {
+        return eski_mirror_deleted(error);
+    }
+    *entry = overlay(job->operation, mirror->settings);
+    return ESK_OK;
+}
+
+void eski_mirror_define(struct eski_mirror_job *job) {
+    struct esk_error error;
+    enum esk_err err = check_settings(job, &error);
+    if (err != ESK_OK) {
+        eski_mirror_job_end(job, err, &error);
+        return;
+    }
+    /* A full disk must not prevent narrowing the patterns. */
+    job->change =
+        (struct esk_change){.decide = job->mirror_id == 0 ? decide_creation : decide_configuration,
+                            .done = end_with_change,
+                            .frees_room = job->mirror_id != 0};
+    esk_change_submit(job->shard, &job->change);
+}
+
+/* --- Deleting --- */
+
+struct topic_deletion {
+    struct esk_topic_operation operation;
+    struct eski_mirror_job *job;
+};
+
+static enum esk_err decide_deletion(struct esk_change *change,
+                                    const struct esk_catalogue *catalogue,
+                                    struct esk_catalogue_change *entry, struct esk_error *error) {
+    uint64_t id = job_of(change)->mirror_id;
+    const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, id);
+    if (mirror == NULL) {
+        return eski_mirror_deleted(error);
+    }
+    if (mirror->following_count > 0) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "mirror '%.*s' still copies %zu topic%s; promote first, or delete the "
+                        "copies too with delete_topics=true (--delete-topics in esk)",
+                        ESKI_NAME(mirror->settings.name), mirror->following_count,
+                        mirror->following_count == 1 ? "" : "s");
+    }
+    *entry =
+        (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DELETED, .mirror_deleted = {id}};
+    return ESK_OK;
+}
+
+static void delete_next(struct eski_mirror_job *job);
+
+static void topic_deleted(struct esk_topic_operation *operation, enum esk_err err) {
+    struct topic_deletion *deletion = ESK_CONTAINER(operation, struct topic_deletion, operation);
+    if (err == ESK_OK || err == ESK_ERR_NOT_FOUND) {
+        delete_next(deletion->job);
+    } else {
+        eski_mirror_job_end(deletion->job, err, &operation->error);
+    }
+    free(deletion);
+}
+
+/* Deletes the table's next unpromoted topic, or else the mirror. */
+static void delete_next(struct eski_mirror_job *job) {
+    while (job->next < job->table.count) {
+        const struct esk_mirror_partition *row = &job->table.rows[job->next];
+        job->next += row->partition_count;
+        if (row->phase == ESK_MIRROR_FOLLOWING) {
+            struct topic_deletion *deletion = esk_alloc(sizeof(*deletion));
+            *deletion = (struct topic_deletion){{.name = esk_slice_text(row->topic),
+                                                 .mirror_id = job->mirror_id,
+                                                 .done = topic_deleted},
+                                                job};
+            esk_broker_topic_delete(job->shard, &deletion->operation);
+            return;
+        }
+    }
+    job->change =
+        (struct esk_change){.decide = decide_deletion, .done = end_with_change, .frees_room = true};
+    esk_change_submit(job->shard, &job->change);
+}
+
+static void patterns_cleared(struct esk_change *change, enum esk_err err) {
+    if (err != ESK_OK) {
+        end_with_change(change, err);
+    } else if (eski_mirror_job_list(job_of(change))) {
+        delete_next(job_of(change));
+    }
+}
+
+void eski_mirror_delete(struct eski_mirror_job *job) {
+    if (!job->operation->deletes_topics) {
+        delete_next(job);
+        return;
+    }
+    /* Without patterns, the mirror does not create the deleted topics again. */
+    job->operation->settings.topics = esk_slice_text("");
+    job->change = (struct esk_change){
+        .decide = decide_configuration, .done = patterns_cleared, .frees_room = true};
+    esk_change_submit(job->shard, &job->change);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The part of mirroring that runs in shard 0 of the catalogue's leader: the metadata rounds, which
+ * include promotions. The functions that take a shard do nothing in other shards. */
+#ifndef ESK_BROKER_MIRROR_CONTROL_LEADER_H
+#define ESK_BROKER_MIRROR_CONTROL_LEADER_H
+
+#include "broker/mirror/control/mirrors.h"
+
+/* Makes the node examine the mirrors. Called at the start, after catalogue changes, and repeatedly
+ * while the shard stops. */
+void esk_mirror_control_notify(struct esk_broker_shard *shard);
+void esk_mirror_control_fini(struct esk_broker_shard *shard);
+/* Appends the gauges of the mirrors in Prometheus's format. */
+void esk_mirror_control_metrics(struct esk_broker_shard *shard, struct esk_buffer *out);
+
+/* How long the leader may take to serve a call. */
+#define ESK_MIRROR_CONTROL_WAIT_MS 14000
+
+enum esk_mirror_request {
+    ESK_MIRROR_REQUEST_REPORT,
+    ESK_MIRROR_REQUEST_ROUND, /* Fails if the source's metadata cannot be read. */
+    ESK_MIRROR_REQUEST_PROMOTION,
+};
+
+/* An RPC to the catalogue's leader. It needs an arena. */
+struct esk_mirror_control_call {
+    struct esk_rpc rpc;
+    uint64_t mirror_id;
+    enum esk_mirror_request request;
+    struct esk_slice topics; /* As in struct esk_mirror_operation. */
+    enum esk_mirror_offsets offsets;
+    struct esk_slice warnings; /* Output. Each is followed by a NUL. */
+    /* Output: the Raft group id and the source's end of each promoted partition, as u64. */
+    struct esk_slice ends;
+    /* The leader's state: */
+    struct esk_link link;
+    uint64_t arrived_ns;
+};
+extern const struct esk_rpc_kind esk_mirror_control_rpc;
+
+#endif

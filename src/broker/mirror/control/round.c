@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the steps of a metadata round. Each step compares the source with the local state and writes
+ * only the differences, so a round may end anywhere, and the next leader needs nothing from it. */
+#include "broker/mirror/control/round_private.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define CALL_TIMEOUT_MS 5000
+
+static void table_queried(struct eski_mirror_table *table) {
+    eski_round_release(ESK_CONTAINER(table, struct eski_round, table));
+}
+
+static void query_partitions(struct eski_round *round) {
+    struct esk_error error;
+    if (eski_mirror_table_list(&round->table, round->step.mirror_id, round->chosen, &error)) {
+        eski_round_fail(round, error.code, "%s", error.text);
+        return;
+    }
+    round->holds++;
+    eski_mirror_table_query(&round->table, table_queried);
+}
+
+enum condition { ALWAYS, WITH_METADATA, IN_PROMOTION };
+
+/* A step has `run` if it is in this folder, and otherwise `copy` (see step.h). */
+static const struct {
+    enum condition condition;
+    void (*run)(struct eski_round *round);
+    void (*copy)(struct esk_mirror_step *step);
+} steps[] = {
+    {ALWAYS, .run = eski_round_read_metadata},
+    {WITH_METADATA, .run = eski_round_copy_topics},
+    {ALWAYS, .run = query_partitions},
+    {WITH_METADATA, .run = eski_round_read_ends},
+    {IN_PROMOTION, .run = eski_round_await_copy},
+    {WITH_METADATA, .run = eski_round_read_groups},
+    {WITH_METADATA, .run = eski_round_copy_commits},
+    /* The source must have no new topics, partitions or records by now. */
+    {IN_PROMOTION, .run = eski_round_read_metadata},
+    {IN_PROMOTION, .run = eski_round_copy_topics},
+    {IN_PROMOTION, .run = eski_round_read_ends},
+    {IN_PROMOTION, .run = eski_round_overwrite_commits},
+    {IN_PROMOTION, .run = eski_round_promote},
+};
+
+/* --- Warnings and errors --- */
+
+static void add_warning(struct eski_round *round, const char *text) {
+    if (round->step_warning_count++ < ESKI_MIRROR_WARNINGS_MAX) {
+        esk_buffer_append(&round->warnings, text, strlen(text) + 1);
+    }
+    round->warning_count++;
+}
+
+static void warn(struct esk_mirror_step *step, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+static void warn(struct esk_mirror_step *step, const char *format, ...) {
+    char text[ESK_ERROR_TEXT_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    add_warning(ESK_CONTAINER(step, struct eski_round, step), text);
+}
+
+void eski_round_fail(struct eski_round *round, enum esk_err err, const char *format, ...) {
+    struct esk_error error = {.code = err};
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(error.text, sizeof error.text, format, arguments);
+    va_end(arguments);
+    add_warning(round, error.text);
+    if (round->error.code == ESK_OK) {
+        round->error = error;
+        round->is_transient = err == ESK_ERR_UNAVAILABLE;
+    }
+}
+
+/* --- Calls to the source --- */
+
+static void call_ended(struct esk_source_call *ended) {
+    struct eski_round_call *call = ESK_CONTAINER(ended, struct eski_round_call, call);
+    struct eski_round *round = call->round;
+    ended->done = NULL;
+    if (ended->error.code != ESK_OK) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s", ended->error.text);
+    } else if (strcmp(ended->cluster_id, round->metadata_call.cluster_id) != 0) {
+        eski_round_fail(round, ESK_ERR_CONFLICT,
+                        "a broker of the source belongs to the other cluster %s",
+                        ended->cluster_id);
+    } else {
+        call->respond(call);
+    }
+    eski_round_release(round);
+}
+
+void eski_round_send(struct eski_round *round, struct eski_round_call *call) {
+    if (round->is_cancelled) {
+        return;
+    }
+    if (call->round == NULL) {
+        call->round = round;
+        esk_list_append(&round->calls, &call->link);
+    }
+    call->call.timeout_ms = CALL_TIMEOUT_MS;
+    call->call.done = call_ended;
+    round->holds++;
+    esk_source_send(round->step.source, &call->call);
+}
+
+/* `done` is NULL unless the call is unfinished. */
+static void cancel_call(struct eski_round *round, struct esk_source_call *call) {
+    if (call->done != NULL) {
+        call->done = NULL;
+        esk_source_release(call);
+        eski_round_release(round);
+    }
+}
+
+/* --- The sequence of steps --- */
+
+static void finish_step(struct eski_round *round) {
+    for (struct esk_link *link; (link = esk_list_first(&round->calls)) != NULL;) {
+        esk_list_remove(link);
+        esk_source_release(&ESK_CONTAINER(link, struct eski_round_call, link)->call);
+    }
+    if (round->step_warning_count > ESKI_MIRROR_WARNINGS_MAX) {
+        esk_buffer_format(&round->warnings, "%zu further warnings are omitted",
+                          round->step_warning_count - ESKI_MIRROR_WARNINGS_MAX);
+        esk_buffer_u8(&round->warnings, 0);
+    }
+    round->step_warning_count = 0;
+    round->step.state = NULL;
+    round->step.error = (struct esk_error){0};
+}
+
+static void run_next_step(struct esk_timer *timer) {
+    struct eski_round *round = ESK_CONTAINER(timer, struct eski_round, timer);
+    finish_step(round);
+    if (round->next_step == sizeof steps / sizeof *steps || round->is_cancelled ||
+        (round->step.is_final && round->error.code != ESK_OK)) {
+        eski_operation_end(round->step.shard);
+        round->done(round);
+        return;
+    }
+    const bool holds[] = {[ALWAYS] = true,
+                          [WITH_METADATA] = round->metadata != NULL,
+                          [IN_PROMOTION] = round->step.is_final};
+    size_t index = round->next_step++;
+    round->holds = 1;
+    if (holds[steps[index].condition] && steps[index].run != NULL) {
+        steps[index].run(round);
+    } else if (holds[steps[index].condition]) {
+        round->holds++;
+        steps[index].copy(&round->step);
+    }
+    eski_round_release(round);
+}
+
+void eski_round_release(struct eski_round *round) {
+    struct esk_loop *loop = round->step.shard->loop;
+    ESK_ASSERT(round->holds > 0);
+    if (--round->holds == 0) {
+        round->timer.run = run_next_step;
+        esk_timer_start(loop, &round->timer, esk_loop_now_ns(loop));
+    }
+}
+
+static void copy_ended(struct esk_mirror_step *step, enum esk_err err) {
+    struct eski_round *round = ESK_CONTAINER(step, struct eski_round, step);
+    step->cancel = NULL;
+    if (err != ESK_OK) {
+        eski_round_fail(round, err == ESK_ERR_CONFLICT ? err : ESK_ERR_UNAVAILABLE, "%s",
+                        step->error.text);
+    }
+    eski_round_release(round);
+}
+
+void *eski_round_allocate(struct eski_round *round, size_t count, size_t size) {
+    return memset(esk_arena_alloc_array(&round->arena, count > 0 ? count : 1, size), 0,
+                  count * size);
+}
+
+void eski_round_start(struct eski_round *round) {
+    struct esk_broker_shard *shard = round->step.shard;
+    round->mirror = *esk_mirrors_find_id(&shard->catalogue.mirrors, round->step.mirror_id);
+    esk_block_retain(round->mirror.payload);
+    /* The patterns were checked before they were stored. */
+    (void)esk_mirror_patterns_init(&round->topic_patterns, round->mirror.settings.topics, NULL);
+    (void)esk_mirror_patterns_init(&round->group_patterns, round->mirror.settings.groups, NULL);
+    round->chosen = esk_arena_copy(&round->arena, round->chosen);
+    round->table = (struct eski_mirror_table){.shard = shard, .arena = &round->arena};
+    round->metadata_call.timeout_ms = CALL_TIMEOUT_MS;
+    round->step.arena = &round->arena;
+    round->step.warn = warn;
+    round->step.done = copy_ended;
+    esk_list_init(&round->calls);
+    eski_operation_begin(shard);
+    run_next_step(&round->timer);
+}
+
+void eski_round_cancel(struct eski_round *round) {
+    void (*cancel)(struct esk_mirror_step * step) = round->step.cancel;
+    round->is_cancelled = true;
+    cancel_call(round, &round->metadata_call);
+    for (struct esk_link *link = round->calls.next; link != &round->calls; link = link->next) {
+        cancel_call(round, &ESK_CONTAINER(link, struct eski_round_call, link)->call);
+    }
+    round->step.cancel = NULL;
+    if (cancel != NULL) {
+        cancel(&round->step);
+    }
+}
+
+void eski_round_fini(struct eski_round *round) {
+    esk_source_release(&round->metadata_call);
+    esk_map_fini(&round->source_topics);
+    esk_mirror_patterns_fini(&round->topic_patterns);
+    esk_mirror_patterns_fini(&round->group_patterns);
+    esk_block_release(round->mirror.payload);
+    esk_buffer_fini(&round->promotion.topic_ids);
+    esk_buffer_fini(&round->groups);
+    esk_buffer_fini(&round->warnings);
+    esk_arena_fini(&round->arena);
+}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the source's committed offsets, and limits each to the end of the copy. Every broker is
+ * asked for the groups that it coordinates, because FindCoordinator can create a topic on the
+ * source. A group that no broker lists keeps its copied commits. */
+#include "broker/mirror/control/commits_rpc.h"
+#include "broker/mirror/control/round_private.h"
+
+#include "model/names.h"
+
+#include <stdlib.h>
+
+#define REQUEST_GROUPS_MAX 50
+#define GROUP_BYTES_MAX (4u << 20) /* One group's encoded commits must fit a peer message. */
+#define MEMORY_PART 8              /* A round may hold this part of --memory. */
+
+struct coordinator {
+    struct eski_round_call listing, fetch;
+    struct esk_kafka_offset_fetch_request request;
+    /* The groups that are still to be fetched. */
+    struct esk_kafka_offset_fetch_request_offset_fetch_request_group *groups;
+    int32_t group_count;
+};
+
+/* The commits of one group while a response is read. */
+struct reading {
+    struct eski_round *round;
+    struct esk_slice group;
+    struct esk_buffer commits; /* An array of struct esk_committed. */
+};
+
+static void fail_group(const struct reading *reading, enum esk_err err, const char *cause) {
+    eski_round_fail(reading->round, err, "the offsets of group '%.*s' are not copied: %s",
+                    ESKI_NAME(reading->group), cause);
+}
+
+static void add_commit(struct reading *reading, struct esk_slice topic, int32_t partition,
+                       int64_t offset, struct esk_slice metadata, int16_t error_code) {
+    struct eski_round *round = reading->round;
+    const struct esk_mirror_partition *row =
+        eski_mirror_table_find(&round->table, topic, partition);
+    if (row == NULL || row->phase != ESK_MIRROR_FOLLOWING || (error_code == 0 && offset < 0)) {
+        return;
+    }
+    struct esk_committed commit = {
+        .topic = row->topic_id, .partition = row->partition, .offset = ESK_NO_COMMIT};
+    if (error_code == ESK_KAFKA_ERR_UNSTABLE_OFFSET_COMMIT) {
+        fail_group(reading, ESK_ERR_CONFLICT, "they are part of an open transaction on the source");
+        round->is_transient = true;
+    } else if (error_code != 0) {
+        fail_group(reading, ESK_ERR_UNAVAILABLE, esk_source_error_name(error_code));
+    } else if (metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
+        fail_group(reading, ESK_ERR_CONFLICT, "a commit has more than 4 KiB of metadata");
+    } else if (row->is_known) {
+        commit.offset =
+            (uint64_t)offset < row->copied_offset ? (uint64_t)offset : row->copied_offset;
+        commit.metadata = metadata;
+    }
+    esk_buffer_append(&reading->commits, &commit, sizeof commit);
+}
+
+/* Versions 7 and 8 have equal fields in different structs. */
+#define ADD_COMMITS(reading, topics)                                                               \
+    for (int32_t t = 0; t < (topics).count; t++) {                                                 \
+        for (int32_t p = 0; p < (topics).items[t].partitions.count; p++) {                         \
+            const __auto_type item = &(topics).items[t].partitions.items[p];                       \
+            add_commit(reading, (topics).items[t].name, item->partition_index,                     \
+                       item->committed_offset, item->metadata, item->error_code);                  \
+        }                                                                                          \
+    }
+
+static int compare_commits(const void *left, const void *right) {
+    return esk_committed_compare(left, right);
+}
+
+static void keep_group(struct reading *reading) {
+    struct eski_round *round = reading->round;
+    const struct esk_broker_options *options = &round->step.shard->broker->options;
+    struct esk_committed *commits = (void *)reading->commits.data;
+    size_t count = reading->commits.size / sizeof(*commits);
+    struct esk_error error;
+    if (esk_id_check(reading->group, "its name", &error) != ESK_OK) {
+        if (count > 0) {
+            fail_group(reading, ESK_ERR_CONFLICT, error.text);
+        }
+        return;
+    }
+    if (count > 1) {
+        qsort(commits, count, sizeof(*commits), compare_commits);
+    }
+    for (size_t i = 1; i < count; i++) {
+        if (esk_committed_compare(&commits[i - 1], &commits[i]) == 0) {
+            fail_group(reading, ESK_ERR_UNAVAILABLE, "the source lists a partition twice");
+            return;
+        }
+    }
+    struct esk_buffer encoded = {0};
+    esk_commits_encode(commits, count, &encoded);
+    if (encoded.size > GROUP_BYTES_MAX) {
+        fail_group(reading, ESK_ERR_CONFLICT, "they take more than 4 MiB");
+    } else if (round->arena.bytes > options->memory_bytes / MEMORY_PART) {
+        fail_group(reading, ESK_ERR_CONFLICT, "the source has too many groups for --memory");
+    } else {
+        const struct esk_copied_group group = {
+            .name = esk_arena_copy(&round->arena, reading->group),
+            .commits = esk_arena_copy(&round->arena, esk_buffer_slice(&encoded)),
+            .offset_partition = esk_offsets_partition(reading->group, options->offset_partitions)};
+        esk_buffer_append(&round->groups, &group, sizeof group);
+    }
+    esk_buffer_fini(&encoded);
+}
+
+/* Reads one group from a response, and returns the group's error code. */
+static int16_t read_group(struct reading *reading, const struct esk_source_call *call) {
+    const struct esk_kafka_offset_fetch_response *response = call->response;
+    if (call->version < 8) {
+        ADD_COMMITS(reading, response->topics)
+        return response->error_code;
+    }
+    for (int32_t g = 0; g < response->groups.count; g++) {
+        if (esk_slice_equal(response->groups.items[g].group_id, reading->group)) {
+            ADD_COMMITS(reading, response->groups.items[g].topics)
+            return response->groups.items[g].error_code;
+        }
+    }
+    return ESK_KAFKA_ERR_UNKNOWN_SERVER_ERROR;
+}
+
+static void fetch_next(struct eski_round *round, struct coordinator *coordinator) {
+    int32_t count = coordinator->group_count;
+    if (count > 0) {
+        coordinator->request = (struct esk_kafka_offset_fetch_request){
+            .group_id = coordinator->groups->group_id,
+            .topics.count = -1,
+            .groups = {coordinator->groups,
+                       count < REQUEST_GROUPS_MAX ? count : REQUEST_GROUPS_MAX},
+            .require_stable = round->step.is_final};
+        eski_round_send(round, &coordinator->fetch);
+    }
+}
+
+static void offsets_fetched(struct eski_round_call *call) {
+    struct coordinator *coordinator = ESK_CONTAINER(call, struct coordinator, fetch);
+    int32_t count = call->call.version < 8 ? 1 : coordinator->request.groups.count;
+    for (int32_t i = 0; i < count; i++) {
+        struct reading reading = {.round = call->round, .group = coordinator->groups[i].group_id};
+        int16_t error_code = read_group(&reading, &call->call);
+        if (error_code == 0) {
+            keep_group(&reading);
+        } else if (error_code != ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND) {
+            fail_group(&reading, ESK_ERR_UNAVAILABLE, esk_source_error_name(error_code));
+        }
+        esk_buffer_fini(&reading.commits);
+    }
+    coordinator->groups += count;
+    coordinator->group_count -= count;
+    fetch_next(call->round, coordinator);
+}
+
+static void groups_listed(struct eski_round_call *call) {
+    struct coordinator *coordinator = ESK_CONTAINER(call, struct coordinator, listing);
+    struct eski_round *round = call->round;
+    const struct esk_kafka_list_groups_response *response = call->call.response;
+    if (response->error_code != 0) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE,
+                        "the source's broker %d did not list its groups: %s", call->call.node,
+                        esk_source_error_name(response->error_code));
+    }
+    coordinator->groups =
+        eski_round_allocate(round, (size_t)response->groups.count, sizeof(*coordinator->groups));
+    for (int32_t i = 0; i < response->groups.count; i++) {
+        const __auto_type group = &response->groups.items[i];
+        if (!esk_mirror_patterns_match(&round->group_patterns, group->group_id)) {
+            continue;
+        }
+        if (esk_slice_equal(group->protocol_type, esk_slice_text("share"))) {
+            round->step.warn(&round->step,
+                             "group '%.*s' is not copied, because it is a share group",
+                             ESKI_NAME(group->group_id));
+        } else {
+            coordinator->groups[coordinator->group_count].group_id = group->group_id;
+            coordinator->groups[coordinator->group_count++].topics.count = -1;
+        }
+    }
+    fetch_next(round, coordinator);
+}
+
+/* No broker lists the groups of an offset partition that has no leader. */
+static void check_coordinators(struct eski_round *round) {
+    const eski_source_topic *topic =
+        esk_map_get(&round->source_topics, esk_slice_text("__consumer_offsets"));
+    for (int32_t p = 0; topic != NULL && p < topic->partitions.count; p++) {
+        if (topic->partitions.items[p].leader_id < 0) {
+            eski_round_fail(round, ESK_ERR_UNAVAILABLE,
+                            "some groups have no coordinator on the source");
+            return;
+        }
+    }
+}
+
+void eski_round_read_groups(struct eski_round *round) {
+    static const struct esk_kafka_list_groups_request all_groups;
+    if (round->group_patterns.count == 0 ||
+        (round->mirror.following_count == 0 && !round->has_new_partitions)) {
+        return;
+    }
+    check_coordinators(round);
+    for (int32_t i = 0; i < round->metadata->brokers.count; i++) {
+        int32_t node = round->metadata->brokers.items[i].node_id;
+        struct coordinator *coordinator = eski_round_allocate(round, 1, sizeof(*coordinator));
+        coordinator->listing = (struct eski_round_call){
+            .call = {.api = ESK_SOURCE_LIST_GROUPS, .node = node, .request = &all_groups},
+            .respond = groups_listed};
+        coordinator->fetch = (struct eski_round_call){.call = {.api = ESK_SOURCE_OFFSET_FETCH,
+                                                               .node = node,
+                                                               .request = &coordinator->request},
+                                                      .respond = offsets_fetched};
+        eski_round_send(round, &coordinator->listing);
+    }
+}

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a promotion that wait for the remaining records and write the catalogue entry. Equal
+ * ends do not prove equal records, so each leader must also have completed a fetch, with its checks
+ * for divergence, that it sent after the promotion began. */
+#include "broker/mirror/control/round_private.h"
+
+#include "base/time_units.h"
+
+#include <inttypes.h>
+
+void eski_round_fail_moved(struct eski_round *round, const struct esk_mirror_partition *row) {
+    eski_round_fail(round, ESK_ERR_CONFLICT,
+                    "%s/%u still receives records on the source; stop its producers first",
+                    row->topic, row->partition);
+}
+
+static void fail_lagging(struct eski_round *round, const struct esk_mirror_partition *row,
+                         int64_t end_offset) {
+    if (row->error[0] != '\0') {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s/%u is not being copied: %s", row->topic,
+                        row->partition, row->error);
+    } else {
+        eski_round_fail(round, ESK_ERR_CONFLICT,
+                        "%s/%u lags: it is copied up to offset %" PRIu64 " of %" PRId64
+                        "; wait with esk mirror status --wait",
+                        row->topic, row->partition, row->copied_offset, end_offset);
+    }
+}
+
+/* Returns whether the partition may be promoted. Fails the round if waiting will not help. */
+static bool check_partition(struct eski_round *round, const struct esk_mirror_partition *row,
+                            int64_t end_offset) {
+    if (row->phase != ESK_MIRROR_FOLLOWING || row->state == ESK_MIRROR_PARTITION_PROMOTED) {
+        return true;
+    }
+    if (!row->is_known) {
+        return false;
+    }
+    if (row->state == ESK_MIRROR_PARTITION_FAILED) {
+        eski_round_fail(round, ESK_ERR_CONFLICT, "%s/%u has failed: %s", row->topic, row->partition,
+                        row->error);
+    } else if (row->source_end_offset > end_offset) {
+        eski_round_fail_moved(round, row);
+    } else if (row->source_stable_offset >= 0 &&
+               row->source_stable_offset < row->source_end_offset) {
+        eski_round_fail(round, ESK_ERR_CONFLICT,
+                        "%s/%u has an open transaction at offset %" PRId64
+                        " on the source; wait until it ends, or abort it there",
+                        row->topic, row->partition, row->source_stable_offset);
+        round->is_transient = true; /* A marker is written after its producer has finished. */
+    }
+    return row->copied_offset == (uint64_t)end_offset &&
+           row->complete_age_ms < (round->table.queried_ns - round->ends_ns) / ESK_NS_PER_MS;
+}
+
+static void check_copy(struct eski_mirror_table *table) {
+    struct eski_round *round = ESK_CONTAINER(table, struct eski_round, table);
+    uint64_t now_ns = esk_loop_now_ns(table->shard->loop);
+    size_t awaited = SIZE_MAX;
+    for (size_t i = 0; i < table->count && round->error.code == ESK_OK; i++) {
+        struct esk_mirror_partition *row = &table->rows[i];
+        row->is_settled = row->is_settled || check_partition(round, row, round->ends[i]);
+        /* A refusal names a partition that lacks records, if there is one. */
+        if (!row->is_settled &&
+            (awaited == SIZE_MAX || row->copied_offset != (uint64_t)round->ends[i])) {
+            awaited = i;
+        }
+    }
+    if (awaited != SIZE_MAX && now_ns >= round->lag_deadline_ns) {
+        fail_lagging(round, &table->rows[awaited], round->ends[awaited]);
+    }
+    if (awaited == SIZE_MAX || round->error.code != ESK_OK || round->is_cancelled) {
+        eski_round_release(round);
+    } else {
+        esk_timer_start(table->shard->loop, &round->timer,
+                        now_ns + ESKI_MIRROR_POLL_MS * ESK_NS_PER_MS);
+    }
+}
+
+static void query_leaders(struct esk_timer *timer) {
+    eski_mirror_table_query(&ESK_CONTAINER(timer, struct eski_round, timer)->table, check_copy);
+}
+
+void eski_round_await_copy(struct eski_round *round) {
+    round->holds++;
+    round->timer.run = query_leaders;
+    query_leaders(&round->timer);
+}
+
+static void promoted(struct esk_change *change, enum esk_err err) {
+    struct eski_round *round = ESK_CONTAINER(change, struct eski_round, promotion.change);
+    if (err != ESK_OK) {
+        eski_round_fail(round, err, "%s", change->error.text);
+    }
+    eski_round_release(round);
+}
+
+void eski_round_promote(struct eski_round *round) {
+    round->promotion = (struct eski_mirror_switch){.change.done = promoted,
+                                                   .mirror_id = round->step.mirror_id,
+                                                   .phase = ESK_MIRROR_PROMOTED,
+                                                   .is_whole = round->chosen.size == 0,
+                                                   .table = &round->table};
+    round->holds++;
+    eski_mirror_switch_submit(&round->promotion);
+}

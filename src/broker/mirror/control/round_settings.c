@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Translates the source's description of a topic's configs into the settings of its copy. */
+#include "broker/mirror/control/round_private.h"
+
+#include "broker/topics/mirrored.h"
+
+/* Kafka's sources of a config's value. */
+#define DYNAMIC_TOPIC_CONFIG 1
+#define DEFAULT_CONFIG 5
+
+static enum esk_setting_id find_setting(struct esk_slice kafka_name) {
+    enum esk_setting_id id = 0;
+    while (id < ESK_SETTING_COUNT &&
+           (esk_topic_settings[id].kafka_name == NULL ||
+            !esk_slice_equal(kafka_name, esk_slice_text(esk_topic_settings[id].kafka_name)))) {
+        id++;
+    }
+    return id;
+}
+
+/* Before Kafka 4, one config limits timestamps in each direction that has no limit of its own. */
+static void apply_difference(struct esk_setting_values *values, enum esk_setting_id id,
+                             struct esk_slice difference) {
+    union esk_setting_value value;
+    if ((!(values->given & ESK_SETTING_BIT(id)) || values->of[id].number == INT64_MAX) &&
+        difference.size > 0 && esk_setting_parse(id, difference, &value)) {
+        esk_setting_give(values, id, value.number);
+    }
+}
+
+void eski_round_translate_settings(
+    struct eski_round *round,
+    const struct esk_kafka_describe_configs_response_describe_configs_result *described,
+    struct esk_topic_config_change *change) {
+    struct esk_buffer omitted = {0};
+    struct esk_slice difference = {0};
+    *change = (struct esk_topic_config_change){0};
+    for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
+        change->reset |= esk_setting_copies[id] != ESK_COPY_NEVER ? ESK_SETTING_BIT(id) : 0;
+    }
+    for (int32_t i = 0; i < described->configs.count; i++) {
+        const __auto_type config = &described->configs.items[i];
+        enum esk_setting_id id = find_setting(config->name);
+        enum esk_setting_copy copy =
+            id < ESK_SETTING_COUNT ? esk_setting_copies[id] : ESK_COPY_NEVER;
+        bool is_omitted = false;
+        if (config->value.data == NULL) {
+            continue;
+        }
+        if (esk_slice_equal(config->name, esk_slice_text("message.timestamp.difference.max.ms"))) {
+            difference = config->value;
+        } else if (copy == ESK_COPY_NEVER) {
+            is_omitted = config->config_source == DYNAMIC_TOPIC_CONFIG;
+        } else if (copy == ESK_COPY_ALWAYS || config->config_source != DEFAULT_CONFIG) {
+            struct esk_setting_values values = change->values;
+            is_omitted = !esk_setting_values_parse(&values, id, config->value);
+            change->values = is_omitted ? change->values : values;
+        }
+        if (is_omitted && omitted.size < ESK_ERROR_TEXT_BYTES) {
+            esk_buffer_format(&omitted, " %.*s=%.*s", ESKI_NAME(config->name),
+                              ESKI_NAME(config->value));
+        }
+    }
+    apply_difference(&change->values, ESK_SETTING_TIMESTAMP_BEFORE_MAX_MS, difference);
+    apply_difference(&change->values, ESK_SETTING_TIMESTAMP_AFTER_MAX_MS, difference);
+    /* Without the source's retention or policy, the default would delete records too early. */
+    uint64_t needed =
+        ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS) | ESK_SETTING_BIT(ESK_SETTING_CLEANUP_POLICY);
+    if ((change->values.given & needed) != needed) {
+        esk_setting_give(&change->values, ESK_SETTING_CLEANUP_POLICY, ESK_CLEANUP_DELETE);
+        esk_setting_give(&change->values, ESK_SETTING_RETENTION_MS, ESK_UNLIMITED);
+        esk_setting_give(&change->values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
+    }
+    if (omitted.size > 0) {
+        round->step.warn(&round->step, "topic '%.*s' has settings that are not copied:%.*s",
+                         ESKI_NAME(described->resource_name), (int)omitted.size,
+                         (const char *)omitted.data);
+    }
+    esk_buffer_fini(&omitted);
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Creates, configures and grows the copies of the source's topics, one page of topics at a time. A
+ * topic that the source has deleted or re-created is left as it is; its partitions report that. */
+#include "broker/mirror/control/round_private.h"
+
+#include "broker/topics/mirrored.h"
+
+#include <stdlib.h>
+
+#define PAGE_TOPICS 64
+#define RESOURCE_TOPIC 2
+
+struct page {
+    struct eski_round_call call;
+    struct esk_kafka_describe_configs_request request;
+    struct esk_kafka_describe_configs_request_describe_configs_resource resources[PAGE_TOPICS];
+    size_t position;        /* In the source's topics, if the round covers all. */
+    struct esk_slice names; /* The remaining chosen topics otherwise. */
+    unsigned change_count;
+};
+
+struct topic_change {
+    struct esk_topic_operation operation;
+    struct esk_topic_config_change config;
+    struct page *page;
+};
+
+static bool is_copied(struct eski_round *round, const eski_source_topic *original) {
+    const struct esk_slice name = original->name;
+    const struct esk_topic *topic = esk_catalogue_find(&round->step.shard->catalogue, name);
+    if (topic != NULL && topic->mirror_id == round->step.mirror_id) {
+        return esk_topic_is_following(topic) && eski_round_original(round, topic->first_group);
+    }
+    if ((name.size >= 2 && memcmp(name.data, "__", 2) == 0) ||
+        !esk_mirror_patterns_match(&round->topic_patterns, name)) {
+        return false;
+    }
+    if (topic != NULL || round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+        round->step.warn(&round->step, "topic '%.*s' is not copied, because %s", ESKI_NAME(name),
+                         topic ? "a local topic has that name" : "the mirror has been promoted");
+        return false;
+    }
+    if (original->error_code != 0) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "topic '%.*s' is not copied: %s",
+                        ESKI_NAME(name), esk_source_error_name(original->error_code));
+    }
+    return original->error_code == 0;
+}
+
+static const eski_source_topic *next_topic(struct eski_round *round, struct page *page) {
+    void *topic = NULL;
+    if (round->chosen.size == 0) {
+        return esk_map_next(&round->source_topics, &page->position, NULL, &topic) ? topic : NULL;
+    }
+    for (struct esk_slice name; topic == NULL && esk_mirror_list_next(&page->names, &name);) {
+        topic = esk_map_get(&round->source_topics, name);
+    }
+    return topic;
+}
+
+static void describe_next_page(struct eski_round *round, struct page *page) {
+    int32_t count = 0;
+    for (const eski_source_topic *topic;
+         count < PAGE_TOPICS && (topic = next_topic(round, page));) {
+        if (is_copied(round, topic)) {
+            page->resources[count].resource_type = RESOURCE_TOPIC;
+            page->resources[count].resource_name = topic->name;
+            page->resources[count++].configuration_keys.count = -1;
+        }
+    }
+    page->request.resources.items = page->resources;
+    page->request.resources.count = count;
+    if (count > 0) {
+        eski_round_send(round, &page->call);
+    }
+}
+
+static void topic_changed(struct esk_topic_operation *operation, enum esk_err err) {
+    struct topic_change *change = ESK_CONTAINER(operation, struct topic_change, operation);
+    struct eski_round *round = change->page->call.round;
+    if (err != ESK_OK) {
+        bool is_refusal = err == ESK_ERR_INVALID || err == ESK_ERR_POLICY;
+        eski_round_fail(round, is_refusal ? ESK_ERR_CONFLICT : ESK_ERR_UNAVAILABLE,
+                        "topic '%.*s' cannot be made equal to the source's: %s",
+                        ESKI_NAME(operation->name), operation->error.text);
+    } else if (operation->partition_count > operation->partition_count_before) {
+        round->has_new_partitions = true;
+    }
+    if (--change->page->change_count == 0) {
+        describe_next_page(round, change->page);
+    }
+    free(change);
+    eski_round_release(round);
+}
+
+static void submit(const struct topic_change *prepared,
+                   void (*start)(struct esk_broker_shard *shard,
+                                 struct esk_topic_operation *operation)) {
+    struct eski_round *round = prepared->page->call.round;
+    struct topic_change *change = esk_alloc(sizeof(*change));
+    *change = *prepared;
+    change->operation.config = &change->config;
+    change->page->change_count++;
+    round->holds++;
+    start(round->step.shard, &change->operation);
+}
+
+static void
+copy_topic(struct page *page,
+           const struct esk_kafka_describe_configs_response_describe_configs_result *described) {
+    struct eski_round *round = page->call.round;
+    const eski_source_topic *original =
+        esk_map_get(&round->source_topics, described->resource_name);
+    const struct esk_topic *topic =
+        esk_catalogue_find(&round->step.shard->catalogue, original->name);
+    struct topic_change change = {
+        .operation = {.name = original->name,
+                      .partition_count = (uint32_t)original->partitions.count,
+                      .mirror_id = round->step.mirror_id,
+                      .done = topic_changed},
+        .page = page};
+    if (described->error_code == ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED) {
+        round->step.warn(&round->step,
+                         "the settings of topic '%.*s' are not copied: the mirror's user needs "
+                         "DescribeConfigs on it",
+                         ESKI_NAME(original->name));
+    } else if (described->error_code != 0) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "the settings of topic '%.*s' are unknown: %s",
+                        ESKI_NAME(original->name), esk_source_error_name(described->error_code));
+        return;
+    }
+    eski_round_translate_settings(round, described, &change.config);
+    if (topic == NULL) {
+        memcpy(change.operation.source_uuid.bytes, original->topic_id.bytes, ESK_UUID_BYTES);
+        esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
+        submit(&change, esk_broker_topic_create);
+        return;
+    }
+    if (described->error_code == 0 &&
+        esk_copied_settings_compare(esk_topic_stored_settings(topic), &change.config.values) !=
+            ESK_SETTING_COUNT) {
+        submit(&change, esk_broker_topic_configure);
+    }
+    if (change.operation.partition_count > topic->groups.count) {
+        submit(&change, esk_broker_topic_grow);
+    }
+}
+
+static void page_described(struct eski_round_call *call) {
+    struct page *page = ESK_CONTAINER(call, struct page, call);
+    const struct esk_kafka_describe_configs_response *response = call->call.response;
+    for (int32_t i = 0; i < page->request.resources.count; i++) {
+        const struct esk_slice name = page->resources[i].resource_name;
+        int32_t at = 0;
+        while (at < response->results.count &&
+               !esk_slice_equal(response->results.items[at].resource_name, name)) {
+            at++;
+        }
+        if (at < response->results.count) {
+            copy_topic(page, &response->results.items[at]);
+        } else {
+            eski_round_fail(call->round, ESK_ERR_UNAVAILABLE,
+                            "the source did not describe topic '%.*s'", ESKI_NAME(name));
+        }
+    }
+    if (page->change_count == 0) {
+        describe_next_page(call->round, page);
+    }
+}
+
+void eski_round_copy_topics(struct eski_round *round) {
+    struct page *page = eski_round_allocate(round, 1, sizeof(*page));
+    page->names = round->chosen;
+    page->call = (struct eski_round_call){.call = {.api = ESK_SOURCE_DESCRIBE_CONFIGS,
+                                                   .node = ESK_SOURCE_ANY,
+                                                   .request = &page->request},
+                                          .respond = page_described};
+    describe_next_page(round, page);
+    if (page->request.resources.count == 0 && round->step_warning_count == 0 &&
+        round->mirror.following_count + round->mirror.promoted_count == 0) {
+        round->step.warn(&round->step, "the source shows no topic that matches the patterns");
+    }
+}

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `esk mirror status`, `verify`, `promote` and `failover`. */
+#include "esk/commands/commands.h"
+#include "esk/http/retry.h"
+#include "esk/output/listing.h"
+#include "esk/output/progress.h"
+#include "esk/output/sanitize.h"
+#include "esk/output/terminal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define POLL_MS 200
+/* While producers run, a copy is never complete in all partitions at once. It counts as current if
+ * it was complete this recently. */
+#define CURRENT_MS 1000
+
+struct summary {
+    uint64_t failed, lagging, copied_offsets, source_offsets;
+};
+
+static bool has_state(const struct esk_json_value *row, const char *state) {
+    return esk_slice_equal(esk_json_field_text(row, "state"), esk_slice_text(state));
+}
+
+static struct summary summarize(const struct esk_json_value *root, uint64_t lag_ms_max) {
+    struct summary summary = {0};
+    struct esk_json_iterator rows = esk_json_field_elements(root, "partitions");
+    for (struct esk_json_value row; esk_json_next_element(&rows, &row);) {
+        summary.failed += has_state(&row, "failed");
+        if (has_state(&row, "following")) {
+            summary.lagging += esk_json_field_number(&row, "lag_ms") > lag_ms_max ||
+                               esk_json_field_text(&row, "error").size > 0;
+            summary.copied_offsets += esk_json_field_number(&row, "copied_offset");
+            summary.source_offsets += esk_json_field_number(&row, "source_end_offset");
+        }
+    }
+    return summary;
+}
+
+static int print_status(struct esk_session *session, const struct esk_json_value *root) {
+    static const struct esk_column columns[] = {
+        {"TOPIC", "topic", false},
+        {">PARTITION", "partition", false},
+        {"STATE", "state", false},
+        {">COPIED", "copied_offset", false},
+        {">SOURCE END", "source_end_offset", false},
+        {">LAG MS", "lag_ms", false},
+        {"ERROR", "error", false},
+        {0},
+    };
+    uint64_t failed = summarize(root, 0).failed;
+    if (!session->is_json) {
+        esk_listing_table(&session->out, root, "partitions", columns);
+        struct esk_json_iterator warnings = esk_json_field_elements(root, "warnings");
+        for (struct esk_json_value warning;
+             esk_json_next_element(&warnings, &warning) && warning.type == ESK_JSON_STRING;) {
+            esk_buffer_append_text(&session->out, "warning: ");
+            esk_sanitize_append(&session->out, warning.string, ESK_SANITIZE_LINE);
+            esk_buffer_u8(&session->out, '\n');
+        }
+    }
+    int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+    return code != ESK_EXIT_DONE || failed == 0
+               ? code
+               : esk_print_error(ESK_EXIT_FAILED, "%" PRIu64 " partition%s failed", failed,
+                                 failed == 1 ? " has" : "s have");
+}
+
+/* Waits until the copy is current both before and after a metadata round, which finds new topics
+ * and raises the committed offsets. */
+static int await_copy(struct esk_session *session, const char *path, struct esk_json_value *root) {
+    struct esk_retry retry = esk_retry_of(session);
+    struct esk_progress progress = esk_progress_begin(session->shows_progress, 0, 0);
+    char *refresh_path = esk_text_format("%s?refresh=true", path);
+    size_t partition_count = 0;
+    uint64_t waited_ms = 0; /* Since the last new partition, whose lag began at 0. */
+    int code = ESK_EXIT_DONE;
+    for (bool was_current = false; code == ESK_EXIT_DONE;) {
+        struct esk_json_value partitions;
+        code = esk_retry_call(&retry, "GET", was_current ? refresh_path : path, esk_slice(NULL, 0),
+                              root);
+        if (code != ESK_EXIT_DONE || !esk_json_find(root, "partitions", &partitions)) {
+            break;
+        }
+        bool has_grown = esk_json_count(&partitions) != partition_count;
+        partition_count = esk_json_count(&partitions);
+        waited_ms = has_grown ? 0 : waited_ms;
+        const struct summary summary = summarize(root, waited_ms > CURRENT_MS ? CURRENT_MS : 0);
+        if (summary.failed > 0 || (summary.lagging == 0 && was_current && !has_grown)) {
+            break;
+        }
+        was_current = summary.lagging == 0;
+        if (!was_current) {
+            progress.before = progress.total == 0 ? summary.copied_offsets : progress.before;
+            progress.total = summary.source_offsets;
+            esk_progress_show(&progress, summary.copied_offsets, 0, 0);
+            code = esk_session_pause(session, POLL_MS);
+            waited_ms += POLL_MS;
+        }
+    }
+    esk_progress_clear();
+    free(refresh_path);
+    return code;
+}
+
+int esk_mirror_status(struct esk_session *session) {
+    struct esk_json_value root;
+    char *path = esk_path("/admin/mirrors/", session->arguments->arguments[0], "");
+    int code = esk_arguments_given(session->arguments, "wait")
+                   ? await_copy(session, path, &root)
+                   : esk_session_get(session, path, &root);
+    free(path);
+    return code ? code : print_status(session, &root);
+}
+
+/* Posts the command's topics and, unless it is empty, `text` as `field`. `retry` may be NULL. */
+static int post_action(struct esk_session *session, struct esk_retry *retry, const char *action,
+                       const char *field, struct esk_slice text, struct esk_json_value *root) {
+    const struct esk_arguments *arguments = session->arguments;
+    struct esk_buffer body = {0};
+    struct esk_json_writer writer = esk_json_writer(&body);
+    esk_json_open_object(&writer);
+    if (arguments->count > 1) {
+        esk_json_write_key(&writer, "topics");
+        esk_json_open_array(&writer);
+        for (uint32_t i = 1; i < arguments->count; i++) {
+            esk_json_write_text(&writer, arguments->arguments[i]);
+        }
+        esk_json_close_array(&writer);
+    }
+    if (text.size > 0) {
+        esk_json_write_key(&writer, field);
+        esk_json_write_string(&writer, text);
+    }
+    esk_json_close_object(&writer);
+    char *path = esk_path("/admin/mirrors/", arguments->arguments[0], action);
+    int code = retry != NULL
+                   ? esk_retry_call(retry, "POST", path, esk_buffer_slice(&body), root)
+                   : esk_session_call(session, "POST", path, esk_buffer_slice(&body), root);
+    free(path);
+    esk_buffer_fini(&body);
+    return code;
+}
+
+static int print_faults(struct esk_session *session, const struct esk_json_value *root,
+                        uint64_t *count) {
+    struct esk_json_iterator faults = esk_json_field_elements(root, "faults");
+    for (struct esk_json_value fault; esk_json_next_element(&faults, &fault); ++*count) {
+        const struct esk_slice topic = esk_json_field_text(&fault, "topic");
+        if (!session->is_json) {
+            esk_buffer_format(&session->out, "%.*s/%" PRIu64 " differs at offset %" PRIu64 "\n",
+                              (int)topic.size, (const char *)topic.data,
+                              esk_json_field_number(&fault, "partition"),
+                              esk_json_field_number(&fault, "offset"));
+        }
+    }
+    esk_progress_clear();
+    return session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+}
+
+int esk_mirror_verify(struct esk_session *session) {
+    struct esk_retry retry = esk_retry_of(session);
+    struct esk_progress progress = esk_progress_begin(session->shows_progress, 0, 0);
+    struct esk_slice cursor = {0};
+    uint64_t records = 0, faults = 0;
+    int code;
+    do {
+        struct esk_json_value root;
+        code = post_action(session, &retry, "/verify", "cursor", cursor, &root);
+        if (code == ESK_EXIT_DONE) {
+            cursor = esk_json_field_text(&root, "cursor");
+            records += esk_json_field_number(&root, "records");
+            code = print_faults(session, &root, &faults);
+            esk_progress_show(&progress, records, records, 0);
+        }
+    } while (code == ESK_EXIT_DONE && cursor.size > 0);
+    esk_progress_clear();
+    if (code != ESK_EXIT_DONE || faults > 0) {
+        return code ? code : esk_print_error(ESK_EXIT_FAILED, "the copy differs from the source");
+    }
+    if (!session->is_json) {
+        esk_buffer_format(&session->out, "%" PRIu64 " record%s equal on both sides\n", records,
+                          records == 1 ? " is" : "s are");
+    }
+    return esk_session_flush(session);
+}
+
+int esk_mirror_promote(struct esk_session *session) {
+    const char *offsets = esk_arguments_text(session->arguments, "offsets");
+    struct esk_json_value root;
+    int code = post_action(session, NULL, "/promote", "offsets",
+                           esk_slice_text(strcmp(offsets, "refuse") != 0 ? offsets : ""), &root);
+    return code ? code : print_status(session, &root);
+}
+
+int esk_mirror_failover(struct esk_session *session) {
+    const char *action =
+        esk_arguments_given(session->arguments, "no-gap") ? "/failover?no_gap=true" : "/failover";
+    struct esk_json_value root;
+    int code = esk_confirm(session, "Records that are not copied yet will be missing here. "
+                                    "Make the topics writable without asking the source?");
+    code = code ? code : post_action(session, NULL, action, NULL, esk_slice(NULL, 0), &root);
+    return code ? code : print_status(session, &root);
+}

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs the requests to /admin/mirrors, and writes their responses. */
+#include "server/http/calls/admin/mirrors_private.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+static void write_text_or_null(struct esk_json_writer *writer, const char *name,
+                               struct esk_slice text) {
+    esk_json_write_key(writer, name);
+    esk_json_write_string(writer, text.size > 0 ? text : esk_slice(NULL, 0));
+}
+
+static void write_if_known(struct esk_json_writer *writer, const char *name, bool is_known,
+                           uint64_t number) {
+    if (is_known) {
+        eski_write_number(writer, name, number);
+    } else {
+        write_text_or_null(writer, name, esk_slice(NULL, 0));
+    }
+}
+
+static void write_list(struct esk_json_writer *writer, const char *name, struct esk_slice list) {
+    esk_json_write_key(writer, name);
+    esk_json_open_array(writer);
+    for (struct esk_slice item; esk_mirror_list_next(&list, &item);) {
+        esk_json_write_string(writer, item);
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_settings(struct esk_json_writer *writer,
+                           const struct esk_catalogue_mirror_defined *settings) {
+    write_text_or_null(writer, "name", settings->name);
+    write_text_or_null(writer, "bootstrap_servers", settings->bootstrap_servers);
+    write_list(writer, "topics", settings->topics);
+    write_list(writer, "groups", settings->groups);
+    esk_json_write_key(writer, "acls");
+    esk_json_write_bool(writer, settings->acls);
+    write_text_or_null(writer, "schema_registry", settings->schema_registry);
+    write_text_or_null(writer, "credentials", settings->credentials);
+    write_if_known(writer, "bytes_per_sec", settings->bytes_per_sec > 0, settings->bytes_per_sec);
+}
+
+static void write_partition(struct esk_json_writer *writer,
+                            const struct esk_mirror_partition *row) {
+    static const char *const states[] = {[ESK_MIRROR_PARTITION_FOLLOWING] = "following",
+                                         [ESK_MIRROR_PARTITION_FAILED] = "failed",
+                                         [ESK_MIRROR_PARTITION_PROMOTED] = "promoted"};
+    esk_json_open_object(writer);
+    eski_write_text(writer, "topic", row->topic);
+    eski_write_number(writer, "partition", row->partition);
+    eski_write_text(writer, "state", states[row->state]);
+    write_if_known(writer, "copied_offset", row->is_known, row->copied_offset);
+    write_if_known(writer, "source_end_offset", row->source_end_offset >= 0,
+                   (uint64_t)row->source_end_offset);
+    write_if_known(writer, "lag_ms", row->is_known, row->lag_ms);
+    esk_json_write_key(writer, "error");
+    if (row->error[0] != '\0') {
+        esk_json_write_text(writer, row->error);
+    } else {
+        esk_json_write_null(writer);
+    }
+    esk_json_close_object(writer);
+}
+
+static void write_status(struct esk_json_writer *writer,
+                         const struct esk_mirror_operation *operation) {
+    const char *warnings = (const char *)operation->warnings.data;
+    esk_json_write_key(writer, "warnings");
+    esk_json_open_array(writer);
+    for (size_t at = 0; at < operation->warnings.size; at += strlen(warnings + at) + 1) {
+        esk_json_write_text(writer, warnings + at);
+    }
+    esk_json_close_array(writer);
+    esk_json_write_key(writer, "partitions");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < operation->partition_count; i++) {
+        write_partition(writer, &operation->partitions[i]);
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_comparison(struct esk_json_writer *writer,
+                             const struct esk_mirror_operation *operation) {
+    const struct esk_mirror_position *faults = (const void *)operation->faults.data;
+    const struct esk_mirror_position *next = &operation->cursor;
+    eski_write_number(writer, "records", operation->records);
+    esk_json_write_key(writer, "faults");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < operation->faults.size / sizeof(*faults); i++) {
+        esk_json_open_object(writer);
+        eski_write_text(writer, "topic", faults[i].topic);
+        eski_write_number(writer, "partition", faults[i].partition);
+        eski_write_number(writer, "offset", faults[i].offset);
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+    struct esk_buffer cursor = {0};
+    if (next->topic != NULL) {
+        esk_buffer_format(&cursor, "%s:%u:%" PRIu64, next->topic, next->partition, next->offset);
+    }
+    write_text_or_null(writer, "cursor", esk_buffer_slice(&cursor));
+    esk_buffer_fini(&cursor);
+}
+
+static void respond(struct esk_mirror_operation *operation, enum esk_err err) {
+    struct esk_request *request =
+        ESK_CONTAINER(operation, struct eski_mirror_call, operation)->request;
+    if (err != ESK_OK) {
+        esk_mirror_operation_fini(operation);
+        esk_respond_error(request, err, &operation->error);
+        return;
+    }
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    if (operation->verb == ESK_MIRROR_VERIFY) {
+        write_comparison(&writer, operation);
+    } else if (operation->verb != ESK_MIRROR_DELETE) {
+        write_settings(&writer, &operation->settings);
+    }
+    if (operation->partitions != NULL) {
+        write_status(&writer, operation);
+    }
+    esk_json_close_object(&writer);
+    esk_mirror_operation_fini(operation);
+    esk_respond(request, operation->verb == ESK_MIRROR_CREATE ? 201 : 200);
+}
+
+void eski_mirror_list_run(struct esk_request *request) {
+    const struct esk_mirrors *mirrors = esk_broker_mirrors(request->broker);
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "mirrors");
+    esk_json_open_array(&writer);
+    for (size_t i = 0; i < mirrors->count; i++) {
+        esk_json_open_object(&writer);
+        write_settings(&writer, &mirrors->all[i].settings);
+        esk_json_close_object(&writer);
+    }
+    esk_json_close_array(&writer);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+static void run_verb(struct esk_request *request, enum esk_mirror_verb verb) {
+    struct esk_mirror_operation *operation = eski_mirror_operation(request);
+    operation->verb = verb;
+    operation->done = respond;
+    esk_broker_mirror(request->broker, operation);
+}
+
+void eski_mirror_create_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_CREATE);
+}
+
+void eski_mirror_describe_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_DESCRIBE);
+}
+
+void eski_mirror_put_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_CONFIGURE);
+}
+
+void eski_mirror_delete_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_DELETE);
+}
+
+void eski_mirror_verify_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_VERIFY);
+}
+
+void eski_mirror_promote_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_PROMOTE);
+}
+
+void eski_mirror_failover_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_FAIL_OVER);
+}

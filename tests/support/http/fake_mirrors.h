@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The fake broker has no mirrors. */
+#ifndef ESK_SUPPORT_HTTP_FAKE_MIRRORS_H
+#define ESK_SUPPORT_HTTP_FAKE_MIRRORS_H
+
+#include "broker/mirror/control/mirrors.h"
+
+const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *shard) {
+    static const struct esk_mirrors none;
+    (void)shard;
+    return &none;
+}
+void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operation *operation) {
+    (void)shard;
+    operation->done(operation, esk_fail(&operation->error, ESK_ERR_NOT_FOUND, "no such mirror"));
+}
+
+#endif
