@@ -79,7 +79,8 @@ def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
     title = f"{round_trip_ms} ms, partitions: {partitions}"
     run.headline(f"catching up at {title}", megabytes / taken_s, "MB/s",
                  {"a plain copy": megabytes / plain_s})
-    run.headline(f"produce p99 while catching up at {title}", during_ms, "ms", {"before": before_ms})
+    run.headline(f"produce p99 while catching up at {title}", during_ms, "ms",
+                 {"before": before_ms})
     run.note(f"{title}: p99 {during_ms:.1f} ms, before {before_ms:.1f}")
     run.goal(f"{title}, rate over that of a plain copy", plain_s / taken_s, 0.7, at_least=True)
     run.goal(f"{title}, p99 over that before", during_ms / before_ms, 2)

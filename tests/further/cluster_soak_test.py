@@ -2,8 +2,8 @@
 """Faults in random order under the clients of cluster_history_test.py, while retention and
 compaction run. The history must be sound, and a node's memory and descriptors must not grow.
 
-`./do soak MINUTES [SEED]` runs this test. Every fault occurs once first. After that one node is never
-restarted, because a restart would hide its leaks.
+`./do soak MINUTES [SEED]` runs this test. Every fault occurs once first. After that one node is
+never restarted, because a restart would hide its leaks.
 """
 import contextlib
 import os

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes numbered records to the topics `expiring` and `compacted` with librdkafka.
 
-usage: churn.py ADDRESSES KEYS. Record N has the key N modulo KEYS, and its value begins with N. When
-its input ends, the program waits for all acknowledgements and prints the number of records.
+usage: churn.py ADDRESSES KEYS. Record N has the key N modulo KEYS, and its value begins with N.
+When its input ends, it waits for all acknowledgements and prints the number of records.
 """
 import select
 import sys
