@@ -6,6 +6,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import secrets
 import ssl
 import subprocess
@@ -178,7 +179,10 @@ class Kubelet:
     def start(self, pod, number):
         spec, folder = pod["spec"], self.plane.folder / f"container-{len(self.all_containers)}"
         volumes = {row["name"]: self.mount(row, folder / row["name"]) for row in spec["volumes"]}
-        fields = {"metadata.name": f"esker-{number}", "spec.nodeName": spec["nodeName"]}
+        fields = {"metadata.name": f"esker-{number}", "spec.nodeName": spec["nodeName"],
+                  "status.hostIP": self.machines[number].host,
+                  **{f"metadata.labels['{name}']": text
+                     for name, text in pod["metadata"]["labels"].items()}}
 
         def surroundings(container):
             return ({row["name"]: row.get("value") or
@@ -193,7 +197,8 @@ class Kubelet:
                            env=variables | self.plane.log_in("pod", token))
         (main,) = spec["containers"]
         variables, mounts = surroundings(main)
-        arguments = [text.replace("$(POD_NAME)", variables["POD_NAME"]) for text in main["args"]]
+        arguments = [re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], text)
+                     for text in main["args"]]
         self.containers[number] = Container(folder, self.machines[number], arguments, variables,
                                             mounts, self.hosts).start()
         self.all_containers.append(self.containers[number])

@@ -9,6 +9,7 @@ import secrets
 import shutil
 import subprocess
 
+import operator_kinds
 import pytest
 from containers import Container
 from control_plane import ControlPlane, Kubelet
@@ -22,9 +23,7 @@ from harness.kafka import KafkaClient
 from harness.waiting import until
 
 CHART = ROOT / "packaging/helm/esker"
-CONDA = ["micromamba", "create", "--yes", "--quiet", "--prefix", "./tools", "--override-channels",
-         "--channel", "conda-forge"]
-TOOLS = [*CONDA, "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
+TOOLS = [*registries.CONDA, "kubernetes-helm=4.2.0", "docker-compose=5.5.1"]
 
 
 def tool(name, *arguments, check=True, **environment):
@@ -124,19 +123,23 @@ def test_the_compose_file_forms_a_cluster_with_two_listeners(make_network, data_
 def kubernetes(request, make_network, data_root):
     """A control plane with a Kubelet for three machines."""
     programs = registries.installed("kubernetes", [
-        *CONDA, "etcd=3.4.16", f"kubernetes-server={request.param}",
+        *registries.CONDA, "etcd=3.4.16", f"kubernetes-server={request.param}",
         f"kubernetes-client={request.param}"]) / "tools/bin"
     tool("helm", "version")
+    kinds = operator_kinds.definitions()
     machines, _, containers = make_network()
     with contextlib.closing(ControlPlane(programs, data_root)) as plane:
         plane.start()
+        for kind in kinds:
+            plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", kind)
         with contextlib.closing(Kubelet(plane, machines, containers)) as kubelet:
             yield plane, kubelet
 
 
 def upgrade(plane, *settings, check=True):
     return tool("helm", "upgrade", "--install", "--reuse-values", "esker", CHART,
-                *(f"--set={setting}" for setting in settings), check=check, **plane.environment)
+                *(f"--set-json={text}" if "=[" in text else f"--set={text}" for text in settings),
+                check=check, **plane.environment)
 
 
 def enlarge_volumes(plane):
@@ -152,6 +155,35 @@ def enlarge_volumes(plane):
     upgrade(plane, "storage.size=200Gi")
     until(lambda: plane.call("GET", "/apis/apps/v1/namespaces/default/statefulsets/esker")
           ["status"].get("updatedReplicas") == 3, "the pods are adopted without a restart")
+
+
+def check_monitoring_objects(plane):
+    """The API server refuses a misspelt field, so it has checked the chart's fields."""
+    options = ["serviceMonitor.enabled=true,serviceMonitor.keySecret=metrics",
+               "prometheusRule.enabled=true"]
+    upgrade(plane, *options)
+    assert len(plane.kubectl("get servicemonitors,prometheusrules --output=name").split()) == 2
+
+    def apply_with_tls(field):
+        (plane.folder / "objects.yaml").write_text(tool(
+            "helm", "template", "other", CHART, "--show-only=templates/monitoring.yaml",
+            f"--set={','.join(options)},tls.existingSecret=site",
+            f"--set=serviceMonitor.tlsConfig.{field}.secret.key=ca.crt"))
+        plane.kubectl(f"create --dry-run=server --validate=strict -f {plane.folder}/objects.yaml")
+
+    apply_with_tls("ca")
+    with pytest.raises(subprocess.CalledProcessError):
+        apply_with_tls("authority")
+
+
+def check_node_ports(plane, kubelet, key):
+    ports = [plane.call("GET", f"services/esker-{number}-outside")["spec"]["ports"][-1]["nodePort"]
+             for number in range(3)]
+    assert ports == [30010, 30011, 30012]
+    nodes = kubelet.containers[0].client(key=key).get("/cluster").json["nodes"]
+    assert {node["name"]: row["address"] for node in nodes for row in node["listeners"]
+            if row["name"] == "outside"} == {
+        f"esker-{n}": f"{kubelet.machines[n].host}:{ports[n]}" for n in range(3)}
 
 
 def test_kubernetes_restarts_and_replaces_one_node_at_a_time(kubernetes):
@@ -181,12 +213,15 @@ def test_kubernetes_restarts_and_replaces_one_node_at_a_time(kubernetes):
     kubelet.held.add(0)
     kubelet.containers.pop(0).kill9()
     kubelet.run_until(lambda: not kubelet.ready[0])
-    upgrade(plane, "podAnnotations.round=two")
+    upgrade(plane, "podAnnotations.round=two", "external.type=NodePort", "external.domain=",
+            "external.firstNodePort=30010", "external.sourceRanges=[]")
     kubelet.run_until(lambda: 2 in kubelet.hooks)  # Kubernetes does not wait for pod 0.
     assert "waiting: the node may not stop" in kubelet.hooks[2].stdout.readline()
     kubelet.containers[1].client(key=key).produce("orders", "payment")
     kubelet.held.clear()
     kubelet.await_stops(2, 1, 0)
+    check_node_ports(plane, kubelet, key)
+    check_monitoring_objects(plane)
 
     enlarge_volumes(plane)
     for number in range(3):
@@ -262,6 +297,13 @@ def test_the_chart_s_objects_refer_to_each_other(render):
         "run: cp monitoring/prometheus-rules.yml packaging/helm/esker/files")
 
 
+def test_node_ports_can_have_dns_names(render):
+    objects = render("external.enabled=true,external.type=NodePort,external.domain=shop.example")
+    assert objects["Service", "esker-2-outside"]["spec"]["ports"][-1]["nodePort"] == 30042
+    assert pod_of(objects)["containers"][0]["args"][-1].endswith(
+        "advertise=$(POD_NAME).shop.example:3004$(POD_INDEX)")
+
+
 def test_the_hook_works_over_tls_without_a_key(render, make_broker, tmp_path):
     (container,) = pod_of(render("tls.existingSecret=site"))["containers"]
     pair = Authority(tmp_path).server()
@@ -288,6 +330,9 @@ def test_the_shards_follow_the_cpu_request(render, setting, shards):
     ("replica=3", "replica"), ("storage.sise=1Gi", "sise"), ("userId=0", "userId"),
     ("auth=false", "with the quotes"), ("external.enabled=true", "external.domain"),
     ("serviceMonitor.enabled=true", "keySecret"), ("racks.fromZones=true", "kubectlImage"),
+    ("external.firstNodePort=30041", "firstNodePort"),
+    ("external.enabled=true,external.type=NodePort,replicas=11", "at most 10"),
+    ("external.enabled=true,external.type=NodePort,external.sourceRanges={::/0}", "firewall"),
     ("racks.fromZones=true,racks.kubectlImage=kubectl", "serviceAccount")])
 def test_the_chart_refuses_wrong_values(setting, named):
     assert named in tool("helm", "template", CHART, "--kube-version=1.34.0", f"--set={setting}",

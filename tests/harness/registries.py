@@ -15,6 +15,8 @@ import pytest
 PIP = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
        "--no-compile", "--retries", "0", "--timeout", "20", "--target", "."]
 NPM = ["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries", "0"]
+CONDA = ["micromamba", "create", "--yes", "--quiet", "--prefix", "./tools", "--override-channels",
+         "--channel", "conda-forge"]
 
 
 def required(program):

@@ -54,9 +54,10 @@ rollingUpdate:
 # Gives each pod a Service for clients outside Kubernetes.
 external:
   enabled: false
-  domain: ""  # Kafka clients are sent to POD_NAME.DOMAIN.
+  domain: ""  # Kafka clients are sent to POD_NAME.DOMAIN. With NodePort, it is optional.
   kafkaPort: 9094
-  type: LoadBalancer  # Or ClusterIP, behind your own gateway.
+  type: LoadBalancer  # Or NodePort, or ClusterIP behind your own gateway.
+  firstNodePort: 30040  # With NodePort, the Kafka port of pod 0. It must end in 0.
   sourceRanges: []
   annotations: {}
 

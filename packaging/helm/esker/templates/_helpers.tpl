@@ -30,10 +30,34 @@ The templates therefore read newer values as (.Values.a).b, and repeat their def
 {{- $full := printf "%s.%s" . $.Release.Namespace -}}
 {{- $hosts = concat $hosts (list . $full (printf "%s.svc" $full) (printf "%s.svc.%s" $full $.Values.clusterDomain)) -}}
 {{- end -}}
-{{- if (.Values.external).enabled -}}
+{{- if and (.Values.external).enabled (.Values.external).domain -}}
 {{- $hosts = append $hosts (printf "$(POD_NAME).%s" .Values.external.domain) -}}
 {{- end -}}
 {{- join "," $hosts -}}
+{{- end -}}
+
+{{/* The node port of pod 0; empty unless the external Services have node ports. */}}
+{{- define "esker.firstNodePort" -}}
+{{- if and (.Values.external).enabled (eq (toString (.Values.external).type) "NodePort") -}}
+{{- if or (gt (int .Values.replicas) 10) (semverCompare "<1.28.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- fail "external.type=NodePort needs Kubernetes 1.28 and at most 10 replicas; use LoadBalancer otherwise" -}}
+{{- end -}}
+{{- if .Values.external.sourceRanges -}}
+{{- fail "external.sourceRanges cannot restrict node ports; set it to [], and use a firewall" -}}
+{{- end -}}
+{{- int (.Values.external.firstNodePort | default 30040) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The address to which outside Kafka clients are sent. All pods share one command line, and
+Kubernetes cannot add numbers in it, so a pod's index becomes the last digit of its node port. */}}
+{{- define "esker.outside" -}}
+{{- $external := .Values.external -}}
+{{- with include "esker.firstNodePort" . -}}
+{{ if $external.domain }}$(POD_NAME).{{ $external.domain }}{{ else }}$(HOST_IP){{ end }}:{{ div . 10 }}$(POD_INDEX)
+{{- else -}}
+$(POD_NAME).{{ required "external.domain must name the DNS domain in which clients find the pods" $external.domain }}:{{ int ($external.kafkaPort | default 9094) }}
+{{- end -}}
 {{- end -}}
 
 {{- define "esker.selector" -}}

@@ -1,9 +1,12 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
 {{- if (.Values.external).enabled }}
 {{- $external := .Values.external }}
-{{- range until (int .Values.replicas) }}
+{{- range $index := until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" (include "esker.name" $) . }}
-{{- $dns := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $external.domain) }}
+{{- $dns := dict }}
+{{- with $external.domain }}
+{{- $dns = dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod .) }}
+{{- end }}
 ---
 # Kafka clients connect to each partition's leader, which may be a pod that is not ready yet.
 apiVersion: v1
@@ -23,6 +26,11 @@ spec:
   ports:
     - {name: http, port: 9000, targetPort: http}
     - {name: binary, port: 9001, targetPort: binary}
-    - {name: kafka, port: {{ int ($external.kafkaPort | default 9094) }}, targetPort: outside}
+    - name: kafka
+      port: {{ int ($external.kafkaPort | default 9094) }}
+      targetPort: outside
+      {{- with include "esker.firstNodePort" $ }}
+      nodePort: {{ add . $index }}
+      {{- end }}
 {{- end }}
 {{- end }}

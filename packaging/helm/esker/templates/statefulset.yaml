@@ -126,8 +126,7 @@ spec:
             - --bootstrap-key-file=/run/secrets/admin-key/key
             {{- end }}
             {{- if (.Values.external).enabled }}
-            {{- $domain := required "external.domain must name the DNS domain in which clients find the pods" .Values.external.domain }}
-            - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9094,advertise=$(POD_NAME).{{ $domain }}:{{ int (.Values.external.kafkaPort | default 9094) }}
+            - --listener=name=outside,protocol=kafka,bind=0.0.0.0:9094,advertise={{ include "esker.outside" . }}
             {{- end }}
             {{- if $zoneImage }}
             - --config=/run/zone/esker.conf
@@ -141,6 +140,14 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- if include "esker.firstNodePort" . }}
+            - name: POD_INDEX
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - name: HOST_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.hostIP}
+            {{- end }}
             {{- with include "esker.shards" . }}
             - {name: ESKER_SHARDS, value: {{ quote . }}}
             {{- end }}
