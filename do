@@ -22,7 +22,8 @@ usage: ./do COMMAND
   bare [SUITE...]    try run and test in bare systems: Debian 12 and 13 by default; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
   uninstall [PREFIX] remove what install put there; data and configuration stay
-  package [FOLDER]   make a .deb, a tarball and an OCI image; in build/packages by default
+  package [FOLDER]   make a .deb, a tarball, a wheel and an OCI image; in build/packages by default
+  package --arm64    cross-compile them for arm64; a FOLDER may follow
 TEXT
 }
 
@@ -230,10 +231,15 @@ uninstall)
     exec sh "$root/packaging/install.sh" "${1:-/usr/local}"
     ;;
 package)
+    preset=release
+    if [ "${1:-}" = --arm64 ]; then
+        [ "$(uname -m)" = aarch64 ] || preset=arm64
+        shift
+    fi
     at_most_a_folder "$@"
     packages build package
-    compile release esker esk libesker libesker_static
-    exec python3 -B "$root/packaging/package.py" "$root/build/release" "${1:-$root/build/packages}"
+    compile $preset esker esk libesker libesker_static
+    exec python3 -B "$root/packaging/package.py" "$root/build/$preset" "${1:-$root/build/packages}"
     ;;
 help | --help | -h)
     usage

@@ -11,3 +11,6 @@ install(DIRECTORY packaging/helm DESTINATION share/doc/esker/packaging)
 foreach(folder bench src tests/interop tests/sim)
     install(FILES ${folder}/README.md DESTINATION share/doc/esker/${folder})
 endforeach()
+
+# packaging/installation.py reads the build's architecture and sysroot from this file.
+file(CONFIGURE OUTPUT target.txt CONTENT "${CMAKE_LIBRARY_ARCHITECTURE}\n${CMAKE_SYSROOT}\n")

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # A cluster of three nodes on one host. docs/guides/containers.md explains it.
 #
-#     echo "CLUSTER_KEY=$(docker run --rm --entrypoint esk localhost/esker:0.1.0 cluster key)" > .env
+#     docker build --tag localhost/esker ..
+#     echo "CLUSTER_KEY=$(docker run --rm --entrypoint esk localhost/esker cluster key)" > .env
 #     docker compose up --detach --wait
 #
 # Kafka clients in this project's network use esker-1:9092, and those on the host localhost:19092.
 name: esker
 
 x-node: &node
-  image: ${IMAGE:-localhost/esker:0.1.0}
+  image: ${IMAGE:-localhost/esker}
   restart: unless-stopped
   stop_grace_period: 1m
   secrets: [cluster-key]

@@ -15,12 +15,17 @@ ALWAYS = ["test", "lint", "promises"]
 # A share has a single build besides the release, because a build takes as long as its tests.
 SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
           ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"]]
-PARTS = ALWAYS + sorted(part for share in SHARES for part in share)
+# Each of these parts needs a whole optimised build, so only --full or its name runs it.
+RARE = ["arm64", "dockerfile"]
+PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
 # The tests of compatibility with earlier releases that `./do test` does not run.
 PROMISES = re.compile(r"further\.(\w+_release|rust)$")
 # The tests of the tool and of pages are left to the address sanitizer.
 THREADED = re.compile(r"runtime|server|broker|"
                       r"scenario\.(?!faults|esk_|atlas_routes|readme|programs|processor)")
+# The tests that run under qemu-user, besides the unit tests.
+EMULATED = re.compile(r"scenario\.(stored_\w+|kafka_records|es01_records|transactions|oidc)$|"
+                      r"further\.portability$")
 
 Tests = dict[str, set[str]]  # Each test's labels, with the longest tests first.
 
@@ -40,6 +45,8 @@ def parts_of(kind: str) -> list[str]:
 def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
     if kind == "asan":
         return bool(labels & {"unit", "scenario"})
+    if kind == "arm64":
+        return "unit" in labels or bool(EMULATED.match(name))
     if kind == "tsan":
         return bool(THREADED.match(name))
     if not labels & {"slow", "further"}:
@@ -80,7 +87,7 @@ class Steps:
 
 def preset_of(part: str) -> str:
     kind = part.partition("-")[0]
-    return kind if kind in ("asan", "tsan", "fuzz") else "release"
+    return kind if kind in ("asan", "tsan", "fuzz", "arm64") else "release"
 
 
 def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
@@ -89,7 +96,9 @@ def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
     if not steps.run(f"build {preset}", "sh", "tools/compile.sh", preset, *targets):
         return
     commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],
-                "fuzz": ["sh", "tools/fuzz_briefly.sh"]}
+                "fuzz": ["sh", "tools/fuzz_briefly.sh"],
+                "dockerfile": ["env", "ESKER_TEST_DOCKERFILE=1", "/usr/bin/python3", "-Bm",
+                               "pytest", "-qsrs", "tests/further/dockerfile_test.py"]}
     for part in parts:
         if part in commands:
             steps.run(part, *commands[part])

@@ -41,7 +41,8 @@ def check_python() -> bool:
              for line in output(tools / "ruff", "check", "--show-files").splitlines()]
     sources = [file for file in files if file.suffix == ".py" and "tests" not in file.parts]
     return (passes(tools / "ruff", "check", ".") &
-            passes("env", "MYPYPATH=bench:tools:tests", tools / "mypy", *MYPY, *sources))
+            passes("env", "MYPYPATH=bench:packaging:tools:tests", tools / "mypy", *MYPY,
+                   *sources))
 
 
 def is_version_14(program: str) -> bool:

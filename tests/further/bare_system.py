@@ -36,10 +36,10 @@ def need_root():
     run_or_skip("no namespaces here", "unshare", "--mount-proc", "--net", "true")
 
 
-def minimal_system():
-    """The archive of this system's release at its smallest; made once, and kept for a week."""
+def minimal_system(suite=None):
+    """Returns a minimal archive of a release, by default this system's. It is kept for a week."""
     need("mmdebstrap")
-    suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    suite = suite or platform.freedesktop_os_release()["VERSION_CODENAME"]
     kept = ROOT / "build" / "bare" / f"{suite}.tar"
     if not kept.exists() or time.time() - kept.stat().st_mtime > KEPT_S:
         kept.parent.mkdir(parents=True, exist_ok=True)

@@ -2,20 +2,21 @@
 """Runs a container's command line without a container engine: the broker under test gets a network
 namespace, and a mount namespace with the container's volumes, host names and the image's
 configuration file."""
-import importlib.util
+import functools
 import shlex
 import subprocess
+import sys
 import threading
 
 from harness.broker import ROOT, Broker, esk_binary, esker_binary
 
 
+@functools.cache
 def image_options():
     """Returns the image's /etc/esker.conf."""
-    spec = importlib.util.spec_from_file_location("package", ROOT / "packaging/package.py")
-    package = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(package)
-    return package.image_options()
+    return subprocess.check_output(
+        [sys.executable, "-Bc", "import oci_image; print(oci_image.image_options())"],
+        cwd=ROOT / "packaging", text=True)
 
 
 class Container(Broker):

@@ -114,7 +114,8 @@ def test_the_tarball_runs_wherever_it_lies(packages, system):
     system.shell(f"mv /opt/esker-* '{top}'; ln -s '{top}/bin/esk' /usr/local/bin")
     loaded = system.shell(f"ldd '{top}/bin/esker' '{top}/bin/esk' '{top}/lib/libesker.so'")
     assert {line.split()[0] for line in loaded.splitlines()
-            if "=>" in line and top not in line} <= {"libc.so.6", "libm.so.6"}
+            if "=>" in line and top not in line} <= {
+        "libc.so.6", "libm.so.6", "libgcc_s.so.1", "libstdc++.so.6"}
     compile_example(system.root / top[1:], system.root / "example", f"-Wl,-rpath,{top}/lib")
     with system.serving(f"{top}/bin/esker", "--data-dir", "/tmp/data", "--bind-binary",
                         "127.0.0.1:9001", user=NOBODY):
@@ -127,7 +128,8 @@ def test_the_image_runs_as_its_configuration_says(packages, data_root):
     layout, bundle = data_root / "layout", data_root / "bundle"
     layout.mkdir()
     run("tar", "-C", layout, "-xf", *packages.glob("*.oci.tar"))
-    tag = run("umoci", "list", "--layout", layout).strip()
+    tag = (ROOT / "VERSION").read_text().strip()
+    assert run("umoci", "list", "--layout", layout).split() == [tag, "latest"]
     run("umoci", "unpack", "--image", f"{layout}:{tag}", bundle)
     config = json.loads((bundle / "config.json").read_text())
     exposed = config["annotations"]["org.opencontainers.image.exposedPorts"]

@@ -104,14 +104,16 @@ class Bucket(http.server.ThreadingHTTPServer):
     PREFIX = "some/prefix/"
     request_queue_size = 128
 
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.objects, self.calls = {}, []
         self.secret, self.clock_s, self.has_checksums = "s3cr3t/+", 0, False
         self.behave = self.honestly
         self.admit = lambda _: True  # false drops a large PUT before its body
         self.thaw = threading.Event()
-        self.endpoint = f"http://127.0.0.1:{self.server_port}"
+        self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
         self.options = ("--tier", f"s3://bucket/{self.PREFIX}", "--tier-endpoint", self.endpoint)
         self.environment = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": self.secret,
                             "AWS_SESSION_TOKEN": "session"}

@@ -98,7 +98,7 @@ sim_test(clock_seeds clocks --seeds 6 30)
 sim_test(witness_seeds witness --seeds 3 10)
 sim_test(impaired_seeds impaired --seeds 2 60)
 
-# No test runs these under a sanitizer, and they compile most sources a second time.
-if(ESK_SANITIZE)
+# No test runs these under a sanitizer or an emulator, and they compile most sources a second time.
+if(ESK_SANITIZE OR CMAKE_CROSSCOMPILING)
     set_target_properties(esk_sim sim_replica_rules PROPERTIES EXCLUDE_FROM_ALL TRUE)
 endif()

@@ -36,6 +36,12 @@ def test_the_shares_run_every_test_once(tests):
     assert "fuzz" in check.PARTS
 
 
+def test_only_the_full_check_emulates_arm64(tests):
+    assert "arm64" in check.PARTS and rotated("arm64", tests) == []
+    assert set(check.select("arm64", tests)) >= {
+        "base.hash", "scenario.stored_data", "scenario.kafka_records", "further.portability"}
+
+
 def test_every_share_tests_compatibility_with_earlier_releases(tests):
     always = {name for part in check.ALWAYS for name in check.select(part, tests)}
     assert always >= {"scenario.programs", "further.cluster_release", "further.rust"}

@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+# Builds Esker's image from a clone, for the engine's architecture. `./do package` makes the same
+# image without an engine, and reads its settings from the last stage.
+FROM debian:12-slim AS build
+WORKDIR /source
+COPY tools/install-packages.sh tools/
+RUN sh tools/install-packages.sh build package
+COPY . .
+ARG OPTIMIZATION=-O2
+# .dockerignore leaves just enough of .git to name the commit, but Git also wants these folders.
+RUN if [ -d .git ]; then mkdir -p .git/objects .git/refs; fi
+RUN cmake --preset release -DCMAKE_C_FLAGS_RELWITHDEBINFO="$OPTIMIZATION -DNDEBUG" && \
+    ninja -C build/release esker esk libesker libesker_static
+RUN python3 -B packaging/package.py --image-root build/release /image && \
+    chown 10001:10001 /image/var/lib/esker
+
+FROM scratch
+COPY --from=build /image /
+USER 10001:10001
+ENV PATH=/usr/bin ESKER_CONFIG=/etc/esker.conf
+EXPOSE 9000/tcp 9001/tcp 9092/tcp
+VOLUME /var/lib/esker
+ENTRYPOINT ["/usr/bin/esker"]

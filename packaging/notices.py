@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the licences and versions of the third-party code in a package."""
+import os
+import sys
+from pathlib import Path
+
+from package_files import DOCUMENTS, HERE, run, write
+
+CRATE = HERE.parent / "src/consensus/raft"
+AS_OURS = "It is used under Apache-2.0, whose text is ../LICENSE.\n"
+
+
+def add_crate_notices(prefix: Path, rustc: str) -> None:
+    """The terms and versions of the Rust code in the broker."""
+    folder = prefix / DOCUMENTS / "third-party"
+    listed = run("cargo", "tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none",
+                 "--no-dedupe", "--format={p} {l}", cwd=CRATE)
+    sources = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo"), "registry/src")
+    for line in set(listed.splitlines()[1:]):  # the first is ours
+        name, version, licence = line.split(" ", 2)
+        source = next(sources.glob(f"*/{name}-{version[1:]}"))
+        terms = [path.read_text(encoding="utf-8") for path in sorted(source.iterdir())
+                 if path.name.startswith(("LICENSE", "COPYING", "COPYRIGHT", "NOTICE"))]
+        if not terms and "Apache-2.0" not in licence:
+            sys.exit(f"the crate {name} has no text of its licence, {licence}")
+        heading = f"The crate {name} {version}: {licence}."
+        write(folder / f"rust-{name}", "\n\n".join([heading, *(terms or [AS_OURS])]))
+    write(folder / "rust-std",
+          f"The standard library of {run(rustc, '--version')}: MIT OR Apache-2.0.\n\n{AS_OURS}")
+
+
+def add_notices(prefix: Path, packages: set[str], root: Path = Path("/")) -> None:
+    """Adds the terms and versions of these packages of the system at `root`."""
+    for package in packages:
+        source = run("dpkg-query", f"--admindir={root}/var/lib/dpkg", "-W", "-f",
+                     "${source:Package} ${source:Version}\n", package)
+        terms = Path(root, "usr/share/doc", package, "copyright").read_text(encoding="utf-8")
+        folder = prefix / DOCUMENTS / "third-party"
+        write(folder / package, f"From the source package {source}.\n\n{terms}")
+        for licence in Path("/usr/share/common-licenses").iterdir():
+            if str(licence) in terms:
+                write(folder / licence.name, licence.read_bytes())

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes the container image. The Dockerfile uses the same files, and defines the settings."""
+import datetime
+import gzip
+import hashlib
+import json
+import re
+from pathlib import Path
+
+from installation import Installation
+from notices import add_notices
+from package_files import DATA, HERE, IMAGE_USER, run, tar_of, write
+
+# The file in which GnuTLS and libcurl look for certificate authorities. The image gets the
+# distribution's authorities, without those that were added on the build machine.
+AUTHORITIES = "etc/ssl/certs/ca-certificates.crt"
+MOZILLA_AUTHORITIES = Path("/usr/share/ca-certificates/mozilla")
+OCI = "application/vnd.oci.image."
+
+
+def digest(content: bytes) -> str:
+    return "sha256:" + hashlib.sha256(content).hexdigest()
+
+
+def image_options() -> str:
+    """Returns the image's /etc/esker.conf, in which the listeners accept any address."""
+    options = (HERE / "esker.conf").read_text().replace("127.0.0.1", "0.0.0.0")
+    return re.sub(r"#(\w+-kafka =)", r"\1", options)
+
+
+def image_settings() -> dict[str, object]:
+    """Returns the settings of the Dockerfile's last stage."""
+    stage = (HERE.parent / "Dockerfile").read_text().rpartition("\nFROM ")[2]
+    lines = dict(re.findall(r"(?m)^([A-Z]+) (.+)", stage))
+    return {"User": lines["USER"], "Entrypoint": json.loads(lines["ENTRYPOINT"]),
+            "Env": lines["ENV"].split(), "Volumes": {lines["VOLUME"]: {}},
+            "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()}}
+
+
+def make_image_root(installed: Installation, root: Path) -> None:
+    """Writes the two programs and what they load, without a shell or a package manager."""
+    installed.copy_programs(root / "usr")
+    loader = Path(run("patchelf", "--print-interpreter", root / "usr/bin/esker")).relative_to("/")
+    for path in installed.libraries:
+        target = loader if path.name == loader.name else Path("lib", installed.triplet, path.name)
+        write(root / target, path.read_bytes(), 0o755)
+    add_notices(root / "usr", set(installed.libraries.values()), installed.root)
+    add_notices(root / "usr", {"ca-certificates"})
+    write(root / "etc/esker.conf", image_options())
+    write(root / AUTHORITIES, b"".join(
+        path.read_bytes().rstrip() + b"\n" for path in sorted(MOZILLA_AUTHORITIES.glob("*.crt"))))
+    write(root / "etc/passwd", "root:x:0:0::/:/nonexistent\n"
+          f"esker:x:{IMAGE_USER}:{IMAGE_USER}::/{DATA}:/nonexistent\n")
+    write(root / "etc/group", f"root:x:0:\nesker:x:{IMAGE_USER}:\n")
+    for folder, mode in [(DATA, 0o750), ("tmp", 0o1777)]:
+        (root / folder).mkdir(parents=True)
+        (root / folder).chmod(mode)
+
+
+def make_image(installed: Installation, work: Path, out: Path) -> Path:
+    """An OCI image layout of one layer, with the list that older `docker load` reads instead."""
+    layout = work / "layout"
+
+    def blob_path(content: bytes) -> str:
+        return "blobs/" + digest(content).replace(":", "/")
+
+    def add_blob(kind: str, content: bytes) -> dict[str, object]:
+        write(layout / blob_path(content), content)
+        return {"mediaType": OCI + kind, "digest": digest(content), "size": len(content)}
+
+    make_image_root(installed, work / "root")
+    layer = tar_of(work / "root")
+    packed = gzip.compress(layer, 6)
+    config = json.dumps({
+        "created": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"),
+        "architecture": installed.architecture,
+        "os": "linux",
+        "rootfs": {"type": "layers", "diff_ids": [digest(layer)]},
+        "config": {
+            **image_settings(),
+            "Labels": {"org.opencontainers.image.title": "esker",
+                       "org.opencontainers.image.version": installed.version},
+        },
+    }).encode()
+    manifest = add_blob("manifest.v1+json", json.dumps({
+        "schemaVersion": 2,
+        "mediaType": OCI + "manifest.v1+json",
+        "config": add_blob("config.v1+json", config),
+        "layers": [add_blob("layer.v1.tar+gzip", packed)],
+    }).encode())
+    names = {tag: f"localhost/esker:{tag}" for tag in (installed.version, "latest")}
+    manifests = [manifest | {"annotations": {"org.opencontainers.image.ref.name": tag,
+                                             "io.containerd.image.name": name}}
+                 for tag, name in names.items()]
+    write(layout / "oci-layout", json.dumps({"imageLayoutVersion": "1.0.0"}))
+    write(layout / "index.json", json.dumps({"schemaVersion": 2, "manifests": manifests}))
+    write(layout / "manifest.json", json.dumps(
+        [{"Config": blob_path(config), "RepoTags": list(names.values()),
+          "Layers": [blob_path(packed)]}]))
+    made = out / f"{installed.name}.oci.tar"
+    write(made, tar_of(layout))
+    return made
