@@ -169,6 +169,10 @@ static void run_endless(struct esk_mail *mail) {
 
 static void end_endless(struct esk_timer *timer) {
     struct endless *endless = ESK_CONTAINER(timer, struct endless, timer);
+    if (endless->runs <= 1) { /* The timer was due before the loop began. */
+        esk_timer_start(endless->loop, timer, eski_monotonic_ns() + 2000000);
+        return;
+    }
     endless->done = true;
     esk_loop_stop(endless->loop);
 }
@@ -268,12 +272,18 @@ static void spin_30_ms(clockid_t clock) {
     } while (now.tv_sec * 1000000000 + now.tv_nsec < until);
 }
 
+struct busy_mail {
+    struct esk_mail mail;
+    struct alarm end; /* It stops the loop afterwards, since a last iteration is not measured. */
+};
+
 /* The loop records the smaller of its CPU time and its elapsed time, and the two clocks do not run
  * at exactly the same rate. */
 static void burn(struct esk_mail *mail) {
-    (void)mail;
+    struct alarm *end = &ESK_CONTAINER(mail, struct busy_mail, mail)->end;
     spin_30_ms(CLOCK_THREAD_CPUTIME_ID);
     spin_30_ms(CLOCK_MONOTONIC);
+    esk_timer_start(end->loop, &end->timer, eski_monotonic_ns());
 }
 
 static void an_iteration_is_measured_without_its_sleep(void **state) {
@@ -284,13 +294,8 @@ static void an_iteration_is_measured_without_its_sleep(void **state) {
     esk_timer_start(loop, &end.timer, eski_monotonic_ns() + 40000000);
     esk_loop_run(loop); /* The loop is idle for 40 ms. */
     assert_true(esk_counter_get(esk_loop_iteration_max_ns(loop)) < 30000000);
-    struct esk_mail busy = {NULL, burn};
-    struct alarm again = {{.run = ring}, loop, '!', NULL};
-    esk_post(&loop->executor, &busy);
-    esk_timer_start(loop, &again.timer, eski_monotonic_ns());
-    esk_loop_run(loop);
-    struct alarm last = {{.run = ring}, loop, '!', NULL};
-    esk_timer_start(loop, &last.timer, eski_monotonic_ns() + 40000000);
+    struct busy_mail busy = {{NULL, burn}, {{.run = ring}, loop, '!', NULL}};
+    esk_post(&loop->executor, &busy.mail);
     esk_loop_run(loop);
     assert_true(esk_counter_get(esk_loop_iteration_max_ns(loop)) >= 30000000);
     assert_true(esk_counter_get(esk_loop_iteration_recent_max_ns(loop)) >= 30000000);
