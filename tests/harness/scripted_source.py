@@ -56,6 +56,7 @@ class Log:
         self.start, self.least_end, self.stable, self.aborted = 0, 0, None, []
         self.epoch, self.epoch_end, self.error = 0, None, Errors.NONE
         self.response_bytes = 1 << 20  # A response may end inside any batch but the first.
+        self.local_start = 0  # Fetches below it stay empty, as with slow tiered storage.
         vars(self).update(members)
 
     @property
@@ -71,7 +72,7 @@ class Log:
         found = [data for data in self.batches if offset < end_of(data) <= stable] or [b""]
         size = max(len(found[0]), min(self.response_bytes, asked["PartitionMaxBytes"]))
         return {"HighWatermark": self.end, "LastStableOffset": stable, "LogStartOffset": self.start,
-                "Records": b"".join(found)[:size],
+                "Records": b"".join(found)[:size] if offset >= self.local_start else b"",
                 "AbortedTransactions": [{"ProducerId": producer, "FirstOffset": first}
                                         for producer, first, end in self.aborted if end >= offset]}
 

@@ -87,6 +87,17 @@ def test_batches_keep_their_offsets_and_bytes(broker, client, source):
         await_partition(client, name, state="following", lag_ms=0)
 
 
+def test_empty_responses_skip_no_records_of_a_compacted_topic(client, source):
+    log = source.logs["t"] = Log(stored(0, "a"), stored(1, "b"), local_start=1, config=COMPACTED)
+    source.mirror_into(client)
+    until(lambda: (row := await_partition(client, "t"))["copied_offset"]
+          or "no complete batch" in str(row["error"]))
+    log.local_start = 0
+    await_partition(client, "t", copied_offset=2)
+    assert client.values("t") == ["a", "b"]
+    assert client.get("/topics/t/config").json["partitioner"] == "murmur2"
+
+
 def test_transactions_keep_their_outcomes_and_leave_no_producer_state(broker, client, source):
     producer = Producer(broker.kafka())
     same = producer.id

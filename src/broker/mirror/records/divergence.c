@@ -211,7 +211,8 @@ bool eski_feed_check_batches(const struct eski_feed_view *view,
     }
     if (may_lack_tombstones(view, batches)) {
         eski_feed_fail(view, "the copy has lagged for longer than delete.retention.ms, so the "
-                             "source may have removed tombstones that the copy needs");
+                             "source may have removed tombstones that the copy needs; "
+                             "raise that setting on the source");
         return false;
     }
     view->feed->step = ESKI_FEED_RECORDS;

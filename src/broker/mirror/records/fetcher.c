@@ -374,7 +374,8 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
     }
     uint64_t offset = feed->step == ESKI_FEED_LAST_BATCH ? view->state->last.end_offset - 1
                                                          : view->state->end_offset;
-    return feed->fetch_offset = offset > feed->start_offset ? offset : feed->start_offset;
+    feed->fetch_offset = offset > feed->start_offset ? offset : feed->start_offset;
+    return eski_feed_is_probing(feed) ? (uint64_t)feed->lag.stable_offset - 1 : feed->fetch_offset;
 }
 
 static int32_t response_bytes_max(const struct eski_fetcher *fetcher) {

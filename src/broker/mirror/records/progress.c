@@ -8,9 +8,17 @@
 
 /* After this many fetches without the batches that are due, they are not expected any more. */
 #define FUTILE_FETCHES_MAX 6
+#define NO_BATCH "the source returns no complete batch, although its log is longer"
 /* The bounds on how often an idle partition stores that its copy is complete. */
 #define RENEWAL_MS_MIN 10000
 #define RENEWAL_MS_MAX 3600000
+
+/* Empty responses may also mean that older records are in slow tiered storage. So the last fetch
+ * before offsets are skipped asks for the newest of them. */
+bool eski_feed_is_probing(const struct eski_feed *feed) {
+    return feed->empty_count == FUTILE_FETCHES_MAX - 1 &&
+           (int64_t)feed->fetch_offset < feed->lag.stable_offset - 1;
+}
 
 /* Counts the fetches that bring nothing although the source's log is longer. Returns false if the
  * feed has given up. */
@@ -32,9 +40,10 @@ static bool watch_progress(const struct eski_feed_view *view, struct eski_fetche
             feed->lag.stable_offset == (int64_t)stable_offset ? feed->empty_count : 1;
         if (feed->empty_count >= FUTILE_FETCHES_MAX) {
             fetched->batches.end_offset = stable_offset;
+            feed->empty_count = 0;
         }
     } else if (feed->futile_count >= FUTILE_FETCHES_MAX) {
-        eski_feed_retry(feed, "the source returns no complete batch, although its log is longer");
+        eski_feed_retry(feed, NO_BATCH);
         return false;
     }
     return true;
@@ -112,6 +121,10 @@ void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched
                           uint64_t sent_ns, uint64_t response_bytes) {
     struct eski_feed *feed = view->feed;
     bool is_malformed = fetched->err != ESK_OK && fetched->err != ESK_ERR_TOO_LARGE;
+    if (eski_feed_is_probing(feed) && fetched->data->records.size > 0) {
+        eski_feed_retry(feed, NO_BATCH);
+        return;
+    }
     if (fetched->err != ESK_OK && fetched->batches.count == 0) {
         if (is_malformed) {
             eski_feed_block(feed, fetched->error); /* Another attempt or replica may succeed. */

@@ -156,6 +156,8 @@ bool eski_feed_check_batches(const struct eski_feed_view *view, struct esk_mirro
 
 /* --- progress.c: storing what a fetch has returned --- */
 
+/* Returns whether the feed fetches the source's last stable record, to see whether it exists. */
+bool eski_feed_is_probing(const struct eski_feed *feed);
 /* May take the batches. response_bytes counts the records of all partitions in the response. */
 void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
                           uint64_t sent_ns, uint64_t response_bytes);
