@@ -77,7 +77,7 @@ def test_topics_follow_the_source_s_effective_settings_and_partitions(source, br
     there = source.client()
     source.esk("cluster", "defaults", "retention_ms=-1")
     there.create_topic("orders.eu", cleanup_policy="compact", timestamp_type="LogAppendTime",
-                       segment_ms=60000, min_insync_replicas=2)
+                       segment_ms=60000, min_insync_replicas=2, partitioner="murmur2")
     for name in "orders.taken", "old.orders", "__orders":
         there.create_topic(name)
     client.create_topic("orders.taken")
@@ -91,6 +91,7 @@ def test_topics_follow_the_source_s_effective_settings_and_partitions(source, br
     assert client.get("/topics/orders.eu/config").json.items() >= {
         "retention_ms": None, "cleanup_policy": "compact", "timestamp_type": "LogAppendTime",
         "segment_ms": 60000, "partitioner": "murmur2"}.items()
+    assert client.get("/topics/orders/config").json["partitioner"] == "fnv1a"
 
     assert client.put("/topics/orders/config", {"retention_ms": 5}).status == 409
     assert client.put("/topics/orders/partitions", {"partitions": 2}).status == 409

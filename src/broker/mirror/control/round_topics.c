@@ -10,12 +10,17 @@
 #define PAGE_TOPICS 64
 #define RESOURCE_TOPIC 2
 
+typedef struct esk_kafka_describe_configs_response_describe_configs_result description;
+
+/* A page with new topics is described twice, first to learn the partitioners of an Esker source. */
 struct page {
     struct eski_round_call call;
     struct esk_kafka_describe_configs_request request;
     struct esk_kafka_describe_configs_request_describe_configs_resource resources[PAGE_TOPICS];
-    size_t position;        /* In the source's topics, if the round covers all. */
-    struct esk_slice names; /* The remaining chosen topics otherwise. */
+    struct esk_slice partitioner_key;
+    int partitioners[PAGE_TOPICS]; /* -1 if unknown. */
+    size_t position;               /* In the source's topics, if the round covers all. */
+    struct esk_slice names;        /* The remaining chosen topics otherwise. */
     unsigned change_count;
 };
 
@@ -58,20 +63,31 @@ static const eski_source_topic *next_topic(struct eski_round *round, struct page
     return topic;
 }
 
+static void send_page(struct eski_round *round, struct page *page, bool asks_partitioners) {
+    for (int32_t i = 0; i < page->request.resources.count; i++) {
+        page->resources[i].configuration_keys.items =
+            asks_partitioners ? &page->partitioner_key : NULL;
+        page->resources[i].configuration_keys.count = asks_partitioners ? 1 : -1;
+    }
+    eski_round_send(round, &page->call);
+}
+
 static void describe_next_page(struct eski_round *round, struct page *page) {
+    bool has_new_topics = false;
     int32_t count = 0;
     for (const eski_source_topic *topic;
          count < PAGE_TOPICS && (topic = next_topic(round, page));) {
         if (is_copied(round, topic)) {
             page->resources[count].resource_type = RESOURCE_TOPIC;
             page->resources[count].resource_name = topic->name;
-            page->resources[count++].configuration_keys.count = -1;
+            page->partitioners[count++] = -1;
+            has_new_topics |= !esk_catalogue_find(&round->step.shard->catalogue, topic->name);
         }
     }
     page->request.resources.items = page->resources;
     page->request.resources.count = count;
     if (count > 0) {
-        eski_round_send(round, &page->call);
+        send_page(round, page, has_new_topics);
     }
 }
 
@@ -105,9 +121,19 @@ static void submit(const struct topic_change *prepared,
     start(round->step.shard, &change->operation);
 }
 
-static void
-copy_topic(struct page *page,
-           const struct esk_kafka_describe_configs_response_describe_configs_result *described) {
+static int read_partitioner(const struct page *page, const description *described) {
+    for (int32_t i = 0; i < described->configs.count; i++) {
+        if (esk_slice_equal(described->configs.items[i].name, page->partitioner_key) &&
+            esk_slice_equal(described->configs.items[i].value, esk_slice_text("fnv1a"))) {
+            return ESK_PARTITIONER_FNV1A;
+        }
+    }
+    return described->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION
+               ? -1
+               : ESK_PARTITIONER_MURMUR2;
+}
+
+static void copy_topic(struct page *page, const description *described, int partitioner) {
     struct eski_round *round = page->call.round;
     const eski_source_topic *original =
         esk_map_get(&round->source_topics, described->resource_name);
@@ -129,10 +155,15 @@ copy_topic(struct page *page,
                         ESKI_NAME(original->name), esk_source_error_name(described->error_code));
         return;
     }
+    if (topic == NULL && partitioner < 0) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "topic '%.*s' is not copied yet",
+                        ESKI_NAME(original->name));
+        return;
+    }
     eski_round_translate_settings(round, described, &change.config);
     if (topic == NULL) {
         memcpy(change.operation.source_uuid.bytes, original->topic_id.bytes, ESK_UUID_BYTES);
-        esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
+        esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, partitioner);
         submit(&change, esk_broker_topic_create);
         return;
     }
@@ -149,6 +180,7 @@ copy_topic(struct page *page,
 static void page_described(struct eski_round_call *call) {
     struct page *page = ESK_CONTAINER(call, struct page, call);
     const struct esk_kafka_describe_configs_response *response = call->call.response;
+    bool has_partitioners = page->resources[0].configuration_keys.count > 0;
     for (int32_t i = 0; i < page->request.resources.count; i++) {
         const struct esk_slice name = page->resources[i].resource_name;
         int32_t at = 0;
@@ -156,14 +188,18 @@ static void page_described(struct eski_round_call *call) {
                !esk_slice_equal(response->results.items[at].resource_name, name)) {
             at++;
         }
-        if (at < response->results.count) {
-            copy_topic(page, &response->results.items[at]);
+        if (at < response->results.count && has_partitioners) {
+            page->partitioners[i] = read_partitioner(page, &response->results.items[at]);
+        } else if (at < response->results.count) {
+            copy_topic(page, &response->results.items[at], page->partitioners[i]);
         } else {
             eski_round_fail(call->round, ESK_ERR_UNAVAILABLE,
                             "the source did not describe topic '%.*s'", ESKI_NAME(name));
         }
     }
-    if (page->change_count == 0) {
+    if (has_partitioners) {
+        send_page(call->round, page, false);
+    } else if (page->change_count == 0) {
         describe_next_page(call->round, page);
     }
 }
@@ -171,6 +207,7 @@ static void page_described(struct eski_round_call *call) {
 void eski_round_copy_topics(struct eski_round *round) {
     struct page *page = eski_round_allocate(round, 1, sizeof(*page));
     page->names = round->chosen;
+    page->partitioner_key = esk_slice_text(ESK_PARTITIONER_CONFIG);
     page->call = (struct eski_round_call){.call = {.api = ESK_SOURCE_DESCRIBE_CONFIGS,
                                                    .node = ESK_SOURCE_ANY,
                                                    .request = &page->request},

@@ -5,6 +5,7 @@
 
 #include "broker/groups/settings.h"
 #include "broker/report/subscriptions.h"
+#include "broker/topics/mirrored.h"
 #include "model/names.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
@@ -115,17 +116,41 @@ static response_config fill_config(struct esk_kafka_call *call, const struct esk
     return reported;
 }
 
+static bool find_partitioner(struct esk_kafka_call *call, const asked_resource *resource,
+                             struct eski_config *config) {
+    struct esk_topic_view view;
+    if (resource->resource_type != ESKI_CONFIG_OF_TOPIC ||
+        resource->configuration_keys.count <= 0 ||
+        !is_config_asked(resource, ESK_PARTITIONER_CONFIG) ||
+        !esk_broker_topic_find(call->broker, resource->resource_name, &view)) {
+        return false;
+    }
+    *config = (struct eski_config){
+        .name = ESK_PARTITIONER_CONFIG,
+        .value =
+            esk_slice_text(view.config.partitioner == ESK_PARTITIONER_FNV1A ? "fnv1a" : "murmur2"),
+        .source = ESKI_SOURCE_OPTION,
+        .type = ESKI_CONFIG_STRING,
+        .about = "The hash function that maps the keys of HTTP and ES01 records to partitions."};
+    return true;
+}
+
 static response_resource describe_resource(struct esk_kafka_call *call, int32_t index) {
     const struct esk_kafka_describe_configs_request *request = call->request;
     const struct eski_subject resource = described_subject(call, index);
     struct eski_configs configs = {0};
     const struct eski_outcome outcome = find_configs(call, resource, &configs);
-    response_config *reported = esk_kafka_alloc(call, (size_t)configs.count, sizeof(*reported));
+    response_config *reported = esk_kafka_alloc(call, (size_t)configs.count + 1, sizeof(*reported));
     int32_t count = 0;
     for (int32_t i = 0; i < configs.count; i++) {
         if (is_config_asked(&request->resources.items[index], configs.items[i].name)) {
             reported[count++] = fill_config(call, &configs.items[i]);
         }
+    }
+    struct eski_config partitioner;
+    if (outcome.code == 0 &&
+        find_partitioner(call, &request->resources.items[index], &partitioner)) {
+        reported[count++] = fill_config(call, &partitioner);
     }
     return (response_resource){
         .error_code = outcome.code,
