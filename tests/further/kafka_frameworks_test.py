@@ -14,7 +14,7 @@ import pytest
 
 from compare.sides import Kafka
 from harness.access import ALLOW, ANY, OPERATIONS, RESOURCES, Admin, acl
-from harness.broker import ROOT
+from harness.broker import ROOT, esk_binary
 from harness.http import HttpClient
 from harness.kafka import batch, batches
 from harness.kafka_errors import Errors
@@ -65,8 +65,8 @@ def start(data_root):
 
 
 @pytest.fixture
-def broker(make_broker):
-    return make_broker("--auth", "required")
+def broker(make_broker, data_root):
+    return make_broker("--auth", "required", "--mirror-credentials", str(data_root))
 
 
 @pytest.fixture
@@ -180,9 +180,9 @@ def test_a_connect_worker_takes_the_file_connectors_over(broker, admin, client, 
 # MirrorMaker
 
 
-def mirror_settings(title, kafka, broker):
+def mirror_settings(kafka, broker):
     page = (ROOT / "docs/guides/moving-from-kafka.md").read_text()
-    blocks = re.findall(rf"```properties\n# (?:both ways|{title})\n(.*?)```", page, re.DOTALL)
+    blocks = re.findall(r"```properties\n(.*?)```", page, re.DOTALL)
     return dict(line.split(" = ") for line in "".join(blocks).splitlines()) | {
         "kafka.bootstrap.servers": kafka.address, "esker.bootstrap.servers": broker.door("kafka"),
         **login("admin", "kafka.", password=kafka.passwords["admin"]), **login("mirror", "esker."),
@@ -195,16 +195,19 @@ def mirror_settings(title, kafka, broker):
             ("status.storage.partitions", 1))}}
 
 
-def compare_sides(kafka, broker, folder):
-    """Runs the manual's comparison."""
+def run_script(word, kafka, broker, folder):
+    """Runs the manual's script that contains the word."""
     def options(address, user, password):
         return (f"-b {address} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN "
                 f"-X sasl.username={user} -X sasl.password={password}")
 
     page = (ROOT / "docs/guides/moving-from-kafka.md").read_text()
     sides = {"KAFKA": options(kafka.address, "admin", kafka.passwords["admin"]),
-             "ESKER": options(broker.door("kafka"), "x", broker.bootstrap_key())}
-    return subprocess.run(["bash", "-c", re.search(r"```bash\n(.*?)```", page, re.DOTALL)[1]],
+             "ESKER": options(broker.door("kafka"), "x", broker.bootstrap_key()),
+             "ESK_SERVER": broker.url, "ESK_KEY": broker.bootstrap_key(),
+             "PATH": f"{os.path.dirname(esk_binary())}:{os.environ['PATH']}"}
+    [script] = [text for text in re.findall(r"```bash\n(.*?)```", page, re.DOTALL) if word in text]
+    return subprocess.run(["bash", "-c", script],
                           env=os.environ | sides | {"TOPICS": "x.replica orders"}, cwd=folder,
                           stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S, check=False)
 
@@ -229,6 +232,20 @@ def kafka(data_root):
         yield side
 
 
+def move_with_a_mirror(kafka, admin, folder):
+    kafka.connect().call("CreateTopics", 7, timeoutMs=60000, Topics=[
+        {"Name": topic, "NumPartitions": 1, "ReplicationFactor": 1,
+         "Configs": [{"Name": name, "Value": value}]}
+        for topic, name, value in [("x.replica", "max.message.bytes", "3000000"),
+                                   ("mm2-offsets.esker.internal", "cleanup.policy", "compact")]])
+    (folder / "reader").write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+                                   f"sasl.username=admin\nsasl.password={kafka.passwords['admin']}")
+    for command in (f"create prod --from {kafka.address} --credentials reader --topic orders|x.*",
+                    "status prod --wait", "verify prod", "promote prod"):
+        admin.broker.esk("--key", admin.secret, "mirror", *command.split())
+    assert committed_in(admin.kafka) == 300
+
+
 def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admin, client, start,
                                                              data_root):
     there, here = kafka.connect(), admin.kafka
@@ -244,18 +261,11 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
     there.call("FindCoordinator", 3, Key="billing")
     wait_until(kafka, lambda: commit(there, "billing", {1: 300}) == [Errors.NONE])
 
-    # MirrorMaker's defaults skip this topic and this group, and fail on this record.
-    there.call("CreateTopics", 7, timeoutMs=60000, Topics=[{
-        "Name": "x.replica", "NumPartitions": 1, "ReplicationFactor": 1,
-        "Configs": [{"Name": "max.message.bytes", "Value": "3000000"}]}])
-    large = batch("x" * 2000000)
-    wait_until(kafka, lambda: there.produce("x.replica", large)["ErrorCode"] == Errors.NONE)
-    wait_until(kafka, lambda: commit(there, "connect-sink", {1: 300}) == [Errors.NONE])
-    admin.allow("mirror", "All", "topic", "x.replica")
-    admin.allow("mirror", "Read", "group", "connect-sink")
-
     apply_recipe(admin, "Esker as the target")
-    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("to Esker", kafka, broker))
+    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings(kafka, broker) | {
+        "kafka->esker.enabled": "true", "esker->kafka.enabled": "false",
+        "esker.offset.flush.interval.ms": 1000, "kafka->esker.topics": "orders",
+        "kafka->esker.groups": "billing"})
     wait_until(mirror, lambda: committed_in(here) == 200)
     assert [{"key": r["key"], "value": r["value"], "timestamp": r["timestamp_ms"],
              "headers": list(r["headers"].items())}
@@ -263,26 +273,30 @@ def test_mirror_maker_brings_topics_and_groups_over_and_back(kafka, broker, admi
     assert client.get("/topics/orders/config").json["retention_ms"] == 123456789
     wait_until(mirror, lambda: records(client, "kafka.checkpoints.internal", encoding="base64"))
     wait_until(mirror, lambda: "User:ann" in readers_of_orders(here))
-    wait_until(mirror, lambda: committed_in(here, "connect-sink") == 200)
-    wait_until(mirror, lambda: compare_sides(kafka, broker, data_root).returncode == 0)
     mirror.process.terminate()
     mirror.process.wait(PATIENCE_S)
-    assert there.produce("x.replica", batch("late"))["ErrorCode"] == Errors.NONE
-    lacking = compare_sides(kafka, broker, data_root)
-    assert (lacking.returncode, lacking.stdout) == (1, "x.replica 0 1700000000000 -1 4\n")
-
     apply_recipe(admin, "Esker as the target", "remove")
-    apply_recipe(admin, "Esker as the source")
-    admin.allow("bob", "Read", "topic", "orders")
-    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings("back", kafka, broker))
-    wait_until(mirror, lambda: client.produce("orders", {"partition": 0, "value": "probe"})
-                      and there.fetch("orders")["HighWatermark"] > 0)
+    assert client.delete("/topics/orders").status == 200
+    move_with_a_mirror(kafka, admin, data_root)
+
     client.produce("orders", *({"partition": 1, "value": f"new{i}"} for i in range(50)))
-    assert commit(here, "billing", {1: 250}) == [Errors.NONE]
-    wait_until(mirror, lambda: committed_in(there) == 350)
+    # MirrorMaker's defaults skip this topic and this group, and fail on this record.
+    assert here.produce("x.replica", batch("x" * 2000000))["ErrorCode"] == Errors.NONE
+    for group in "billing", "connect-sink":
+        assert commit(here, group, {1: 350}) == [Errors.NONE]
+    lacking = run_script("comm", kafka, broker, data_root)
+    assert (lacking.returncode, len(lacking.stdout.splitlines())) == (1, 51)
+    apply_recipe(admin, "Esker as the source")
+    admin.allow("mirror", "All", "topic", "x.replica")
+    admin.allow("mirror", "Describe", "group", "connect-sink")
+    admin.allow("bob", "Read", "topic", "orders")
+    assert run_script("awk", kafka, broker, data_root).returncode == 0
+    mirror = start(CONNECT + "mirror.MirrorMaker", mirror_settings(kafka, broker))
+    wait_until(mirror, lambda: committed_in(there) == committed_in(there, "connect-sink") == 350)
     back = there.fetch("orders", 300, 1)["Records"]
     assert sum(head["count"] for head in batches(back)) == 50
     assert re.findall(rb"new\d+", back) == [b"new%d" % i for i in range(50)]
+    wait_until(mirror, lambda: run_script("comm", kafka, broker, data_root).returncode == 0)
     wait_until(mirror, lambda: "User:bob" in readers_of_orders(there))
 
 

@@ -3,11 +3,6 @@
 import base64
 import concurrent.futures
 import json
-import os
-import pathlib
-import re
-import subprocess
-import sys
 
 import faults_test
 import pytest
@@ -161,7 +156,7 @@ def test_import_mode_waits_for_the_feature_level(make_cluster):
     assert listed(nodes[0].client()) == [(500, "s", 1)]
 
 
-def test_the_manuals_script_copies_a_registry(make_broker):
+def test_another_registry_is_imported_with_its_ids(make_broker):
     source, target = make_broker(), make_broker()
     client = source.client()
     register(client, "gone", '"int"')
@@ -169,11 +164,10 @@ def test_the_manuals_script_copies_a_registry(make_broker):
     register(client, "z%2Fmoney", record("Money"))
     register(client, "a", '["null", "Money"]',
              references=[{"name": "Money", "subject": "z/money", "version": 1}])
-    page = (pathlib.Path(__file__).parents[2] / "docs/guides/moving-from-kafka.md").read_text()
-    script = re.search(r"## Schemas.*?```python\n(.*?)```", page, re.DOTALL)[1]
-    for _ in range(2):
-        subprocess.run([sys.executable, "-c", script], check=True,
-                       env=os.environ | {"SOURCE": source.url, "TARGET": target.url})
+    assert target.client().put("/mode", {"mode": "IMPORT"}).status == 200
+    for subject in ["z%2Fmoney", "a", "gone"] * 2:
+        schema = client.get(f"/subjects/{subject}/versions/1?deleted=true").json
+        assert target.client().post(f"/subjects/{subject}/versions", schema).status == 200
     assert listed(target.client()) == [(1, "gone", 1), (2, "z/money", 1), (3, "a", 1)]
 
 
