@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from harness.access import Admin
 from harness.broker import pause
 from harness.members import commit, committed
 from harness.mirrors import PATH, catch_up, create, gauge, make_source, states
@@ -119,6 +120,46 @@ def test_a_restored_broker_goes_on_copying_and_its_commits_do_not_expire(source,
     assert committed(here, "billing") == {("orders", 0): 6}
 
 
+def test_a_restored_cluster_goes_on_copying(source, cluster, make_broker):
+    commit(source.kafka(), "billing", {0: 3})
+    create(cluster[1], source)
+    catch_up(cluster[1])
+    broker = restored(make_broker, cluster[1])
+    source.client().produce("orders", "f")
+    commit(source.kafka(), "billing", {0: 6})
+    broker.esk("mirror", "promote", "prod")
+    assert broker.client().produce("orders", "new")[0]["offset"] == 6
+    assert committed(broker.kafka(), "billing") == {("orders", 0): 6}
+
+
+def test_the_first_key_claims_a_copied_group(source, make_broker):
+    commit(source.kafka(), "billing", {0: 3})
+    admin = Admin(make_broker("--auth", "required"))
+    for command in f"create prod --from {source.door('kafka')}", "status prod --wait":
+        admin.broker.esk("--key", admin.secret, "mirror", *command.split())
+    assert committed(admin.kafka, "billing") == {("orders", 0): 3}
+    body = {"topic": "orders", "partition": 0, "offset": 4}
+    assert [admin.add_user(name, "read:orders").http.post("/groups/billing/commit", body).status
+            for name in ("ann", "bob")] == [200, 403]
+
+
+def test_a_returned_primary_takes_its_topics_back(source, broker, client):
+    create(broker, source)
+    catch_up(broker)
+    broker.esk("mirror", "failover", "prod")
+    source.client().produce("orders", "lost")
+    offset = client.produce("orders", "new")[0]["offset"]
+    commit(broker.kafka(), "billing", {0: offset})
+    assert source.esk("consume", "orders", "--partition", "0", "--offset", "5").stdout == "lost\n"
+    broker.esk("mirror", "delete", "prod")
+    source.client().delete("/topics/orders")
+    create(source, broker)
+    source.esk("mirror", "promote", "prod")
+    assert source.client().produce("orders", "back")[0]["offset"] == offset + 1
+    assert source.client().values("orders") == [*"abcde", "new", "back"]
+    assert committed(source.kafka(), "billing") == {("orders", 0): offset}
+
+
 def test_a_broker_stops_while_its_source_is_silent(source, broker):
     create(broker, source)
     catch_up(broker)
@@ -151,7 +192,7 @@ def test_a_cluster_goes_on_after_losing_the_catalogue_s_leader(source, cluster):
     assert node.esk("mirror", "verify", "prod").stdout.startswith("75 records")
     assert node.esk("mirror", "promote", "prod").stdout.count("promoted") == 72
     for group in groups:
-        assert b'"offset":4' in client.get(f"/groups/{group}/offsets").body
+        assert client.get(f"/groups/{group}/offsets").json["offsets"] == {"orders": {"0": 4}}
     dead.start()
     cluster.settle()
     written = dead.client().produce("wide", *({"partition": p, "value": "v"} for p in range(70)))

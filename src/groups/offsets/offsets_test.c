@@ -71,6 +71,26 @@ static void the_last_commit_counts_also_a_lower_one(void **state) {
     expect(offsets, "none", NULL, 0);
 }
 
+static void copy_commits(struct esk_offsets *offsets, uint64_t offset) {
+    const struct esk_committed copied[] = {
+        {.topic = 20, .partition = 0, .offset = offset, .retention_ms = ESK_COMMIT_COPIED},
+        {.topic = 20, .partition = 1, .offset = offset, .retention_ms = ESK_COMMIT_COPIED}};
+    struct esk_block *payload = esk_offsets_commit_payload(esk_slice_text("g"), copied, 2);
+    payload->data[0] = ESK_OFFSETS_OFFSETS_COPIED;
+    assert_int_equal(apply(offsets, payload), ESK_OK);
+}
+
+static void a_copied_commit_replaces_no_local_one(void **state) {
+    struct esk_offsets *offsets = *state;
+    copy_commits(offsets, 5);
+    commit(offsets, "g", 20, 1, 7);
+    copy_commits(offsets, 3);
+    expect(offsets, "g", (struct topic_partition[]){{20, 0, 3}, {20, 1, 7}}, 2);
+    assert_int_equal(apply(offsets, esk_offsets_reset_payload(20, (uint64_t[]){1}, 1)), ESK_OK);
+    copy_commits(offsets, ESK_NO_COMMIT);
+    expect(offsets, "g", (struct topic_partition[]){{20, 0, 1}, {20, 1, 7}}, 2);
+}
+
 static void a_dropped_topic_takes_its_commits_and_empty_groups_along(void **state) {
     struct esk_offsets *offsets = *state;
     for (int i = 0; i < 100; i++) {
@@ -283,6 +303,7 @@ static void a_group_lives_where_fnv1a_of_its_name_says(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_last_commit_counts_also_a_lower_one),
+        TEST(a_copied_commit_replaces_no_local_one),
         TEST(a_dropped_topic_takes_its_commits_and_empty_groups_along),
         TEST(a_snapshot_makes_the_same_state_whatever_the_order_of_commits),
         TEST(a_rebalance_replaces_the_membership_and_generations_only_grow),

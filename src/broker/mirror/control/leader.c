@@ -134,6 +134,9 @@ static void take_settings(struct eski_mirror_worker *worker, const struct esk_mi
         esk_block_release(worker->mirror.payload);
         esk_block_retain(mirror->payload);
     }
+    if (mirror->following_count < worker->mirror.following_count) {
+        worker->due_ns = 0; /* A client could take the name of a deleted copy. */
+    }
     worker->mirror = *mirror;
     if (worker->is_source_outdated) {
         eski_mirror_report_clear(&worker->report);
@@ -154,7 +157,9 @@ static void advance(struct eski_mirror_worker *worker) {
             respond(worker, call, ESK_OK);
         } else if (has_waited(worker, call, ESK_MIRROR_CONTROL_WAIT_MS)) {
             abandon(worker, call, ESK_ERR_UNAVAILABLE,
-                    "the source's metadata could not be copied in time; see the mirror's warnings");
+                    worker->report.error.code == ESK_ERR_UNAVAILABLE
+                        ? worker->report.error.text
+                        : "the source's metadata is still being copied; try again");
         } else {
             break;
         }

@@ -11,7 +11,7 @@ struct eski_mirror_report {
     struct esk_buffer warnings, ends; /* As in struct esk_mirror_control_call. */
     uint64_t warning_count, lag_ms, failed_count, diverged_count;
     uint64_t complete_ns; /* When the last round without an error ended, or else the term began. */
-    bool has_error;
+    struct esk_error error; /* The first one, if any. */
 };
 
 struct eski_mirror_worker {

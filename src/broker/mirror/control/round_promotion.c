@@ -8,6 +8,8 @@
 
 #include <inttypes.h>
 
+#define WAIT_MS_MIN 2000 /* Time for a fetch, even if the earlier steps were slow. */
+
 void eski_round_fail_moved(struct eski_round *round, const struct esk_mirror_partition *row) {
     eski_round_fail(round, ESK_ERR_CONFLICT,
                     "%s/%u still receives records on the source; stop its producers first",
@@ -66,7 +68,8 @@ static void check_copy(struct eski_mirror_table *table) {
             awaited = i;
         }
     }
-    if (awaited != SIZE_MAX && now_ns >= round->lag_deadline_ns) {
+    if (awaited != SIZE_MAX && now_ns >= round->lag_deadline_ns &&
+        now_ns - round->ends_ns >= WAIT_MS_MIN * ESK_NS_PER_MS) {
         fail_lagging(round, &table->rows[awaited], round->ends[awaited]);
     }
     if (awaited == SIZE_MAX || round->error.code != ESK_OK || round->is_cancelled) {
