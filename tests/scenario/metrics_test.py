@@ -50,6 +50,8 @@ def test_every_metric_is_there(make_broker, data_root):
     call("POST", "/groups/g/commit", {"topic": "t", "partition": 1, "offset": 1})
     call("POST", "/groups/workers/take", {"topic": "t", "from": "latest"})
     call("POST", "/admin/run-retention")
+    call("POST", "/admin/mirrors", {"name": "m", "bootstrap_servers": broker.door("kafka")})
+    call("GET", "/admin/mirrors/m")
     found = scrape(client, headers=headers)
     for metric in tomllib.loads(TABLE.read_text())["metric"]:
         name = ("" if metric["name"].startswith("process_") else "esker_") + metric["name"]

@@ -197,6 +197,8 @@ def test_a_changed_source_fails_its_partition_and_the_others_continue(broker, cl
     faults = act(client, "verify")["faults"]
     assert sorted((fault["topic"], fault["offset"]) for fault in faults) == [
         ("no_ids", 1), ("short", 0)]
+    shown = broker.esk("mirror", "verify", "m", "no_ids", check=False)
+    assert (shown.returncode, shown.stdout) == (1, "no_ids/0 differs at offset 1\n")
     source.close()
     client = broker.restart().client()
     assert await_partition(client, "epoch", state="failed")["lag_ms"] > 0
