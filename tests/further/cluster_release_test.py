@@ -42,7 +42,7 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
     cluster = Cluster(make_broker, data_root)
     request.addfinalizer(cluster.close)
     for _ in range(3):
-        cluster.add(program=old)
+        cluster.add("--shards", "3", program=old)  # Each switch changes the number of journals.
 
     def switch(node, program):
         cluster[node].program = program

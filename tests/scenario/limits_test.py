@@ -106,7 +106,7 @@ def test_idle_transactional_ids_are_small_and_keep_their_state(make_broker):
 
 
 def test_full_memory_refuses_new_transactional_ids_and_lets_known_ones_go_on(make_broker):
-    broker = make_broker("--memory", "32MiB", "--shards", "8")
+    broker = make_broker("--memory", "32MiB", "--shards", "8", "--journals", "8")
     broker.client().create_topic("t")
     old = Producer(broker.kafka(), names_in_one_partition(1)[0])
     names = names_in_one_partition(1000, "x" * 1000)
