@@ -43,7 +43,8 @@ def start(run: Any, stack: contextlib.ExitStack, volume: pathlib.Path) -> list[T
 
 
 def fixed_rate(run: Any, targets: list[Target], load: Load) -> None:
-    medians = mixed.measure(run, targets, load)
+    # A Kafka that flushes falls behind even at the lowest rate, and would need minutes above it.
+    medians = mixed.measure(run, targets if load is LOADS["5k"] else targets[:2], load)
     mixed.headlines(run, f"cloud volume, {load.title}", medians, "records_per_second", "p99_ms")
     ours, *theirs = (found["p99_ms"] for found in medians.values())
     run.goal(f"{load.title}: end-to-end p99", ours, max([P99_GOAL_MS, *theirs[:1]]), " ms")
@@ -66,9 +67,9 @@ def replay_old_records(target: Target, seconds: int) -> float:
 
 def replay(run: Any, targets: list[Target], volume: pathlib.Path) -> None:
     seconds = run.seconds + 2  # A turn also creates a topic and warms up.
-    for target in targets[:2]:  # More than a replay can read, so it reads no record twice.
-        mixed.turn(run, target, Load("old records", OLD_PARTITIONS, 130000), topic="old",
-                   keep=True, secs=seconds)
+    for target in targets:  # More than a replay can read, so it reads no record twice.
+        mixed.turn(run, target, Load("old records", OLD_PARTITIONS, 130000, keyed=True),
+                   topic="old", keep=True, secs=seconds)
     files = [path for path in volume.rglob("*") if path.is_file()]
 
     def beside_replay(_: Any, target: Target, load: Load) -> Figures:
@@ -101,7 +102,7 @@ def main() -> int:
             if name in LOADS:
                 fixed_rate(run, targets, LOADS[name])
             else:
-                replay(run, targets, volume)
+                replay(run, targets[:2], volume)
     return int(run.code)
 
 

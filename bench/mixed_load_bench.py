@@ -30,7 +30,7 @@ DEVICE_REQUEST_GOALS = {16: 4500, 2: 3000}  # by the number of shards
 def one_node(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
     """Like the other setups, starts Esker first, and Kafka only if the caller asks for more."""
     pid, address = start_esker(run, stack)
-    yield Target("Esker", [pid], {"addr": address})
+    yield mixed.age_journals(run, Target("Esker", [pid], {"addr": address}))
     kafka = Kafka(TOOLS, run.folder / "kafka", False)
     start_kafka(kafka, stack, {})
     yield from kafka_targets(kafka.name, [kafka.pid], addr=f"127.0.0.1:{kafka.port}")
@@ -67,7 +67,8 @@ def start_trio(trio: Trio, stack: contextlib.ExitStack) -> list[int]:
 def three_nodes(run: Any, stack: contextlib.ExitStack) -> Iterator[Target]:
     esker, kafka = EskerTrio(run, TOOLS), KafkaTrio(run, TOOLS)
     pids = start_trio(esker, stack)
-    yield Target(esker.name, pids, {"addr": ",".join(esker.addresses), "replicas": 3})
+    yield mixed.age_journals(
+        run, Target(esker.name, pids, {"addr": ",".join(esker.addresses), "replicas": 3}))
     pids = start_trio(kafka, stack)
     yield from kafka_targets(kafka.name, pids, addr=",".join(kafka.addresses), replicas=3)
 

@@ -111,8 +111,9 @@ A case takes under two minutes. The cases need Go, Java and Maven, and download 
   fixed rates are an open loop: a slow broker does not change when later records are due.
 - *Device requests* are the writes and flushes in the kernel's counters for the whole disk. Kafka
   writes most of its bytes only after a round has ended.
-- The cases `shards-5k` and `shards-20k` compare 16 shards with 2. They first write 500 MB, because
-  a new broker also fills its journal files with zeros, which doubles the journal's bytes.
+- The cases `shards-5k` and `shards-20k` compare 16 shards with 2.
+- Except with TLS, Esker first gets 500 MB, and keeps its topics. After a start or a
+  deletion it would also fill new journal files with zeros, which doubles the journal's bytes.
 - The benchmark fails if a record is lost, duplicated or changed.
 
 `./do bench cloud_volume` runs the same load on ext4 on a loop device, whose file in memory delays
