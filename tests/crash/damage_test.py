@@ -283,7 +283,7 @@ def test_a_missing_file_is_refused_and_put_back_it_is_all_there(make_broker, fol
 
 
 def test_a_missing_journal_folder_is_refused_whichever_shard(make_broker, folder):
-    broker = make_broker("--shards", "3", data_dir=folder)  # lays it out anew
+    broker = make_broker("--shards", "3", "--journals", "3", data_dir=folder)  # lays it out anew
     expect_all(broker)
     assert broker.stop() == 0
     journals = sorted((folder / "journal").iterdir())

@@ -22,7 +22,7 @@ SEED = int(os.environ.get("ESKER_CRASH_SEED", "1"))
 OPTIONS = [
     (),
     ("--shards", "1"),
-    ("--shards", "3"),
+    ("--shards", "3", "--journals", "3"),
     ("--flush-every-records", "1000"),
     ("--flush-every-records", "0", "--flush-interval", "20ms"),
     ("--memory", "32MiB"),

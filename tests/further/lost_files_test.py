@@ -111,7 +111,7 @@ def test_a_damaged_node_starts_and_is_rebuilt(cluster, harm, node):
     broker = cluster[node]
     fill_and_stop(cluster, broker)
     harm(broker.data_dir)
-    broker.start(*(("--shards", "3") if node == 3 else ()))
+    broker.start(*(("--shards", "3", "--journals", "3") if node == 3 else ()))
     assert broker.events("replica-lost")
     expect_rebuilt(cluster, broker, VALUES)
     assert broker.client().get("/groups/readers/offsets").json["offsets"] == {"log": {"0": 7}}

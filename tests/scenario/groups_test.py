@@ -131,7 +131,7 @@ def test_memberships_survive_a_restart(make_broker, kill):
     generation = group.assignment(members[0])["generation"]
     if kill:
         broker.kill9()
-        broker.start("--shards", "3")
+        broker.start("--shards", "3", "--journals", "3")
     else:
         broker.restart("--shards", "1")
     group.client = broker.client()

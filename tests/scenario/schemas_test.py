@@ -112,7 +112,7 @@ def test_they_survive_kill_and_restart(broker):
     client = broker.client()
     assert json.loads(client.get("/schemas/2").json["schema"]) == large
     assert register(client, large).json == {"id": 2}
-    broker.restart("--shards", "3")
+    broker.restart("--shards", "3", "--journals", "3")
     client = broker.client()
     assert [s["version"] for s in client.get("/schemas").json["schemas"]] == [1, 2]
     assert register(client, with_property(ID_SCHEMA, "a"), subject="other").json == {"id": 3}
@@ -450,7 +450,7 @@ def test_deletion_softly_and_for_good(broker):
     assert client.get(register + "?deleted=true").json == [1, 2, 3]
     assert client.delete("/subjects/d?permanent=true").json == [1, 2, 3]
     assert client.get("/schemas/ids/2").json["error_code"] == 40403
-    broker.restart("--shards", "3")
+    broker.restart("--shards", "3", "--journals", "3")
     client = broker.client()
     assert client.get("/subjects?deleted=true").json == []
     assert client.post(register, {"schema": AVRO}).json["id"] == 3  # no id is used again

@@ -381,7 +381,7 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
 static int32_t response_bytes_max(const struct eski_fetcher *fetcher) {
     const struct esk_broker *broker = fetcher->records->shard->broker;
     uint64_t bytes = broker->memory_share / RESPONSE_SHARE, rate = rate_of(fetcher);
-    uint64_t throttled = rate / 4 / broker->shard_count + 1;
+    uint64_t throttled = rate / 4 / broker->journal_count + 1;
     bytes = rate > 0 && throttled < bytes ? throttled : bytes;
     return (int32_t)(bytes < RESPONSE_BYTES_MAX ? bytes : RESPONSE_BYTES_MAX);
 }
