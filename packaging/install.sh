@@ -52,7 +52,7 @@ if [ -n "$tree" ]; then
     copy_tree
     echo "installed below $target; the manual is in share/doc/esker"
 else
-    echo "removed from $target; data folders and configuration stay"
+    echo "removed from $target; data directories and configuration stay"
 fi
 [ -z "${DESTDIR:-}" ] || exit 0
 

@@ -51,8 +51,8 @@ static void show(struct eski_capture *c, struct eski_stream *stream,
         return;
     }
     if (frame->size > ESK_CAPTURE_FRAME_BYTES_MAX) {
-        eski_capture_note(c, true, "a frame of %u bytes is skipped: more than %u", frame->size,
-                          ESK_CAPTURE_FRAME_BYTES_MAX);
+        eski_capture_note(c, true, "a frame of %u bytes is skipped, because the limit is %u",
+                          frame->size, ESK_CAPTURE_FRAME_BYTES_MAX);
         return;
     }
     c->frame.size = 0;

@@ -149,7 +149,7 @@ static void missing_bytes_are_reported(void **state) {
     assert_non_null(strstr(seen.text, " bytes were captured; Fetch response v16; "));
     esk_buffer_append(&file, "\0\0\0", 3);
     seen = walk(&file);
-    assert_non_null(strstr(seen.text, "the capture ends inside a packet's head"));
+    assert_non_null(strstr(seen.text, "the capture ends inside a packet header"));
     esk_buffer_fini(&client);
     esk_buffer_fini(&server);
     esk_buffer_fini(&file);

@@ -267,13 +267,13 @@ static void walk_pcap(struct walk *walk, struct esk_slice file, uint32_t magic) 
     bool swapped = (magic & 0xff) == 0xa1;
     size_t head = PCAP_PACKET_BYTES + (modified ? 8 : 0);
     if (file.size < PCAP_HEAD_BYTES) {
-        damaged(walk, "the capture ends inside its head");
+        damaged(walk, "the capture ends inside its file header");
         return;
     }
     unsigned link = get_u32(file.data + 20, swapped) & 0xffff;
     for (size_t at = PCAP_HEAD_BYTES; at < file.size;) {
         if (file.size - at < head) {
-            damaged(walk, "the capture ends inside a packet's head");
+            damaged(walk, "the capture ends inside a packet header");
             return;
         }
         uint32_t size = get_u32(file.data + at + 8, swapped);
@@ -324,7 +324,7 @@ static void walk_pcapng(struct walk *walk, struct esk_slice file) {
     esk_buffer_init(&links);
     for (size_t at = 0; at < file.size;) {
         if (file.size - at < PCAPNG_BLOCK_BYTES) {
-            damaged(walk, "the capture ends inside a block's head");
+            damaged(walk, "the capture ends inside a block header");
             break;
         }
         const uint8_t *block = file.data + at;

@@ -44,7 +44,8 @@ static enum esk_err check_room(const struct eski_image *image, struct esk_error 
     return err || free_bytes >= FREE_BYTES_MIN
                ? err
                : esk_fail(error, ESK_ERR_NO_SPACE,
-                          "the disk has no room for what changes during the backup");
+                          "the disk has no room for the data that changes during the backup; free "
+                          "some space");
 }
 
 void eski_image_on_removal(struct eski_image *image) {
@@ -84,7 +85,7 @@ static enum esk_err read_block_as(const struct eski_image *image,
         esk_file_open(image->platform, path, ESK_FILE_READ | (is_old ? 0 : flags), &file, error);
     err = err ? err : esk_file_read(file, block, ESKI_BLOCK_BYTES, position, 0, &got, error);
     if (err == ESK_OK && got < block_size(entry, position)) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "%s was cut during the backup", entry->name);
+        err = esk_fail(error, ESK_ERR_CORRUPT, "%s was truncated during the backup", entry->name);
     }
     esk_file_close(file);
     free(path);

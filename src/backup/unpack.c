@@ -32,8 +32,8 @@ enum esk_err esk_backup_check_unpacked(const char *data_folder, struct esk_error
     free(parts);
     free(stage);
     return is_there ? esk_fail(error, ESK_ERR_CONFLICT,
-                               "a restore into %s has not ended; if none is running, empty the "
-                               "folder and restore again",
+                               "a restore into %s has not finished; if none is running, empty the "
+                               "directory and restore again",
                                data_folder)
                     : ESK_OK;
 }
@@ -52,7 +52,7 @@ static enum esk_err refuse_entry(void *context, const char *name, bool is_folder
     return is_folder && strcmp(name, "lost+found") == 0
                ? ESK_OK
                : esk_fail(unpacking->error, ESK_ERR_CONFLICT,
-                          "%s is not empty (it has %s), and nothing is written over",
+                          "%s is not empty (it has %s); restore into an empty directory",
                           unpacking->data_folder, name);
 }
 

@@ -260,7 +260,7 @@ enum esk_err esk_group_settings_apply(struct esk_group_settings *settings,
                                       const struct esk_catalogue_group_settings *entry,
                                       struct esk_error *error) {
     if (esk_id_check(entry->group, "group", NULL) != ESK_OK) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "settings of a group without a valid name");
+        return esk_fail(error, ESK_ERR_CORRUPT, "stored group settings have no valid group name");
     }
     esk_block_release(entry->settings.size == 0 ? esk_map_remove(&settings->groups, entry->group)
                                                 : esk_map_put(&settings->groups, entry->group,

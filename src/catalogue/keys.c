@@ -333,7 +333,7 @@ static enum esk_err apply_edited(struct esk_keys *keys,
                                  struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, edited->key_id);
     if (key == NULL) {
-        return fail_inconsistent(error, "no such key to edit", edited->key_id);
+        return fail_inconsistent(error, "the key to edit does not exist", edited->key_id);
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
     struct esk_key_description description = key->about;
@@ -377,7 +377,7 @@ static enum esk_err apply_created(struct esk_keys *keys,
         return fail_inconsistent(error, "the hash is missing or already in use", id);
     }
     if (esk_id_check(created->name, "name", NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a key's name", id);
+        return fail_inconsistent(error, "the key name is invalid", id);
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
     struct esk_key_description description = {
@@ -412,7 +412,7 @@ static enum esk_err apply_expiring(struct esk_keys *keys,
     struct esk_catalogue_change inner;
     if (esk_catalogue_decode(entry->key, &inner, error) != ESK_OK ||
         inner.kind != ESK_CATALOGUE_KEY_CREATED) {
-        return fail_inconsistent(error, "an expiry without a key", 0);
+        return fail_inconsistent(error, "it sets the expiry of an unknown key", 0);
     }
     return apply_created(keys, &inner.key_created, entry->expires_ms, inherits_names, error);
 }
@@ -423,7 +423,7 @@ static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
         uint64_t id = esk_read_u64(&reader), used_ms = esk_read_u64(&reader);
         struct esk_key *key = esk_keys_find(keys, id);
         if (reader.failed || key == NULL || used_ms > INT64_MAX) {
-            return fail_inconsistent(error, "not a use of an existing key", id);
+            return fail_inconsistent(error, "it records an invalid use of a key", id);
         }
         key->about.used_ms = (int64_t)used_ms;
     }
@@ -433,7 +433,7 @@ static enum esk_err apply_used(struct esk_keys *keys, struct esk_slice uses,
 static enum esk_err apply_revoked(struct esk_keys *keys, uint64_t id, struct esk_error *error) {
     struct esk_key *key = esk_keys_find(keys, id);
     if (key == NULL) {
-        return fail_inconsistent(error, "no such key to revoke", id);
+        return fail_inconsistent(error, "the key to revoke does not exist", id);
     }
     withdraw_key(keys, key);
     return ESK_OK;

@@ -113,11 +113,12 @@ static enum esk_err apply_described(struct esk_nodes *nodes,
                                     struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
     if (entry->state > ESK_NODE_REMOVING || entry->address.size > ESK_ADDRESS_BYTES_MAX) {
-        return fail_inconsistent(error, "no state or address of a node", entry->node);
+        return fail_inconsistent(error, "the node's state or address is invalid", entry->node);
     }
     if (known == NULL && (entry->node < nodes->next_id || entry->node >= INT32_MAX ||
                           nodes->count == ESK_NODES_MAX)) {
-        return fail_inconsistent(error, "its id was used, or there are too many", entry->node);
+        return fail_inconsistent(error, "the id was used before, or there are too many nodes",
+                                 entry->node);
     }
     struct esk_node *node = &nodes->all[known != NULL ? known - nodes->all : nodes->count++];
     if (known != NULL) {
@@ -149,7 +150,7 @@ static enum esk_err apply_listeners(struct esk_nodes *nodes,
                                     struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
     if (known == NULL) {
-        return fail_inconsistent(error, "listeners of an unknown node", entry->node);
+        return fail_inconsistent(error, "it sets the listeners of an unknown node", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
     free(node->listeners);
@@ -162,7 +163,7 @@ static enum esk_err apply_named(struct esk_nodes *nodes,
                                 struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
     if (known == NULL || entry->name.size == 0) {
-        return fail_inconsistent(error, "no such node to name, or no name", entry->node);
+        return fail_inconsistent(error, "the node is unknown, or its name is invalid", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
     free(node->name);
@@ -175,7 +176,8 @@ static enum esk_err apply_security(struct esk_nodes *nodes,
                                    struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
     if (known == NULL) {
-        return fail_inconsistent(error, "security settings of an unknown node", entry->node);
+        return fail_inconsistent(error, "it has security settings for an unknown node",
+                                 entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
     free(node->security);
@@ -188,7 +190,7 @@ static enum esk_err apply_version(struct esk_nodes *nodes,
                                   struct esk_error *error) {
     const struct esk_node *known = esk_nodes_find(nodes, entry->node);
     if (known == NULL) {
-        return fail_inconsistent(error, "version of an unknown node", entry->node);
+        return fail_inconsistent(error, "it sets the version of an unknown node", entry->node);
     }
     struct esk_node *node = &nodes->all[known - nodes->all];
     free(node->version);
@@ -201,7 +203,7 @@ static enum esk_err apply_version(struct esk_nodes *nodes,
 static enum esk_err apply_removed(struct esk_nodes *nodes, uint32_t id, struct esk_error *error) {
     const struct esk_node *node = esk_nodes_find(nodes, id);
     if (node == NULL) {
-        return fail_inconsistent(error, "no such node to remove", id);
+        return fail_inconsistent(error, "the node to remove does not exist", id);
     }
     size_t at = (size_t)(node - nodes->all);
     free_node(&nodes->all[at]);

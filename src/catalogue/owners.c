@@ -49,7 +49,7 @@ enum esk_err esk_owners_apply_owned(struct esk_owners *owners,
                                     const struct esk_catalogue_group_owned *owned,
                                     struct esk_error *error) {
     if (esk_id_check(owned->group, "group", NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a group's name");
+        return fail_inconsistent(error, "the group name is invalid");
     }
     if (owned->owner == 0 || esk_owners_find(owners, owned->group) != 0) {
         return fail_inconsistent(error,

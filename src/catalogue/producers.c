@@ -63,7 +63,7 @@ static enum esk_err apply_block(struct esk_producers *producers,
                                 struct esk_error *error) {
     if (block->first != producers->next_block || block->count == 0 ||
         block->count > INT64_MAX - block->first) {
-        return fail_inconsistent(error, "a block out of order", block->first);
+        return fail_inconsistent(error, "a block of ids is out of order", block->first);
     }
     producers->next_block = block->first + block->count;
     if (block->names != 0) {
@@ -91,7 +91,7 @@ static enum esk_err apply_created(struct esk_producers *producers,
                                   struct esk_error *error) {
     uint64_t id = created->producer_id;
     if (esk_id_check(created->name, "producer_id", NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a producer's name", id);
+        return fail_inconsistent(error, "the producer name is invalid", id);
     }
     if (esk_producer_find(producers, created->name) != NULL ||
         esk_producer_by_id(producers, id) != NULL) {
@@ -121,7 +121,8 @@ static enum esk_err apply_owned(struct esk_producers *producers,
                                 struct esk_error *error) {
     struct esk_producer *producer = esk_producer_by_id(producers, owned->producer_id);
     if (producer == NULL) {
-        return fail_inconsistent(error, "no such producer to own", owned->producer_id);
+        return fail_inconsistent(error, "it sets the owner of an unknown producer",
+                                 owned->producer_id);
     }
     count_owned(producers, producer->owner, false);
     producer->owner = owned->owner;
@@ -142,7 +143,7 @@ static void forget(struct esk_producers *producers, struct esk_producer *produce
 static enum esk_err apply_each(struct esk_producers *producers, struct esk_slice ids,
                                const int64_t *used_ms, struct esk_error *error) {
     if (ids.size % 8 != 0) {
-        return fail_inconsistent(error, "half an id", 0);
+        return fail_inconsistent(error, "a producer id is truncated", 0);
     }
     for (size_t at = 0; at < ids.size; at += 8) {
         struct esk_producer *producer = esk_producer_by_id(producers, esk_load_u64(ids.data + at));
@@ -178,7 +179,7 @@ enum esk_err esk_producers_apply(struct esk_producers *producers,
     case ESK_CATALOGUE_PRODUCERS_FORGOTTEN:
         return apply_each(producers, change->producers_forgotten.ids, NULL, error);
     default:
-        return fail_inconsistent(error, "not about producers", 0);
+        return fail_inconsistent(error, "its kind does not apply to producers", 0);
     }
 }
 

@@ -143,9 +143,11 @@ enum esk_err eski_placements_apply(struct esk_catalogue *catalogue, struct esk_s
         release_placement(catalogue,
                           esk_u64_map_put(&catalogue->placements, placement.group_id, stored));
     }
-    return reader.failed ? esk_fail(error, ESK_ERR_CORRUPT,
-                                    "the catalogue entry is inconsistent: no placement of a group")
-                         : ESK_OK;
+    return reader.failed
+               ? esk_fail(
+                     error, ESK_ERR_CORRUPT,
+                     "the catalogue entry is inconsistent: a Raft group's placement is invalid")
+               : ESK_OK;
 }
 
 void eski_cluster_dissolve(struct esk_catalogue *catalogue) {

@@ -62,7 +62,8 @@ static enum esk_err enter(struct walk *walk, const struct esk_schema_link *link,
                         esk_schema_type_name(walk->type));
     }
     if (walk->seen.count == ESK_SCHEMA_REFERENCES_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "over %d references, with those of references",
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the schema has over %d references, including indirect ones",
                         ESK_SCHEMA_REFERENCES_MAX);
     }
     esk_map_put(&walk->seen, link->name, walk);

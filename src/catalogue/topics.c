@@ -77,7 +77,7 @@ static enum esk_err replace_settings(const struct esk_catalogue *catalogue, stru
 static enum esk_err check_new_groups(const struct esk_catalogue *catalogue, uint64_t first,
                                      uint32_t count, bool is_copy, struct esk_error *error) {
     if (count == 0 || count > ESK_TOPIC_PARTITIONS_MAX) {
-        return fail_inconsistent(error, "no partitions, or too many", first);
+        return fail_inconsistent(error, "the partition count is out of range", first);
     }
     if ((first < catalogue->next_group && !is_copy) || first > UINT64_MAX - count) {
         return fail_inconsistent(error, "its group ids are taken", first);
@@ -98,7 +98,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
                                   struct esk_topic_cursor *cursor, struct esk_error *error) {
     uint64_t id = defined->first_group;
     if (esk_topic_name_check(defined->name, NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a topic's name", id);
+        return fail_inconsistent(error, "the topic name is invalid", id);
     }
     if (esk_catalogue_find(catalogue, defined->name) != NULL) {
         return fail_inconsistent(error, "the topic exists", id);
@@ -136,9 +136,9 @@ static enum esk_err apply_settings(struct esk_catalogue *catalogue,
                                    const struct esk_catalogue_topic_settings *entry,
                                    struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->first_group);
-    return topic != NULL
-               ? replace_settings(catalogue, topic, entry->settings, error)
-               : fail_inconsistent(error, "no such topic to configure", entry->first_group);
+    return topic != NULL ? replace_settings(catalogue, topic, entry->settings, error)
+                         : fail_inconsistent(error, "the topic to configure does not exist",
+                                             entry->first_group);
 }
 
 static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
@@ -159,12 +159,14 @@ static enum esk_err apply_added(struct esk_catalogue *catalogue,
                                 struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, added->first_group);
     if (topic == NULL || topic->deleted) {
-        return fail_inconsistent(error, "no such topic to add partitions to", added->first_group);
+        return fail_inconsistent(error, "it adds partitions to an unknown topic",
+                                 added->first_group);
     }
     struct esk_topic_groups *groups = &topic->groups;
     if (added->partition_count <= groups->count ||
         added->partition_count > ESK_TOPIC_PARTITIONS_MAX) {
-        return fail_inconsistent(error, "no more partitions, or too many", added->first_group);
+        return fail_inconsistent(error, "the new partition count is out of range",
+                                 added->first_group);
     }
     if (groups->added == 0 && added->added_group >= catalogue->next_group &&
         added->added_group <= UINT64_MAX - ADDED_GROUPS) {
@@ -204,7 +206,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
                                   struct esk_error *error) {
     struct esk_topic *topic = esk_catalogue_topic(catalogue, id);
     if (topic == NULL || topic->deleted) {
-        return fail_inconsistent(error, "no such topic to delete", id);
+        return fail_inconsistent(error, "the topic to delete does not exist", id);
     }
     eski_mirrors_count_topic(&catalogue->mirrors, topic, -1);
     topic->deleted = true;

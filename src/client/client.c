@@ -170,7 +170,7 @@ enum esk_client_code esk_client_describe(struct esk_client *client, const char *
         return code;
     }
     if (reply.row_count == 0) {
-        return eski_client_protocol_error(error, "a topic without partitions");
+        return eski_client_protocol_error(error, "the topic has no partitions");
     }
     client->ranges = esk_realloc(client->ranges, reply.row_count * sizeof(*client->ranges));
     for (uint32_t i = 0; i < reply.row_count; i++) {

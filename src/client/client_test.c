@@ -305,7 +305,7 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     options.tls = true;
     options.tls_ca_file = "/dev/null";
     assert_int_equal(esk_client_open(&options, &client, &error), ESK_CLIENT_INVALID);
-    assert_string_equal(error.text, "tls_ca_file /dev/null: it is no PEM text in ASCII or UTF-8");
+    assert_string_equal(error.text, "tls_ca_file /dev/null: it is not PEM text in ASCII or UTF-8");
     options.tls_insecure = true;
     options.tls_ca_file = NULL;
     options.tls_cert_file = options.tls_key_file = "/nonexistent";
@@ -316,7 +316,7 @@ static void wrong_options_and_requests_are_refused_here(void **state) {
     client = open_client(&options);
     struct esk_client_record record = record_of("k", "v");
     assert_int_equal(esk_client_produce(client, "t", &record, 1, NULL, &error), ESK_CLIENT_INVALID);
-    assert_non_null(strstr(error.text, "names its partition"));
+    assert_non_null(strstr(error.text, "must name its partition"));
     assert_int_equal(esk_client_produce(client, "", &record, 1, NULL, &error), ESK_CLIENT_INVALID);
     assert_int_equal(esk_client_produce(client, "t", &record, 0, NULL, &error), ESK_CLIENT_INVALID);
     record.partition = 0;

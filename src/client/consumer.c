@@ -40,7 +40,7 @@ static enum esk_client_code watch(struct esk_consumer *consumer,
         return code;
     }
     if (reply.row_count != count) {
-        return eski_client_protocol_error(error, "not one high watermark for each partition");
+        return eski_client_protocol_error(error, "it lacks one high watermark for each partition");
     }
     for (uint32_t i = 0; i < count; i++) {
         assignments[i].high_watermark = esk_es01_query_row(&reply, i).high_watermark;

@@ -50,7 +50,7 @@ static enum esk_client_code read_assignments(const struct esk_consumer *consumer
         struct esk_es01_row row = esk_es01_query_row(reply, i);
         if (row.topic >= consumer->topic_count || row.partition >= ESK_TOPIC_PARTITIONS_MAX) {
             return eski_client_protocol_error(error,
-                                              "a partition that is not in any subscribed topic");
+                                              "it assigns a partition of an unsubscribed topic");
         }
         assignments[i] = (struct eski_assignment){.topic = row.topic, .partition = row.partition};
     }
@@ -148,7 +148,7 @@ enum esk_client_code esk_consumer_open(const struct esk_client_options *options,
                                        struct esk_client_error *error) {
     *result = NULL;
     if (subscription->topic_count == 0 || subscription->topic_count > ESK_MEMBER_TOPICS_MAX) {
-        return eski_client_fail(error, ESK_CLIENT_INVALID, "topic_count: allowed is 1 to %d",
+        return eski_client_fail(error, ESK_CLIENT_INVALID, "topic_count must be between 1 and %d",
                                 ESK_MEMBER_TOPICS_MAX);
     }
     struct esk_consumer *consumer = esk_alloc_zeroed(1, sizeof(*consumer));

@@ -27,18 +27,18 @@ static enum esk_client_code check_options(const struct esk_client_options *optio
     if (options->key && strlen(options->key) > ESK_TOKEN_BYTES_MAX) {
         problem = "key is longer than 1,024 bytes";
     } else if (options->in_flight_max == 0 || options->in_flight_max > ESKI_SLOTS_MAX) {
-        problem = "in_flight_max: allowed is 1 to 65,536";
+        problem = "in_flight_max must be between 1 and 65,536";
     } else if (options->answer_bytes_max < 1024) {
-        problem = "answer_bytes_max: allowed is 1,024 and more";
+        problem = "answer_bytes_max must be at least 1,024";
     } else if (options->connect_timeout_ms == 0 || options->request_timeout_ms == 0) {
         problem = "a time-out must be greater than 0 ms";
     } else if (options->backoff_ms_min == 0 || options->backoff_ms_max < options->backoff_ms_min) {
-        problem = "backoff_ms_min: allowed is 1 to backoff_ms_max";
+        problem = "backoff_ms_min must be between 1 and backoff_ms_max";
     } else if (options->idempotent && options->producer_id) {
-        problem = "idempotent makes a producer id itself: producer_id must be NULL";
+        problem = "producer_id must be NULL with idempotent, which generates its own id";
     } else if (options->producer_id && (options->producer_id[0] == '\0' ||
                                         strlen(options->producer_id) > ESK_ID_BYTES_MAX)) {
-        problem = "producer_id: allowed are 1 to 200 bytes";
+        problem = "producer_id must have 1 to 200 bytes";
     }
     return problem ? eski_client_fail(error, ESK_CLIENT_INVALID, "%s", problem) : ESK_CLIENT_OK;
 }
@@ -70,7 +70,8 @@ static enum esk_client_code open_descriptors(struct esk_pipeline *pipeline,
     struct epoll_event event = {.events = EPOLLIN};
     if (pipeline->epoll_fd < 0 || pipeline->timer_fd < 0 ||
         epoll_ctl(pipeline->epoll_fd, EPOLL_CTL_ADD, pipeline->timer_fd, &event) != 0) {
-        return eski_client_fail(error, ESK_CLIENT_CONNECT, "no descriptors are left to open");
+        return eski_client_fail(error, ESK_CLIENT_CONNECT,
+                                "the process is out of file descriptors; raise ulimit -n");
     }
     return ESK_CLIENT_OK;
 }

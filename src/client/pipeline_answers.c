@@ -30,7 +30,7 @@ static struct esk_client_message *grow_messages(struct esk_pipeline *pipeline, s
 static bool acknowledge(struct esk_pipeline *pipeline, struct eski_slot *slot, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         if (!eski_topic_acknowledge(slot->topic, pipeline->written[i].partition)) {
-            return refuse_answer(pipeline, "a partition that the request did not name");
+            return refuse_answer(pipeline, "it has a partition that was not requested");
         }
     }
     pipeline->backoff_count = 0;
@@ -46,7 +46,7 @@ static bool take_produced(struct esk_pipeline *pipeline, struct eski_slot *slot,
         return refuse_answer(pipeline, error.text);
     }
     if (count != slot->record_count) {
-        return refuse_answer(pipeline, "not one result for each record");
+        return refuse_answer(pipeline, "it does not have one result for each record");
     }
     struct esk_client_written *written = eski_written_grow(pipeline, count);
     for (uint32_t i = 0; i < count; i++) {
@@ -81,7 +81,7 @@ static bool take_consumed(struct esk_pipeline *pipeline, struct eski_slot *slot,
         return refuse_answer(pipeline, error.text);
     }
     if (fetched.record_count > slot->record_count) {
-        return refuse_answer(pipeline, "more records than were asked for");
+        return refuse_answer(pipeline, "it has more records than were requested");
     }
     struct esk_client_message *messages = grow_messages(pipeline, fetched.record_count);
     for (uint32_t i = 0; i < fetched.record_count; i++) {
@@ -196,7 +196,7 @@ static bool inflate_payload(struct esk_pipeline *pipeline, struct esk_slice *pay
                                         &pipeline->plain, &error);
     if (err == ESK_ERR_AGAIN) {
         return refuse_answer(pipeline, payload->size ? "it inflates to more than answer_bytes_max"
-                                                     : "its gzip is cut short");
+                                                     : "its gzip data is truncated");
     }
     *payload = esk_buffer_slice(&pipeline->plain);
     return err == ESK_OK || refuse_answer(pipeline, error.text);

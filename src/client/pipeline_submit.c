@@ -18,8 +18,9 @@ static struct eski_slot *take_slot(struct esk_pipeline *pipeline, enum esk_clien
         return eski_slot_at(first);
     }
     if (pipeline->slot_count == pipeline->slots_max) {
-        *code =
-            eski_client_fail(error, ESK_CLIENT_FULL, "%u requests are out", pipeline->in_flight);
+        *code = eski_client_fail(error, ESK_CLIENT_FULL,
+                                 "%u requests are already in flight; wait for one to complete",
+                                 pipeline->in_flight);
         return NULL;
     }
     struct eski_slot *slot = esk_alloc_zeroed(1, sizeof(*slot));
@@ -100,23 +101,24 @@ static enum esk_client_code check_records(const struct esk_pipeline *pipeline,
         if (record->key_size > ESKI_FRAME_BYTES_MAX || record->value_size > ESKI_FRAME_BYTES_MAX ||
             *size > ESKI_FRAME_BYTES_MAX) {
             return eski_client_fail(error, ESK_CLIENT_TOO_LARGE,
-                                    "the records of a request may have 1 GiB");
+                                    "the request exceeds the limit of 1 GiB");
         }
         *size +=
             ESK_ES01_RECORD_BYTES_MIN + (record->key ? record->key_size : 0) + record->value_size;
         if (pipeline->is_idempotent && !has_partition &&
             (record->partition < 0 || record->partition >= ESK_TOPIC_PARTITIONS_MAX)) {
             return refuse_record(error, i,
-                                 "an idempotent record names its partition, 0 to 9,999; "
-                                 "esk_client_partition tells which one a key goes to");
+                                 "an idempotent record must name its partition, 0 to 9,999; "
+                                 "esk_client_partition returns the partition for a key");
         }
         if (!pipeline->producer_id && record->sequence != ESK_CLIENT_SEQUENCE_NONE) {
-            return refuse_record(error, i,
-                                 "a sequence needs options.producer_id; else it is "
-                                 "ESK_CLIENT_SEQUENCE_NONE");
+            return refuse_record(
+                error, i,
+                "a sequence needs options.producer_id; without one, use ESK_CLIENT_SEQUENCE_NONE");
         }
         if (pipeline->producer_id && record->sequence < 0) {
-            return refuse_record(error, i, "with options.producer_id each has a sequence from 0");
+            return refuse_record(
+                error, i, "with options.producer_id, each record needs a sequence of 0 or more");
         }
     }
     return ESK_CLIENT_OK;
@@ -141,7 +143,7 @@ static enum esk_client_code check_headers(const struct esk_client_headers *heade
             if (header.name.size > ESKI_FRAME_BYTES_MAX ||
                 header.value.size > ESKI_FRAME_BYTES_MAX || *size > ESKI_FRAME_BYTES_MAX) {
                 return eski_client_fail(error, ESK_CLIENT_TOO_LARGE,
-                                        "the records of a request may have 1 GiB");
+                                        "the request exceeds the limit of 1 GiB");
             }
             *size += esk_es01_header_bytes(&header);
         }
@@ -254,7 +256,7 @@ enum esk_client_code esk_pipeline_append(struct esk_pipeline *pipeline,
                                          esk_pipeline_callback *callback, void *context,
                                          struct esk_client_error *error) {
     if (request->partition >= ESK_TOPIC_PARTITIONS_MAX) {
-        return eski_client_fail(error, ESK_CLIENT_INVALID, "partition: allowed is 0 to 9,999");
+        return eski_client_fail(error, ESK_CLIENT_INVALID, "partition must be between 0 and 9,999");
     }
     return submit_write(pipeline, ESK_ES01_CONDITIONAL_APPEND, request, callback, context, error);
 }
@@ -300,7 +302,7 @@ enum esk_client_code esk_pipeline_fetch(struct esk_pipeline *pipeline,
                                         esk_pipeline_callback *callback, void *context,
                                         struct esk_client_error *error) {
     if (read->wait_ms > ESK_FETCH_WAIT_MS_MAX) {
-        return eski_client_fail(error, ESK_CLIENT_INVALID, "wait_ms: allowed is 0 to 30,000");
+        return eski_client_fail(error, ESK_CLIENT_INVALID, "wait_ms must be between 0 and 30,000");
     }
     struct esk_client_read whole = *read;
     whole.max_records = read->max_records ? read->max_records : UINT32_MAX;
@@ -319,7 +321,7 @@ enum esk_client_code eski_pipeline_query(struct esk_pipeline *pipeline,
     }
     if (!fits) {
         return eski_client_fail(error, ESK_CLIENT_INVALID,
-                                "a topic has at most %d bytes, a group %d",
+                                "a topic name may have at most %d bytes, and a group name %d",
                                 ESK_TOPIC_NAME_BYTES_MAX, ESK_ID_BYTES_MAX);
     }
     enum esk_client_code code = ESK_CLIENT_OK;
@@ -357,7 +359,8 @@ enum esk_client_code esk_pipeline_ping(struct esk_pipeline *pipeline, const void
                                        void *context, struct esk_client_error *error) {
     enum esk_client_code code = ESK_CLIENT_OK;
     if (payload_size > ESKI_PING_BYTES_MAX) {
-        return eski_client_fail(error, ESK_CLIENT_INVALID, "payload: it is over 64 KiB");
+        return eski_client_fail(error, ESK_CLIENT_INVALID,
+                                "the payload exceeds the limit of 64 KiB");
     }
     struct eski_slot *slot = take_slot(pipeline, &code, error);
     if (!slot) {

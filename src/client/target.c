@@ -51,7 +51,7 @@ static enum esk_client_code parse_address(struct eski_target *target, const char
     }
     if (is_odd || rest[0] != ':' || !is_port(rest + 1)) {
         return eski_client_fail(error, ESK_CLIENT_INVALID,
-                                "address '%s': allowed is HOST:PORT, such as %s or [::1]:9001",
+                                "address '%s': expected HOST:PORT, such as %s or [::1]:9001",
                                 address, DEFAULT_ADDRESS);
     }
     target->servers[target->server_count].host = esk_text_format("%.*s", (int)size, host);
@@ -108,7 +108,7 @@ static const char *find_cause(const char *path) {
     return number     ? strerror(number)
            : is_pem   ? NULL
            : is_utf16 ? "it is UTF-16; save it as UTF-8"
-                      : "it is no PEM text in ASCII or UTF-8";
+                      : "it is not PEM text in ASCII or UTF-8";
 }
 
 static enum esk_client_code refuse_tls_file(struct esk_client_error *error, const char *what,
@@ -158,7 +158,7 @@ enum esk_client_code eski_target_init(struct eski_target *target,
     }
     if (!options->tls_cert_file != !options->tls_key_file) {
         return eski_client_fail(error, ESK_CLIENT_INVALID,
-                                "tls_cert_file and tls_key_file go together");
+                                "tls_cert_file and tls_key_file must be set together");
     }
     target->tls = options->tls;
     target->tls_insecure = options->tls_insecure;

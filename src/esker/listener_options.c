@@ -81,7 +81,7 @@ static enum esk_err read_pairs(char *text, struct given *given, struct esk_error
         }
         if (key == KEY_COUNT) {
             return esk_fail(error, ESK_ERR_INVALID,
-                            "unknown key '%.60s'; allowed are name, protocol, bind, advertise, "
+                            "unknown key '%.60s'; expected one of name, protocol, bind, advertise, "
                             "auth, tls, tls-cert, tls-key, tls-client-ca and tls-client-users",
                             name);
         }
@@ -113,7 +113,7 @@ static enum esk_err check_identity(const char *const *values, struct esk_error *
     }
     if (protocol_named(values[PROTOCOL]) == ESK_PROTOCOL_COUNT) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "unknown protocol '%.60s'; allowed are kafka, http and binary",
+                        "unknown protocol '%.60s'; expected one of kafka, http and binary",
                         values[PROTOCOL]);
     }
     if (protocol_named(values[NAME]) != ESK_PROTOCOL_COUNT &&
@@ -129,7 +129,7 @@ static enum esk_err check_addresses(const char *const *values, struct esk_error 
         if (values[key] != NULL && !eski_option_is_address(values[key])) {
             return esk_fail(
                 error, ESK_ERR_INVALID,
-                "%s is not an address; allowed is HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092",
+                "%s is not an address; expected HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092",
                 key_names[key]);
         }
     }
@@ -195,7 +195,7 @@ enum esk_err eski_listeners_check_text(const char *text, struct esk_error *error
     enum esk_err err = parse(copy, all, &count, error);
     free(copy);
     return err == ESK_OK && count == 0
-               ? esk_fail(error, ESK_ERR_INVALID, "empty; allowed is KEY=VALUE,...")
+               ? esk_fail(error, ESK_ERR_INVALID, "empty; expected KEY=VALUE,...")
                : err;
 }
 

@@ -22,8 +22,9 @@ static bool is_data_folder(const char *folder) {
 static enum esk_err check_survivor(const struct esk_option_value *values, struct esk_error *error) {
     const char *folder = values[ESK_OPTION_NEW_CLUSTER_FROM].text;
     if (values[ESK_OPTION_RESTORE].text != NULL) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "--new-cluster-from is given with --restore, which does that by itself");
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "--new-cluster-from cannot be used with --restore, which already starts a new cluster");
     }
     return is_data_folder(folder)
                ? ESK_OK

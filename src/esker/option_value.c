@@ -26,7 +26,7 @@ static enum esk_err read_ranged(const struct esk_option_description *option, con
         wrong = "too large";
     }
     if (wrong) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s; allowed is %s to %s", wrong, option->min_text,
+        return esk_fail(error, ESK_ERR_INVALID, "%s; expected %s to %s", wrong, option->min_text,
                         option->max_text);
     }
     *number = value;
@@ -73,7 +73,7 @@ static enum esk_err read_choice(const struct esk_option_description *option, con
             return ESK_OK;
         }
     }
-    return esk_fail(error, ESK_ERR_INVALID, "unknown; allowed is %s", option->value);
+    return esk_fail(error, ESK_ERR_INVALID, "unknown; expected %s", option->value);
 }
 
 /* Returns whether the text is scheme://host[:port], in any spelling. A trailing slash, as in a
@@ -101,8 +101,8 @@ static enum esk_err read_hosts(const char *text, struct esk_error *error) {
     }
     return valid ? ESK_OK
                  : esk_fail(error, ESK_ERR_INVALID,
-                            "not a list of host names; allowed are names without a scheme or a "
-                            "port, such as broker.example or *.example.org");
+                            "not a list of host names; expected names without a scheme or a port, "
+                            "such as broker.example or *.example.org");
 }
 
 static enum esk_err read_origins(const char *text, struct esk_error *error) {
@@ -115,8 +115,8 @@ static enum esk_err read_origins(const char *text, struct esk_error *error) {
     }
     return valid ? ESK_OK
                  : esk_fail(error, ESK_ERR_INVALID,
-                            "not an origin; allowed is http:// or https://, a host and perhaps "
-                            "a port, such as https://ui.example:8443");
+                            "not an origin; expected http:// or https://, a host and perhaps a "
+                            "port, such as https://ui.example:8443");
 }
 
 /* Returns why a nonexistent path is probably a mistake, or NULL if the path is plausible. */
@@ -125,14 +125,14 @@ static const char *path_problem(const char *path) {
                                              "\u2019", "\u201a", "\u00ab", "\u00bb"};
     for (size_t i = 0; i < sizeof(odd_quotes) / sizeof(odd_quotes[0]); i++) {
         if (strncmp(path, odd_quotes[i], strlen(odd_quotes[i])) == 0) {
-            return "typographic quotes; write it without";
+            return "the value has typographic quotes; remove them";
         }
     }
     if (*path == '~' || *path == '$') {
-        return "only a shell knows what ~ and $ stand for; write the whole path";
+        return "~ and $ are expanded only by a shell; write the full path";
     }
     if (isalpha((unsigned char)path[0]) && path[1] == ':' && path[2] == '\\') {
-        return "a path of Windows";
+        return "Windows paths are not supported";
     }
     return NULL;
 }
@@ -149,18 +149,16 @@ enum esk_err eski_option_plain(const struct esk_option_description *option, cons
     if (*given == '"' || *given == '\'') {
         const char *inner = given + 1;
         if (memchr(inner, *given, size - 1) != given + size - 1) {
-            return esk_fail(error, ESK_ERR_INVALID,
-                            "quotes must stand around the whole value, or not at all");
+            return esk_fail(error, ESK_ERR_INVALID, "quotes must enclose the whole value");
         }
         size -= 2;
         if (memchr(inner, '\\', size)) {
             return esk_fail(error, ESK_ERR_INVALID,
-                            "a backslash means nothing here; write the value without quotes");
+                            "backslash escapes are not supported; write the value without quotes");
         }
         given = inner;
     } else if (size > 0 && (given[size - 1] == '"' || given[size - 1] == '\'')) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "quotes must stand around the whole value, or not at all");
+        return esk_fail(error, ESK_ERR_INVALID, "quotes must enclose the whole value");
     }
     *text = esk_text_format("%.*s", (int)size, given);
     const char *wrong = is_path ? path_problem(*text) : NULL;
@@ -191,14 +189,14 @@ enum esk_err eski_option_read(const struct esk_option_description *option, const
                        (strcmp(text, "none") == 0 && strstr(option->value, "|none"))
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_INVALID,
-                              "not an address; allowed is %s, such as 127.0.0.1:9000 or "
-                              "[::1]:9000, with a port from 0 to 65535",
+                              "not an address; expected %s, such as 127.0.0.1:9000 or [::1]:9000, "
+                              "with a port from 0 to 65535",
                               option->value);
     case ESK_OPTION_TYPE_PATH:
-        return *text ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "empty; allowed is a path");
+        return *text ? ESK_OK : esk_fail(error, ESK_ERR_INVALID, "empty; expected a path");
     case ESK_OPTION_TYPE_TEXT:
         return *text ? ESK_OK
-                     : esk_fail(error, ESK_ERR_INVALID, "empty; allowed is %s", option->value);
+                     : esk_fail(error, ESK_ERR_INVALID, "empty; expected %s", option->value);
     case ESK_OPTION_TYPE_ORIGIN:
         return read_origins(text, error);
     case ESK_OPTION_TYPE_HOSTS:

@@ -97,7 +97,8 @@ static enum esk_err read_setting(struct esk_options *options, char *line, unsign
         return eski_option_unknown(where, esk_slice_text(name), error);
     }
     if (esk_option_table[option].sources < ESK_OPTION_FILE) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s%s: not for the file", where, name);
+        return esk_fail(error, ESK_ERR_INVALID, "%s%s: this option cannot be set in the file",
+                        where, name);
     }
     if (given[option].line && esk_option_table[option].type != ESK_OPTION_TYPE_LISTENER &&
         esk_option_table[option].type != ESK_OPTION_TYPE_TOPICS) {

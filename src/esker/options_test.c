@@ -117,7 +117,7 @@ static void addresses_need_a_host_and_a_port(void **state) {
         assert_string_equal(TEXT(BIND), good[i]);
     }
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        assert_refused(PARSE("--bind", bad[i]), "not an address; allowed is ADDR:PORT");
+        assert_refused(PARSE("--bind", bad[i]), "not an address; expected ADDR:PORT");
     }
 }
 
@@ -131,17 +131,17 @@ static void a_wrong_value_says_which_why_and_what_is_allowed(void **state) {
     (void)state;
     assert_refused(PARSE("--flush-interval", "5"),
                    "--flush-interval '5': not a duration (a whole number with ms, s, m, h or d); "
-                   "allowed is 1ms to 1h");
-    assert_refused(PARSE("--flush-interval=0ms"), "too small; allowed is 1ms to 1h");
+                   "expected 1ms to 1h");
+    assert_refused(PARSE("--flush-interval=0ms"), "too small; expected 1ms to 1h");
     assert_refused(PARSE("--flush-interval=2h"), "too large");
     assert_refused(PARSE("--flush-interval=-1s"), "not a duration");
     assert_refused(PARSE("--flush-interval=18446744073709551617s"), "not a duration");
     assert_refused(PARSE("--flush-interval=18446744073709551615d"), "not a duration");
     assert_refused(PARSE("--memory=1,5GiB"), "--memory '1,5GiB': not a size");
     assert_refused(PARSE("--memory=64mbit"), "not a size");
-    assert_refused(PARSE("--shards", "0"), "--shards '0': too small; allowed is 1 to 256");
+    assert_refused(PARSE("--shards", "0"), "--shards '0': too small; expected 1 to 256");
     assert_refused(PARSE("--shards", "2x"), "not a whole number");
-    assert_refused(PARSE("--log-level", "loud"), "allowed is error|warn|info|debug");
+    assert_refused(PARSE("--log-level", "loud"), "expected error|warn|info|debug");
     assert_refused(PARSE("--data-dir="), "empty");
     assert_refused(PARSE("--bind"), "--bind: its value is missing: ADDR:PORT");
     assert_refused(PARSE("--bind", "--shards=1"), "--bind: its value is missing");
@@ -189,13 +189,13 @@ static void a_wrong_file_is_refused_with_its_line(void **state) {
         {"\nshards\n", ":2: the line has no '='"},
         {"shards = 2 # two\n", ":1: shards: a comment needs a line of its own"},
         {"data-dir = /tmp/x ; mine\n", ":1: data-dir: a comment needs a line of its own"},
-        {"data-dir = /tmp/x\"\n", "quotes must stand around the whole value"},
+        {"data-dir = /tmp/x\"\n", "quotes must enclose the whole value"},
         {"shard = 2", ":1: shard: unknown option, perhaps shards is meant"},
         {"shards = 2\n\nshards = 2", ":3: shards: given in line 1 already"},
         {"shards = none", ":1: shards 'none': not a whole number"},
         {"bind = x", ":1: bind 'x': not an address"},
-        {"config = a", ":1: config: not for the file"},
-        {"help = 1", ":1: help: not for the file"},
+        {"config = a", ":1: config: this option cannot be set in the file"},
+        {"help = 1", ":1: help: this option cannot be set in the file"},
     };
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         write_file(files[i].text);
@@ -254,14 +254,14 @@ static void ambiguous_lines_are_rejected_with_their_number(void **state) {
     } files[] = {
         {"\n[server]\nshards = 2", ":2: [server]: there are no sections; leave this line out"},
         {"shards: 2", ":1: the line has no '='"},
-        {"\r\ndata-dir = \"/a", ":2: data-dir '\"/a': quotes must stand around the whole value"},
-        {"data-dir = \"/a\" # x", "quotes must stand around the whole value"},
-        {"data-dir = \"/a\\tb\"", "a backslash means nothing here"},
+        {"\r\ndata-dir = \"/a", ":2: data-dir '\"/a': quotes must enclose the whole value"},
+        {"data-dir = \"/a\" # x", "quotes must enclose the whole value"},
+        {"data-dir = \"/a\\tb\"", "backslash escapes are not supported"},
         {"data-dir = \u201c/a\u201d", "typographic quotes"},
-        {"data-dir = ~/esker", "only a shell knows"},
-        {"data-dir = $HOME/esker", "only a shell knows"},
-        {"data-dir = C:\\esker", "a path of Windows"},
-        {"data-dir = \"\"", "empty; allowed is a path"},
+        {"data-dir = ~/esker", "expanded only by a shell"},
+        {"data-dir = $HOME/esker", "expanded only by a shell"},
+        {"data-dir = C:\\esker", "Windows paths"},
+        {"data-dir = \"\"", "empty; expected a path"},
     };
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         write_file(files[i].text);

@@ -76,7 +76,8 @@ static _Noreturn void end(int code) {
 static void end_if_starting(void) {
     /* No client has been served, and startup is safe to interrupt anywhere. */
     if (is_starting()) {
-        esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "within the start", NULL, 0);
+        esk_log_line(stop.log, ESK_LOG_INFO, "stopped", "the broker was stopped during startup",
+                     NULL, 0);
         end(atomic_load(&stop.has_task) ? ESK_EXIT_FAILURE : ESK_EXIT_CLEAN);
     }
 }
@@ -125,8 +126,8 @@ static void *wait_for_signals(void *context) {
                                          ESK_STOP_FAILED_MS % 1000 * 1000000};
         int number = failed ? sigtimedwait(&set, NULL, &timeout) : sigwaitinfo(&set, NULL);
         if (number < 0 && errno == EAGAIN) {
-            esk_log_line(stop.log, ESK_LOG_ERROR, "exit", "not stopped in time after the failure",
-                         NULL, 0);
+            esk_log_line(stop.log, ESK_LOG_ERROR, "exit",
+                         "the broker did not stop in time after the failure", NULL, 0);
             end(ESK_EXIT_FAILURE);
         }
         if (number == SIGUSR1) {
@@ -139,7 +140,8 @@ static void *wait_for_signals(void *context) {
             if (atomic_exchange(&stop.has_input_ended, false)) {
                 continue; /* Parents often close the pipe and send a signal together. */
             }
-            ESK_LOG(stop.log, ESK_LOG_WARN, "exit", "a second signal, ending at once",
+            ESK_LOG(stop.log, ESK_LOG_WARN, "exit",
+                    "a second signal arrived, so the broker exits at once",
                     esk_field_text("signal", signal_name(number)));
             end(ESK_EXIT_FAILURE);
         } else if (number > 0) {

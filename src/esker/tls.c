@@ -51,8 +51,8 @@ static void remind(const struct esk_log *log, const struct esk_tls_item *item, i
                 esk_field_text("file", file), esk_field_text("valid_from", from));
     } else if (now_ms >= until_ms - warning_ms(certificates)) {
         ESK_LOG(log, ESK_LOG_WARN, "certificate-expires-soon",
-                "replace the certificate's file and its key's", esk_field_text("file", file),
-                esk_field_text("valid_until", until));
+                "the certificate expires soon; replace its file and the key file",
+                esk_field_text("file", file), esk_field_text("valid_until", until));
     }
 }
 
@@ -97,7 +97,7 @@ enum esk_err esk_tls_check(const struct esk_options *options, struct esk_error *
     bool has_certificate = text(options, ESK_OPTION_TLS_CERT);
     bool has_key = text(options, ESK_OPTION_TLS_KEY);
     if (has_certificate != has_key) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s is given without %s: they go together",
+        return esk_fail(error, ESK_ERR_INVALID, "%s is given without %s; give both",
                         has_key ? "--tls-key" : "--tls-cert", has_key ? "--tls-cert" : "--tls-key");
     }
     if (!has_certificate && text(options, ESK_OPTION_TLS_CLIENT_CA)) {
@@ -177,7 +177,8 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
     item->tried = fingerprint(&item->files);
     enum esk_err err = esk_certificates_load(&item->files, &certificates, &error);
     if (err == ESK_OK && is_valid(item->certificates, now_ms) && !is_valid(certificates, now_ms)) {
-        err = esk_fail(&error, ESK_ERR_INVALID, "%s is not valid now, and the one in use is",
+        err = esk_fail(&error, ESK_ERR_INVALID,
+                       "%s is expired or not valid yet, unlike the certificate in use",
                        item->files.certificate);
         esk_certificates_release(certificates);
     }
@@ -191,7 +192,8 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
     esk_certificates_release(item->certificates);
     item->certificates = certificates;
     log_loaded(log, item);
-    ESK_LOG(log, ESK_LOG_INFO, "certificate-reloaded", "new connections get it",
+    ESK_LOG(log, ESK_LOG_INFO, "certificate-reloaded",
+            "new connections use the reloaded certificate",
             esk_field_text("file", item->files.certificate));
 }
 

@@ -121,7 +121,7 @@ static enum esk_err read_topics(struct esk_reader *reader, struct esk_membership
                                 struct esk_error *error) {
     uint32_t count = esk_read_uvarint32(reader);
     if (count > esk_reader_left(reader) / TOPIC_BYTES_MIN || count >= UINT16_MAX) {
-        return refused(error, "more topics than bytes");
+        return refused(error, "the topic count exceeds its size");
     }
     membership->topics = esk_alloc_zeroed(count + 1, sizeof(membership->topics[0]));
     for (uint32_t i = 0; i < count; i++) {
@@ -132,7 +132,7 @@ static enum esk_err read_topics(struct esk_reader *reader, struct esk_membership
         if (reader->failed || topic->partition_count == 0 ||
             topic->partition_count > ESK_TOPIC_PARTITIONS_MAX ||
             (i > 0 && topic->id <= membership->topics[i - 1].id)) {
-            return refused(error, "an invalid topic");
+            return refused(error, "a topic is invalid");
         }
     }
     return ESK_OK;
@@ -144,13 +144,13 @@ static enum esk_err read_member(struct esk_reader *reader, uint32_t topic_count,
     member->owner = esk_read_u64(reader);
     uint32_t count = esk_read_uvarint32(reader);
     if (reader->failed || count > esk_reader_left(reader) || count > topic_count) {
-        return refused(error, "a member with more topics than there are");
+        return refused(error, "a member has more topics than the group");
     }
     member->topics = esk_alloc((count + 1) * sizeof(member->topics[0]));
     for (uint32_t i = 0; i < count; i++) {
         uint32_t topic = esk_read_uvarint32(reader);
         if (reader->failed || topic >= topic_count || (i > 0 && topic <= member->topics[i - 1])) {
-            return refused(error, "a member with invalid topics");
+            return refused(error, "a member has invalid topics");
         }
         member->topics[member->topic_count++] = (uint16_t)topic;
     }
@@ -161,7 +161,7 @@ static enum esk_err read_members(struct esk_reader *reader, struct esk_membershi
                                  struct esk_error *error) {
     uint32_t count = esk_read_uvarint32(reader);
     if (count > esk_reader_left(reader) / MEMBER_BYTES_MIN || count >= ESK_NO_OWNER) {
-        return refused(error, "more members than bytes");
+        return refused(error, "the member count exceeds its size");
     }
     membership->members = esk_alloc_zeroed(count + 1, sizeof(membership->members[0]));
     for (uint32_t i = 0; i < count; i++) {
@@ -172,7 +172,7 @@ static enum esk_err read_members(struct esk_reader *reader, struct esk_membershi
             return err;
         }
         if (member->id == 0 || (i > 0 && member->id <= membership->members[i - 1].id)) {
-            return refused(error, "members out of order");
+            return refused(error, "the members are out of order");
         }
     }
     return ESK_OK;
@@ -183,14 +183,14 @@ static enum esk_err read_owners(struct esk_reader *reader, struct esk_membership
                                 uint32_t at, const bool *reads, struct esk_error *error) {
     struct esk_group_topic *topic = &membership->topics[at];
     if (topic->partition_count > esk_reader_left(reader)) {
-        return refused(error, "more partitions than bytes");
+        return refused(error, "the partition count exceeds its size");
     }
     topic->owners = esk_alloc(topic->partition_count * sizeof(topic->owners[0]));
     for (uint32_t p = 0; p < topic->partition_count; p++) {
         uint32_t owner = esk_read_uvarint32(reader);
         if (reader->failed || owner > membership->member_count ||
             (owner > 0 && !reads[owner - 1])) {
-            return refused(error, "an invalid owner");
+            return refused(error, "a partition's owner is invalid");
         }
         topic->owners[p] = owner == 0 ? ESK_NO_OWNER : (uint16_t)(owner - 1);
     }

@@ -57,7 +57,8 @@ static void write_stalled(struct esk_journal *journal, struct eski_write_slot *s
     ESK_REACHED(JOURNAL_NO_SPACE);
     if (eski_journal_is_closing(journal)) {
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_no_space",
-                "no room for the last writes of a stop", esk_field_text("error", slot->error.text));
+                "the disk has no room for the final writes of the shutdown",
+                esk_field_text("error", slot->error.text));
         eski_journal_set_state(journal, ESKI_JOURNAL_CLOSING_FAILED);
         return;
     }

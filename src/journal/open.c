@@ -197,7 +197,7 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
     if (err == ESK_ERR_UNSUPPORTED && journal->mode == ESKI_MODE_DIRECT) {
         ESK_REACHED(JOURNAL_BUFFERED);
         ESK_LOG(journal->options.log, ESK_LOG_WARN, "journal_buffered",
-                "the file system refuses direct writes: buffered ones and syncs are used",
+                "the file system does not support O_DIRECT, so buffered writes and syncs are used",
                 esk_field_text("folder", journal->folder));
         journal->mode = ESKI_MODE_SYNC;
         prepare.spare = 0; /* The first attempt already renamed the spare to ESKI_NEXT_NAME. */

@@ -65,9 +65,9 @@ static enum esk_err read_header(struct eski_journal_scan *scan, struct eski_scan
     }
     if (err == ESK_OK) {
         err = block ? eski_file_header_decode(block, &file->header, error)
-                    : esk_fail(error, ESK_ERR_CORRUPT, "shorter than its header");
+                    : esk_fail(error, ESK_ERR_CORRUPT, "the file is shorter than its header");
         if (err == ESK_OK && file->header.file != number) {
-            err = esk_fail(error, ESK_ERR_CORRUPT, "the header is that of file %" PRIu64,
+            err = esk_fail(error, ESK_ERR_CORRUPT, "the header belongs to file %" PRIu64,
                            file->header.file);
         }
         if (err != ESK_OK) {

@@ -178,8 +178,8 @@ static enum esk_err replay_entry(struct replay *replay, uint64_t ordinal,
     /* After a salvage, gaps in the indexes are left to the replay's `visit` callback. */
     if (index != expected && !replay->recovery->is_salvaged) {
         return esk_fail(error, ESK_ERR_CORRUPT,
-                        "group %" PRIu64 ": entry %" PRIu64 " follows where %" PRIu64 " should", id,
-                        index, expected);
+                        "group %" PRIu64 ": found entry %" PRIu64 ", but expected entry %" PRIu64,
+                        id, index, expected);
     }
     esk_u64_map_put(&replay->expected, id, (void *)(uintptr_t)(index + 1));
     return replay->visit(replay->context, id, &record->entry, error);
@@ -219,7 +219,8 @@ static enum esk_err replay_file(struct replay *replay, const struct eski_file *f
         err = eski_read_window_frame(&window, position, file->generation, file->number, &header,
                                      &frame, error);
         if (err == ESK_OK && !frame) {
-            err = esk_fail(error, ESK_ERR_CORRUPT, "%s at %" PRIu64 ": a frame reads differently",
+            err = esk_fail(error, ESK_ERR_CORRUPT,
+                           "%s at %" PRIu64 ": a frame changed between two reads; check the disk",
                            window.path, position);
         } else if (err == ESK_OK) {
             err = replay_frame(replay, &header, frame, error);

@@ -7,7 +7,7 @@
 const char *esk_batch_cursor_peek(struct esk_batch_cursor *cursor, const uint8_t *head) {
     struct esk_batch_header *header = &cursor->header;
     if (cursor->position + ESK_BATCH_HEADER_BYTES > cursor->end_position) {
-        return "half a batch";
+        return "a truncated batch";
     }
     const char *fault =
         esk_batch_parse_stored(head, cursor->end_position - cursor->position, header);
@@ -20,8 +20,9 @@ const char *esk_batch_cursor_peek(struct esk_batch_cursor *cursor, const uint8_t
     }
     uint64_t base = (uint64_t)header->base_offset;
     bool follows = cursor->allows_gaps ? base >= cursor->next_offset : base == cursor->next_offset;
-    return follows && esk_batch_end_offset(header) <= cursor->end_offset ? NULL
-                                                                         : "a batch out of place";
+    return follows && esk_batch_end_offset(header) <= cursor->end_offset
+               ? NULL
+               : "a batch with an unexpected offset";
 }
 
 void esk_batch_cursor_skip(struct esk_batch_cursor *cursor) {

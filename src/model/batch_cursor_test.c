@@ -71,12 +71,14 @@ static void a_gap_passes_only_where_it_is_allowed(void **state) {
     struct esk_buffer segment = make_segment();
     const uint8_t *second = segment.data + segment.size / BATCHES;
     struct esk_batch_cursor cursor = cursor_over(&segment, false);
-    assert_string_equal(esk_batch_cursor_peek(&cursor, second), "a batch out of place");
+    assert_string_equal(esk_batch_cursor_peek(&cursor, second),
+                        "a batch with an unexpected offset");
     cursor.allows_gaps = true;
     assert_null(esk_batch_cursor_peek(&cursor, second));
     assert_null(esk_batch_cursor_take(&cursor, second));
     assert_int_equal(cursor.next_offset, FIRST_OFFSET + 2);
-    assert_string_equal(esk_batch_cursor_peek(&cursor, second), "a batch out of place");
+    assert_string_equal(esk_batch_cursor_peek(&cursor, second),
+                        "a batch with an unexpected offset");
     esk_buffer_fini(&segment);
 }
 
@@ -86,7 +88,8 @@ static void a_wrong_base_offset_is_counted_only_below_the_wanted_offset(void **s
     struct esk_batch_cursor cursor = cursor_over(&segment, false);
     esk_batch_patch(segment.data, 99, 1);
     cursor.wanted_offset = FIRST_OFFSET;
-    assert_string_equal(esk_batch_cursor_peek(&cursor, segment.data), "a batch out of place");
+    assert_string_equal(esk_batch_cursor_peek(&cursor, segment.data),
+                        "a batch with an unexpected offset");
     cursor.wanted_offset++;
     assert_null(esk_batch_cursor_peek(&cursor, segment.data));
     esk_batch_cursor_skip(&cursor);

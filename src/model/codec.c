@@ -98,7 +98,7 @@ static enum esk_err inflate_snappy_block(struct esk_slice block, size_t made, si
     }
     /* A valid block cannot expand this much: a copy of at most 64 bytes takes at least 2 bytes. */
     if (size / 64 > block.size) {
-        return damaged(ESK_CODEC_SNAPPY, "claims more than it can hold", error);
+        return damaged(ESK_CODEC_SNAPPY, "the declared size is too large for the data", error);
     }
     char *room = (char *)esk_buffer_grow(output, size);
     if (snappy_uncompress((const char *)block.data, block.size, room, &size) != SNAPPY_OK) {

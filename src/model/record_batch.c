@@ -27,8 +27,8 @@ enum esk_err esk_batch_parse(struct esk_slice bytes, struct esk_batch_header *he
                              struct esk_error *error) {
     const uint8_t *at = bytes.data;
     if (bytes.size < ESK_BATCH_HEADER_BYTES) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "batch: %zu bytes, a header has %d", bytes.size,
-                        ESK_BATCH_HEADER_BYTES);
+        return esk_fail(error, ESK_ERR_CORRUPT, "batch: %zu bytes are too few for a header of %d",
+                        bytes.size, ESK_BATCH_HEADER_BYTES);
     }
     /* The magic is at the same position in all of Kafka's formats, so an older format can be
      * reported as such. */
@@ -38,11 +38,12 @@ enum esk_err esk_batch_parse(struct esk_slice bytes, struct esk_batch_header *he
     }
     int32_t length = (int32_t)esk_load_u32(at + ESK_BATCH_AT_LENGTH);
     if (length < ESK_BATCH_HEADER_BYTES - ESK_BATCH_LENGTH_BYTES) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "batch: length %d, at least %d", length,
-                        ESK_BATCH_HEADER_BYTES - ESK_BATCH_LENGTH_BYTES);
+        return esk_fail(error, ESK_ERR_CORRUPT, "batch: length %d is below the minimum of %d",
+                        length, ESK_BATCH_HEADER_BYTES - ESK_BATCH_LENGTH_BYTES);
     }
     if ((size_t)length > bytes.size - ESK_BATCH_LENGTH_BYTES) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "batch: length %d, %zu bytes there", length,
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "batch: length %d does not match the %zu bytes present", length,
                         bytes.size - ESK_BATCH_LENGTH_BYTES);
     }
     read_header(at, header);
@@ -59,7 +60,9 @@ const char *esk_batch_parse_stored(const uint8_t *at, uint64_t left,
         return "a malformed batch";
     }
     read_header(at, header);
-    return header->base_offset < 0 || header->last_offset_delta < 0 ? "a batch out of place" : NULL;
+    return header->base_offset < 0 || header->last_offset_delta < 0
+               ? "a batch with an unexpected offset"
+               : NULL;
 }
 
 bool esk_batch_crc_valid(const uint8_t *batch, const struct esk_batch_header *header) {

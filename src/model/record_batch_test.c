@@ -386,7 +386,8 @@ static void a_frame_in_a_file_is_bounded_before_it_is_read(void **state) {
     assert_string_equal(esk_batch_parse_stored(bytes, size, &header), "a malformed batch");
     memcpy(bytes, golden_two, size);
     bytes[ESK_BATCH_AT_LAST_DELTA] = 0x80;
-    assert_string_equal(esk_batch_parse_stored(bytes, size, &header), "a batch out of place");
+    assert_string_equal(esk_batch_parse_stored(bytes, size, &header),
+                        "a batch with an unexpected offset");
 }
 
 int main(void) {

@@ -44,7 +44,8 @@ enum esk_err esk_setting_values_read(struct esk_slice stored, struct esk_setting
     }
     while (stored.size > 0 && esk_setting_split(&stored, '\n', &line)) {
         if (stored.data == NULL || !esk_setting_split(&line, '=', &name) || line.data == NULL) {
-            return esk_fail(error, ESK_ERR_CORRUPT, "a topic's settings are not lines name=value");
+            return esk_fail(error, ESK_ERR_CORRUPT,
+                            "a topic's stored settings are not in the form name=value");
         }
         if (esk_slice_equal(name, esk_slice_text("remote_storage_enable"))) {
             /* Older versions stored `tiered` under this name, without effect. */
@@ -163,8 +164,7 @@ enum esk_err esk_topic_config_check(const struct esk_topic_config *config,
         return esk_fail(error, ESK_ERR_INVALID, "the minimum compaction lag is above the maximum");
     }
     if (config->tiered && (config->cleanup_policy & ESK_CLEANUP_COMPACT)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "a topic that compacts stays local: it cannot be tiered");
+        return esk_fail(error, ESK_ERR_INVALID, "a compacted topic cannot be tiered");
     }
     return ESK_OK;
 }

@@ -101,9 +101,9 @@ static enum esk_err parse_rule(struct eski_fault_rule *rule, char *text, struct 
     if (!parse_operation(rule, operation)) {
         wrong = "the operation is unknown";
     } else if (!parse_when(rule, when)) {
-        wrong = "when is none of N, N-M, N-, %N, @FILE";
+        wrong = "the trigger must be N, N-M, N-, %N or @FILE";
     } else if (!parse_what(rule, what)) {
-        wrong = "what is to happen is unknown, or not for this operation";
+        wrong = "the effect is unknown, or does not apply to this operation";
     }
     return wrong ? esk_fail(error, ESK_ERR_INVALID, "fault rule '%s': %s", whole, wrong) : ESK_OK;
 }

@@ -188,16 +188,16 @@ static void json_schema_names_the_field_and_the_reason(void **state) {
 static void hostile_schemas_and_records_end_at_a_limit(void **state) {
     static const struct example examples[] = {
         {AVRO, DECODE, "{'type':'array','items':'null'}", "", "feffffffffffffff7f",
-         "limit on output"},
+         "more output than is allowed"},
         {AVRO, VALIDATE, "{'type':'array','items':'null'}", "", "feffffffffffffff7f",
-         "limit on work"},
+         "more processing than is allowed"},
         {AVRO, DECODE, "{'type':'record','name':'R','fields':[{'name':'a','type':'R'}]}", "", "",
          "deeper than 60"},
         {PROTO, DECODE, "message M {}", "", "00" TEN(TEN("0b")), "malformed"},
         {JSON, DECODE, "true", TEN("[[[[[[") "[]" TEN("]]]]]]"), "", "deeper than 60"},
         {JSON, VALIDATE, "{'not':{'$ref':'#'}}", "1", "", "nests more than"},
         {JSON, VALIDATE, "{'not':{'pattern':'^(a+)+$'}}", "'" TEN("aaaaa") "!'", "",
-         "limit on work"},
+         "more processing than is allowed"},
         {JSON, VALIDATE, "{'pattern':'('}", "'a'", "", "is invalid"},
     };
     (void)state;

@@ -54,9 +54,10 @@ bool eski_in_element(struct eski_conversion *conversion, size_t index) {
 }
 
 bool eski_refuse_limit(struct eski_conversion *conversion) {
-    return ESKI_ABORT(conversion, conversion->steps > conversion->steps_max
-                                      ? "the record exceeds the limit on work for its size"
-                                      : "the record exceeds the limit on output for its size");
+    return ESKI_ABORT(conversion,
+                      conversion->steps > conversion->steps_max
+                          ? "the record needs more processing than is allowed for its size"
+                          : "the record produces more output than is allowed for its size");
 }
 
 static bool refuse_depth(struct eski_conversion *conversion) {

@@ -56,7 +56,7 @@ static void json_schemas_are_found_by_uri_or_name(void **state) {
     };
     check_referring_pairs(ESK_SCHEMA_JSON, pairs, sizeof pairs / sizeof pairs[0]);
     check_refused_with(ESK_SCHEMA_JSON, "money.json", MONEY(""), REFERS("money.json#/x"),
-                       "schema: '$ref' leads nowhere: 'money.json#/x'");
+                       "schema: '$ref' cannot be resolved: 'money.json#/x'");
     check_refused_with(ESK_SCHEMA_JSON, "money.json", "7", REFERS("money.json"),
                        "schema, reference 'money.json': schema must be an object, not integer");
 }

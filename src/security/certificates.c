@@ -56,8 +56,8 @@ static enum esk_err read_file(const char *option, const char *path, struct esk_b
         return esk_fail_errno(error, ESK_ERR_IO, failed, "%s: read %s", option, path);
     }
     if (text->size > FILE_BYTES_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s: %s is over 1 MiB: it is no PEM file", option,
-                        path);
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "%s: %s is over 1 MiB, which is too large for a PEM file", option, path);
     }
     if (esk_looks_like_utf16(esk_buffer_slice(text))) {
         return esk_fail(error, ESK_ERR_INVALID, "%s: %s is UTF-16; save it as UTF-8", option, path);
@@ -110,7 +110,7 @@ static enum esk_err read_key(const char *path, gnutls_x509_privkey_t key, struct
         int result = gnutls_x509_privkey_import2(key, &datum, GNUTLS_X509_FMT_PEM, NULL, 0);
         if (result == GNUTLS_E_DECRYPTION_FAILED) {
             err = esk_fail(error, ESK_ERR_INVALID,
-                           "--tls-key: %s is encrypted: it must be without a password", path);
+                           "--tls-key: %s is encrypted; remove its password", path);
         } else if (result < 0) {
             err = esk_fail(error, ESK_ERR_INVALID, "--tls-key: %s holds no valid key in PEM: %s",
                            path, gnutls_strerror(result));

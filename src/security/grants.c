@@ -49,8 +49,9 @@ enum esk_err esk_grant_check(const struct esk_grant *grant, struct esk_error *er
     }
     for (size_t i = 0; i < prefix.size && !is_everything(prefix); i++) {
         if (!is_name_byte(prefix.data[i])) {
-            return esk_fail(error, ESK_ERR_INVALID,
-                            "topic_prefix must be * or of letters, digits, '.', '-' and '_'");
+            return esk_fail(
+                error, ESK_ERR_INVALID,
+                "topic_prefix must be * or consist of letters, digits, '.', '-' and '_'");
         }
     }
     return ESK_OK;

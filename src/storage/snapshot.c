@@ -43,8 +43,9 @@ enum esk_err esk_snapshot_load(const struct esk_storage *storage, uint64_t group
         err = esk_fail(error, ESK_ERR_CORRUPT, "%s: too large for a snapshot", path);
     }
     if (err == ESK_OK && (header.group_id != group_id || header.index != index)) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "%s: is of group %016" PRIx64 ", index %" PRIu64,
-                       path, header.group_id, header.index);
+        err = esk_fail(error, ESK_ERR_CORRUPT,
+                       "%s: the file belongs to group %016" PRIx64 ", index %" PRIu64, path,
+                       header.group_id, header.index);
     }
     free(path);
     if (err != ESK_OK) {

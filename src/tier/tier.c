@@ -134,7 +134,7 @@ enum esk_err esk_tier_call(struct esk_tier *tier, struct esk_store_call *call,
                   until_ns - now_ns < PAUSE_SLICE_NS ? until_ns - now_ns : PAUSE_SLICE_NS);
     }
     if (esk_tier_is_closing(tier)) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker stops");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
     }
     atomic_fetch_add(&tier->calls_out, 1);
     enum esk_err err = tier->options.store->call(tier->options.store, call, error);

@@ -65,7 +65,7 @@ static enum esk_err compare_whole(struct esk_tier *tier, const char *name, uint6
     do {
         err = get_bytes(tier, &simple, error);
         if (err == ESK_OK && (simple.size != size || simple.checksum != checksum)) {
-            err = report_damage(name, "not the bytes that were sent", error);
+            err = report_damage(name, "the stored bytes differ from the uploaded ones", error);
         }
     } while (esk_tier_retries(err, &tries));
     return err;

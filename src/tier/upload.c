@@ -42,7 +42,7 @@ static enum esk_err open_source(struct sending *sending, const struct esk_upload
     const struct esk_remote_location *location = sending->location;
     enum esk_err err = ESK_OK;
     if (esk_tier_is_closing(location->tier)) {
-        return esk_fail(&sending->error, ESK_ERR_UNAVAILABLE, "the broker stops");
+        return esk_fail(&sending->error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
     }
     if (sending->open != source || sending->file == NULL) {
         esk_segment_release(sending->file);
@@ -100,7 +100,7 @@ static const char *index_batch(struct sending *sending, struct esk_upload_source
         return NULL;
     }
     if (base < sending->next_offset || (base > sending->next_offset && !sending->has_gaps)) {
-        return "a batch out of place"; /* The segment does not continue the object. */
+        return "a batch with an unexpected offset"; /* The segment does not continue the object. */
     }
     const char *fault = esk_batch_cursor_take(cursor, batch);
     if (fault == NULL) {

@@ -32,7 +32,7 @@ bool esk_transaction_has_raft_group(const struct esk_transaction *transaction, u
 
 enum esk_err esk_transactional_id_check(struct esk_slice id, struct esk_error *error) {
     if (id.size == 0 || id.size > ESK_TRANSACTIONAL_ID_BYTES_MAX || !esk_utf8_valid(id)) {
-        return esk_fail(error, ESK_ERR_INVALID, "a transactional id is 1 to %d bytes of UTF-8",
+        return esk_fail(error, ESK_ERR_INVALID, "a transactional id must be 1 to %d bytes of UTF-8",
                         ESK_TRANSACTIONAL_ID_BYTES_MAX);
     }
     return ESK_OK;

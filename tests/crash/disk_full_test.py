@@ -381,7 +381,7 @@ def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
         if not folder.exists():
             break
         assert client.get("/healthz").status == 200
-    assert b"no room for what changes" in backup.read()[-100:]
+    assert b"no room for the data that changes" in backup.read()[-100:]
     client.create_topic("t")
     Writer("t").until(client, 200)
 

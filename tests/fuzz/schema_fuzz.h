@@ -26,7 +26,7 @@ static inline bool check_one(enum esk_schema_type type, struct esk_slice text, b
         err = esk_schema_backward(type, esk_schema_standalone(text), esk_schema_standalone(text),
                                   &error);
         ESK_ASSERT(err == ESK_OK ||
-                   (err == ESK_ERR_INVALID && strstr(error.text, "too entangled") != NULL));
+                   (err == ESK_ERR_INVALID && strstr(error.text, "too complex") != NULL));
         err = ESK_OK;
     }
     if (err == ESK_OK && is_text) {

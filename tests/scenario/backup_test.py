@@ -264,7 +264,7 @@ def test_an_interrupted_restore_fails_and_is_not_served(make_broker, data_root):
         process.terminate()
         assert process.wait(TIMEOUT_S) == 1
     broker = make_broker(data_dir=folder, start=False).start(ready=False)
-    assert broker.wait_exit() == 1 and "has not ended" in broker.log_text()
+    assert broker.wait_exit() == 1 and "has not finished" in broker.log_text()
 
 
 def test_a_restore_names_a_compressed_file(data_root):

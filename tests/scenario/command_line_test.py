@@ -30,9 +30,9 @@ def test_help_shows_every_option_in_its_group():
 
 @pytest.mark.parametrize("arguments, text", [
     (["--memory", "lots"], "--memory 'lots': not a size"),
-    (["--shards=0"], "--shards '0': too small; allowed is 1 to 256"),
+    (["--shards=0"], "--shards '0': too small; expected 1 to 256"),
     (["--bind", "9000"], "--bind '9000': not an address"),
-    (["--log-format=xml"], "--log-format 'xml': unknown; allowed is text|json"),
+    (["--log-format=xml"], "--log-format 'xml': unknown; expected text|json"),
     (["--bnd", "127.0.0.1:0"], "--bnd: unknown option, perhaps bind is meant"),
     (["--bind-amqp", "none"], "--bind-amqp: unknown option"),
     (["--config", "/nonexistent"], "--config /nonexistent: No such file"),

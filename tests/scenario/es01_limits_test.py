@@ -273,7 +273,8 @@ def test_a_bomb_stops_at_the_limit_of_bodies(make_broker):
         assert (request_id, opcode) == (1, ERROR)
         limit = 10 * MIB
         assert text.decode() == (
-            f"too large: the body is over {limit} bytes, --max-request-body-bytes")
+            f"too large: the body is over {limit} bytes; "
+            "send less, or raise --max-request-body-bytes")
         client.send(frame(2, PING, packed))
         assert client.read_frame() == (2, ERROR, text)
         assert client.produce("t", "v")[0].offset == 0  # the connection goes on

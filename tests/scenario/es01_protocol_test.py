@@ -108,7 +108,8 @@ def test_a_length_over_the_limit_gets_an_error_then_the_end(client, length):
     client.send(struct.pack(">IIB", length, 9, PRODUCE))
     request_id, opcode, text = client.read_frame()
     assert (request_id, opcode) == (9, ERROR)
-    assert text.decode().startswith(f"too large: length is {length}; a frame may have {FRAME_MAX}")
+    assert text.decode().startswith(
+        f"too large: length is {length}, but the limit for a frame is {FRAME_MAX}")
     assert client.is_closed()
 
 

@@ -77,7 +77,7 @@ def test_errors_are_told(broker, make_broker):
                  stdin=b"line\n")
     assert result.returncode == 1 and b"--bind-binary" in result.stderr
     result = run(broker, "bench", "produce", "--in-flight", "2")
-    assert result.returncode == 2 and b"--binary has more" in result.stderr
+    assert result.returncode == 2 and b"--in-flight needs --binary" in result.stderr
 
 
 def test_bench_counts_what_the_broker_has(broker, client):
@@ -136,7 +136,7 @@ def test_https_keys_and_profiles(make_broker, data_root):
     other = Authority(data_root / "others")
     refused = esk("topic", "list", "--ca", str(other.certificate))
     assert refused.returncode == 1 and b": TLS: " in refused.stderr, refused
-    assert refused.stderr.endswith(b"; --ca names the authority that signed it\n"), refused
+    assert refused.stderr.endswith(b"; use --ca to name the authority that signed it\n"), refused
     assert esk("topic", "list", "--ca", str(other.certificate), "--insecure").returncode == 0
     refused = esk("topic", "list", "--ca", "/nonexistent")
     assert refused.returncode == 2 and b"--ca /nonexistent: " in refused.stderr
@@ -158,6 +158,6 @@ def test_a_client_without_its_certificate_is_told(make_broker, data_root):
 
     refused = esk()
     assert refused.returncode == 1 and b": TLS: " in refused.stderr, refused
-    assert refused.stderr.endswith(b" that it trusts: --cert and --cert-key\n"), refused
+    assert refused.stderr.endswith(b" that it trusts: use --cert and --cert-key\n"), refused
     own = authority.client()
     assert esk("--cert", str(own.certificate), "--cert-key", str(own.key)).returncode == 0

@@ -159,8 +159,8 @@ def test_records_from_before_the_offset_are_printed_and_told_of(serve, start):
     follower = start(url, "consume", "-f", "t", "-o", "9", "-n2")
     output, trouble = follower.communicate(timeout=TIMEOUT_S)
     assert (follower.returncode, output) == (0, b"x\ny\n")
-    assert trouble == (b"esk: t/0 ends at offset 5, and 9 was asked for; reading goes on from the "
-                       b"end\n")
+    assert trouble == (b"esk: t/0 ends at offset 5, but 9 was requested; reading continues from "
+                       b"the end\n")
 
 
 @pytest.mark.parametrize("command", [["consume", "-f"], ["consume", "-fb"], ["topic", "tail"],
@@ -175,8 +175,8 @@ def test_from_beyond_the_end_it_comes_back_and_says_so(make_broker, start, comma
         broker.esk("group", "commit", "ahead", "t", "0", "99")
     follower = start(broker.url, "--binary-server", broker.door("binary"), *command, "t", "-n2",
                      *([] if is_group else ["-o", "99"]))
-    assert follower.stderr.readline() == (b"esk: t/0 ends at offset 3, and 99 was asked for; "
-                                          b"reading goes on from the end\n")
+    assert follower.stderr.readline() == (b"esk: t/0 ends at offset 3, but 99 was requested; "
+                                          b"reading continues from the end\n")
     client.produce("t", "d")
     assert follower.stdout.readline() == b"d\n"
     client.produce("t", "e")
@@ -191,6 +191,6 @@ def test_a_group_that_is_ahead_stays_there_until_something_is_printed(broker, cl
     client.create_topic("t")
     broker.esk("group", "commit", "ahead", "t", "0", "7")
     result = broker.esk("consume", "-g", "ahead", "t")
-    assert result.stdout == "" and "t/0 ends at offset 0, and 7 was asked for" in result.stderr
+    assert result.stdout == "" and "t/0 ends at offset 0, but 7 was requested" in result.stderr
     assert json.loads(broker.esk("group", "offsets", "ahead", "--json").stdout) == {
         "offsets": {"t": {"0": 7}}}

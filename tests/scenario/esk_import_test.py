@@ -66,7 +66,7 @@ def test_utf_16_is_refused_before_anything_is_sent(broker, topic, client, data_r
     bad = data_root / "bad.txt"
     bad.write_bytes(CLEAN.replace("\n", "\r\n").encode(encoding))
     result = produce(broker, str(good), str(bad))
-    text = f"{bad} is {name}; save it as UTF-8, or --raw takes its bytes"
+    text = f"{bad} is {name}; save it as UTF-8, or use --raw to send its bytes"
     assert result.returncode == 1 and text in result.stderr.decode()
     result = produce(broker, stdin=bad.read_bytes())
     assert result.returncode == 1 and f"standard input is {name}".encode() in result.stderr
@@ -86,7 +86,7 @@ def test_what_is_not_utf_8_is_told_in_a_text(broker, topic, client):
     result = produce(broker, stdin="ok\r\nZürich\r\nKöln\r\n".encode("cp1252"))
     assert result.returncode == 0
     assert result.stderr.endswith(
-        b"esk: standard input, line 2 is not UTF-8; such lines go byte for byte\n"), result.stderr
+        b"esk: standard input, line 2 is not UTF-8; such lines are sent unchanged\n"), result.stderr
 
 
 @pytest.mark.parametrize("ends", ["\n", "\r\n"])
@@ -95,7 +95,7 @@ def test_empty_lines_do_not_end_an_import_with_keys(broker, topic, client, ends)
     result = produce(broker, "-k:", stdin=content.encode())
     assert (result.returncode, result.stdout) == (0, b"3 records written\n")
     assert result.stderr.endswith(
-        b"esk: 3 empty lines were passed over, the first is standard input, line 2\n")
+        b"esk: 3 empty lines were skipped, the first is standard input, line 2\n")
     assert records(client) == [("a", "1"), ("b", "2"), ("c", "3")]
 
 

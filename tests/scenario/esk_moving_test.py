@@ -50,7 +50,7 @@ def test_other_json_is_a_record_only_when_that_is_asked_for(broker, client):
     broker.esk("produce", "t", "--json", stdin=line)
     result = broker.esk("produce", "t", "--records", "--header", "a=3", stdin=f"{line}\n[]\n",
                         check=False)
-    assert result.returncode == 1 and "line 2: a record is an object" in result.stderr
+    assert result.returncode == 1 and "line 2: a record must be an object" in result.stderr
     assert client.values("t") == [line, "v"]
     assert client.consume("t")["records"][1]["headers"] == {"a": ["1", "3"], "b": "2"}
 
@@ -93,7 +93,7 @@ def test_an_export_of_version_1_is_read_also_as_windows_saves_it(broker, client)
     lines = text.splitlines(keepends=True)
     for wrong, why in [("".join(lines[1:]), "not the beginning of an export"),
                        ("", "input is empty"),
-                       ("".join(lines[:-1]), "the file ends here"),
+                       ("".join(lines[:-1]), "the export is truncated here"),
                        (text.replace('export":1', 'export":2'), "later version"),
                        (lines[0] + lines[-1], "has 0 records"), (text * 2, "after the end")]:
         result = broker.esk("topic", "import", "-", stdin=wrong, check=False)

@@ -112,7 +112,7 @@ def test_a_key_that_was_not_sent_is_told_of(make_broker, data_root):
     profiles = data_root / "profiles"
     profiles.write_text(f"[default]\nserver = http://127.0.0.1:1\nkey = {broker.bootstrap_key()}\n")
     result = run("topic", "list", "--server", broker.url, profiles=profiles)
-    assert result.returncode == 1 and "for another server, and it was not sent" in result.stderr
+    assert result.returncode == 1 and "for another server, so it was not sent" in result.stderr
     profiles.write_text(f"[default]\nserver = {broker.url}\nkey = \"{broker.bootstrap_key()}\"\n")
     assert run("topic", "list", "--server", broker.url, profiles=profiles).returncode == 0
 
@@ -135,8 +135,8 @@ def test_a_profile_that_is_not_understood_deletes_nothing(broker, client, data_r
             (text.encode("utf-16"), "line 1: UTF-16 is not taken; save it as UTF-8"),
             (text.encode("utf-16-le"), "line 1: UTF-16 is not taken; save it as UTF-8"),
             (text[11:].encode(), "line 1: no [SECTION] is above it"),
-            (b"[default\n", "line 1: a [ has no ]"),
-            (b"[default]\nsevrer = x\n", "line 2: allowed are server,")]:
+            (b"[default\n", "line 1: the closing ] is missing"),
+            (b"[default]\nsevrer = x\n", "line 2: the valid settings are server,")]:
         profiles.write_bytes(content)
         result = run("topic", "delete", "orders", profiles=profiles, ESK_SERVER=broker.url)
         assert result.returncode == 2 and f"{profiles}, {problem}" in result.stderr, result

@@ -121,6 +121,6 @@ def test_status_and_version(broker):
     broker.restart("--auth", "required")
     key = broker.admin().post("/admin/keys", {
         "name": "r", "acls": [{"action": "read", "topic_prefix": "*"}]}).json["secret"]
-    assert "An admin key" in broker.esk("status", "--key", key).stdout
+    assert "Use an admin key" in broker.esk("status", "--key", key).stdout
     broker.stop()
     assert json.loads(broker.esk("version", "--json").stdout) == {"esk": version, "esker": None}

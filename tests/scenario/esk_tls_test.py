@@ -139,7 +139,7 @@ def test_certificates_as_people_save_them_work_or_are_told_of(make_broker, autho
         for content, cause in [(text.decode().encode("utf-16"), "it is UTF-16; save it as UTF-8"),
                                (b"", "it is empty"), (b"<html>", f"there is no {what} in it"),
                                (b"\x30\x82\x01\x00",
-                                "it is binary (DER, PKCS #12), and PEM is taken: text that begins "
+                                "it is binary (DER, PKCS #12); convert it to PEM, which begins "
                                 + "with -----BEGIN")]:
             assert run(option, content) == (2, place + cause + "\n")
     both = authority.certificate.read_bytes(), own.certificate.read_bytes()

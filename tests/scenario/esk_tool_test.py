@@ -262,14 +262,14 @@ def test_kafka_has_help_of_each_command_and_takes_keys():
     (["topic"], b"topic create"),
     (["topic", "create"], b"too few arguments"),
     (["topic", "create", "a", "--config", "retention=1h"], b"'retention=1h' is not a setting"),
-    (["consume", "a", "--offset", "middle"], b"allowed is a number, start or end"),
-    (["consume", "a", "--offset", "1", "--group", "g"], b"exclude each other"),
+    (["consume", "a", "--offset", "middle"], b"expected a number, start or end"),
+    (["consume", "a", "--offset", "1", "--group", "g"], b"cannot be used together"),
     (["produce", "a", "-z"], b"--gzip is for the binary protocol: add --binary"),
     (["consume", "a", "--gzip"], b"--gzip is for the binary protocol: add --binary"),
-    (["produce", "a", "--header", "x"], b"allowed is NAME=VALUE"),
+    (["produce", "a", "--header", "x"], b"expected NAME=VALUE"),
     (["group", "commit", "g", "t", "zero", "1"], b"not a whole number"),
     (["--server", "ftp://a", "topic", "list"], b"is not a server address"),
-    (["--binary-server", "localhost", "topic", "list"], b"allowed is HOST:PORT"),
+    (["--binary-server", "localhost", "topic", "list"], b"expected HOST:PORT"),
     (["bench", "--binary"], b"bench must be followed by one of: produce, consume; "),
 ])
 def test_a_wrong_command_line_is_2(arguments, text):
@@ -319,4 +319,4 @@ def test_bench_tells_of_errors(broker, client):
                         "--warmup-seconds", "0", "--json", check=False)
     report = json.loads(result.stdout)
     assert result.returncode == 1 and report["requests"] == 0 and report["errors"] > 0
-    assert report["first_error"] == "an answer without records"
+    assert report["first_error"] == "the response has no records"

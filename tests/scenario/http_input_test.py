@@ -259,9 +259,9 @@ def test_misspelt_settings_are_named(orders):
             ({"name": "t", "config": {"cleanup.policy": "compact"}},
              "unknown field config.cleanup.policy, perhaps cleanup_policy is meant"),
             ({"name": "t", "replication_factor": 3},
-             "unknown field replication_factor; known are name, partitions, config"),
+             "unknown field replication_factor; known fields: name, partitions, config"),
             ({"name": "t", "\n" + "x" * 300: 3},
-             "unknown field \n" + "x" * 99 + "; known are name, partitions, config")):
+             "unknown field \n" + "x" * 99 + "; known fields: name, partitions, config")):
         assert refused(orders.post("/topics", body)) == error
     assert refused(orders.put("/topics/orders/config", {"retentionMs": 1})) == (
         "unknown field retentionMs, perhaps retention_ms is meant")
@@ -273,7 +273,7 @@ def test_misspelt_settings_are_named(orders):
     key["acls"][0]["topic"] = "orders"
     assert refused(orders.post("/admin/keys", key)) == (
         "unknown field acls[0].topic, perhaps topic_prefix is meant")
-    assert "known are topic" in refused(
+    assert "known fields: topic" in refused(
         orders.post("/admin/reset-offsets", {"topic": "orders", "group": "g"}))
     assert is_untouched(orders)
     # Data may have more than is read.

@@ -130,7 +130,7 @@ def test_a_malformed_token_is_refused_with_its_cause(guarded):
             ("PLAIN", "", "no password"), ("PLAIN", f"b\0a\0{secret}", "act as"),
             ("PLAIN", "x" * 40000, "at most"), ("OAUTHBEARER", "n,,\1auth=Basic x", "no bearer"),
             ("SCRAM-SHA-256", "p=tls-unique,,n=a,r=b", "channel binding"),
-            ("SCRAM-SHA-256", "n,", "no user"), ("SCRAM-SHA-256", "n,a=b,n=a,r=b", "act as"),
+            ("SCRAM-SHA-256", "n,", "no user"), ("SCRAM-SHA-256", "n,a=b,n=a,r=b", "differs"),
             ("SCRAM-SHA-256", "n,,n=bootstrap,r=" + "x" * 2000, "too long")]:
         kafka = guarded.kafka()
         kafka.call("SaslHandshake", 1, Mechanism=mechanism)
@@ -157,7 +157,7 @@ def test_a_connection_moves_to_the_replacing_key_and_to_no_other(guarded):
         log_in(guarded.kafka(), old, "SCRAM-SHA-256", old_id, final=revoke_before_the_proof)
     assert is_closed(stays)
     assert not is_admin(log_in(moves, new, "SCRAM-SHA-256", "alice"))
-    with pytest.raises(Refused, match="stays with its key"):
+    with pytest.raises(Refused, match="only with the same key"):
         log_in(moves, guarded.bootstrap_key())
 
 

@@ -51,7 +51,7 @@ def test_a_produce_over_the_budget_is_refused_with_nothing_written(guarded, admi
     assert refused.status == 429 and refused.headers["retry-after"] == "1"
     assert "produce_bytes_per_sec of 1000; try again in 1 s" in refused.error
     too_large = produce(client, 1001)
-    assert too_large.status == 413 and "produce_bytes_per_sec, holds 1000" in too_large.error
+    assert too_large.status == 413 and "produce_bytes_per_sec allows only 1000" in too_large.error
     assert admin.get("/topics/t").json["partitions"][0]["high_watermark"] == 1
     assert counter(admin, "key_throttled_total", key_id) == 1
     assert counter(admin, "key_produce_bytes_total", key_id) == 900

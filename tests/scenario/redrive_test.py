@@ -241,7 +241,7 @@ def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, 
         commit = {"topic": "dlq.jobs", "partition": 0, "offset": 3}
         client.post("/groups/workers.redrive/commit", commit)
         stall.unlink()
-        assert "has moved it" in slow.result().json["error"]
+        assert "has changed its offsets" in slow.result().json["error"]
     assert progress(client)[0] == 3
 
 

@@ -83,7 +83,7 @@ def test_versions_and_ids(broker):
     ({"subject": "s", "type": "avro", "schema": "{}"}, 400,
      "schema: an object must have a 'type'"),
     ({"subject": "s", "type": "protobuf", "schema": "message M { int32 a = 0; }"}, 400,
-     "schema: not a field's number, at field 'a'"),
+     "schema: invalid number for field 'a'"),
 ])
 def test_what_is_refused(broker, body, status, text):
     answer = broker.client().post("/schemas", body)

@@ -129,14 +129,14 @@ def test_settings_say_what_cannot_be(broker, client, make_broker):
     body = {"name": "t", "config": {"tiered": True}}
     assert "without --tier" in make_broker().client().post("/topics", body).error
     body["config"]["cleanup_policy"] = "compact"
-    assert "stays local" in client.post("/topics", body).error
+    assert "cannot be tiered" in client.post("/topics", body).error
     configs = {"remote.storage.enable": "true", "local.retention.ms": "1", "segment.bytes": "4096"}
     broker.kafka().call("CreateTopics", 7, TimeoutMs=30000, Topics=[{
         "Name": "t", "NumPartitions": 1, "ReplicationFactor": 1,
         "Configs": [{"Name": name, "Value": text} for name, text in configs.items()]}])
     freeze(client, 0, 12)
     assert configure(client, tiered=False).status == 200
-    assert "cannot compact" in configure(client, cleanup_policy="compact").error
+    assert "cannot be compacted" in configure(client, cleanup_policy="compact").error
     fill(client, 12, 24)
     client.post("/admin/run-retention")
     assert (figures(client)["cold_end_offset"], len(client.values("t"))) == (8, 24)

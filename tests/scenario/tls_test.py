@@ -240,7 +240,7 @@ def test_an_expired_certificate_does_not_replace_a_valid_one(start_tls, authorit
     current.use(authority.expired_server())
     broker.process.send_signal(signal.SIGHUP)
     failed = broker.wait_for_event("certificate-reload-failed")
-    assert "not valid now" in failed["error"]
+    assert "expired or not valid yet" in failed["error"]
     after = Https(broker, context)
     assert after.serial == before.serial
     before.close()

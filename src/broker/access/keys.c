@@ -20,12 +20,14 @@ enum esk_err eski_keys_check_room(const struct esk_keys *keys,
                                   struct esk_error *error) {
     if (keys->by_id.count >= ESK_KEYS_MAX) {
         esk_limit_refuse(ESK_LIMIT_KEYS);
-        return esk_fail(error, ESK_ERR_CONFLICT, "there are %d keys: revoke some", ESK_KEYS_MAX);
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "the limit of %d keys is reached; revoke unused keys", ESK_KEYS_MAX);
     }
     /* Two random ids or hashes could collide, although that is practically impossible. */
     if (esk_keys_find(keys, description->id) != NULL ||
         esk_keys_hash_taken(keys, description->hash)) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "two keys would be the same; try again");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "the generated key collides with an existing one; try again");
     }
     return ESK_OK;
 }

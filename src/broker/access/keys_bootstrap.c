@@ -73,8 +73,8 @@ static enum esk_err store_secret(struct esk_broker *broker, const char *secret,
         esk_file_store_private(broker->options.platform, path, esk_slice_text(line), error);
     if (err == ESK_OK) {
         ESK_LOG(broker->options.log, ESK_LOG_INFO, "bootstrap-key",
-                "there is no admin key: the secret of a first one is in this file; make "
-                "others with it, then delete the file",
+                "there is no admin key, so a first one is created and its secret is in this file; "
+                "use it to create other keys, then delete the file",
                 esk_field_text("file", path));
     }
     esk_secret_wipe(line, strlen(line));

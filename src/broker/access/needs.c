@@ -39,8 +39,9 @@ enum esk_err esk_need_check_topic(const struct esk_need *need, const struct esk_
         return ESK_OK;
     }
     if (hides_offsets_view(need, topic)) {
-        return esk_fail(error, ESK_ERR_FORBIDDEN,
-                        "only an admin key may create a topic that hides the view of the commits");
+        return esk_fail(
+            error, ESK_ERR_FORBIDDEN,
+            "only an admin key may create a topic with the name of the internal offsets topic");
     }
     return esk_rule_refuse(rule, caller, need->topic, ESK_RESOURCE_TOPIC, error);
 }

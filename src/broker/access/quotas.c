@@ -58,7 +58,8 @@ enum esk_err esk_quota_take_produce(const struct esk_caller *caller, uint64_t by
     if (rate != 0 && bytes > rate) {
         return esk_fail(error, ESK_ERR_TOO_LARGE,
                         "the request's records have %" PRIu64
-                        " bytes; the key's quota, produce_bytes_per_sec, holds %" PRIu64,
+                        " bytes, but the key's quota produce_bytes_per_sec allows only %" PRIu64
+                        " at once; send smaller requests",
                         bytes, rate);
     }
     if (rate != 0 && !esk_budget_take(&usage->produce, rate, bytes, now_ns, &wait_ns)) {

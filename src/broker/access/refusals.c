@@ -117,7 +117,7 @@ static void write_audit_line(const struct esk_audit_line *line, const char *text
 
 void esk_audit_action(const struct esk_audit_line *line, const struct esk_log *log) {
     write_audit_line(line,
-                     line->status < 400 ? "an administrative act"
+                     line->status < 400 ? "an administrative operation was performed"
                                         : "an administrative operation was refused or failed",
                      0, log);
 }

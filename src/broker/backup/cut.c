@@ -199,7 +199,7 @@ static void collect_released(struct esk_rpc_round *round, size_t index, struct e
                              enum esk_err err) {
     if (err != ESK_OK || !((struct eski_cut_rpc *)rpc)->is_current) {
         fail_partition(cut_of(round), index,
-                       "its leader changed, or fixing the cut of the backup took too long");
+                       "its leader changed, or choosing the backup's end offsets took too long");
     }
 }
 

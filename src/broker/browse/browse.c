@@ -272,7 +272,8 @@ static enum esk_err seek_cursors(struct job *job) {
                                        job->cursor_count)
                    ? ESK_OK
                    : esk_fail(&browse->error, ESK_ERR_INVALID,
-                              "the cursor is not one of this topic, partition and order");
+                              "the cursor belongs to another topic, partition or order; start "
+                              "again without it");
     }
     for (uint32_t i = 0; browse->offset >= 0 && i < job->cursor_count; i++) {
         eski_partition_cursor_advance(&job->cursors[i],

@@ -324,8 +324,8 @@ void eski_registration_start(struct esk_broker_shard *shard0) {
     if (shard0->broker->options.join != NULL && shard0->broker->node == ESK_FIRST_NODE &&
         shard0->catalogue.nodes.count <= 1 && !eski_is_first_listed(&shard0->broker->options)) {
         ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "join-ignored",
-                "this folder was started without --join and is a cluster of its own; only an "
-                "empty one can join another",
+                "this data directory was first used without --join, so it is a cluster of its own; "
+                "only an empty one can join another",
                 esk_field_text("data", shard0->broker->data_folder));
     }
     eski_warn_of_upgrade(shard0);

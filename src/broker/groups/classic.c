@@ -201,8 +201,9 @@ static enum esk_err check_join(const struct eski_coordinator_op *op,
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed");
     }
     if (state == NULL && group == NULL && !eski_groups_have_room(op->coordinator, 0)) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE,
-                        "groups and commits fill their part of --memory");
+        return esk_fail(
+            error, ESK_ERR_UNAVAILABLE,
+            "the memory for groups and commits is full; delete unused groups or raise --memory");
     }
     return state == NULL ? eski_check_new_name(op->request->group, error) : ESK_OK;
 }

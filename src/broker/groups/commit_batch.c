@@ -110,7 +110,7 @@ static enum esk_err check_rule(const struct plan *plan) {
     if (has_classic || plan->state->membership.member_count > 0 ||
         (plan->group != NULL && plan->group->queue_members != NULL)) {
         return esk_fail(&request->error, ESK_ERR_CONFLICT,
-                        "the group has members: stop them before it is moved");
+                        "the group has members: stop them before you change its offsets");
     }
     if (plan->group != NULL && (plan->group->commits_out > 0 || plan->group->busy)) {
         return esk_fail(&request->error, ESK_ERR_CONFLICT,

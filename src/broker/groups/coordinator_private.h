@@ -48,7 +48,7 @@
 #include "observe/limits.h"
 
 #define ESKI_GROUP_MEMORY_FULL                                                                     \
-    "groups and commits fill their part of --memory; delete unused groups or raise --memory"
+    "the memory for groups and commits is full; delete unused groups or raise --memory"
 
 /* The session of a member of a server-assigned group. */
 struct eski_member_session {

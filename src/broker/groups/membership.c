@@ -125,7 +125,7 @@ static enum esk_err check_topics(struct esk_broker_shard *shard,
                                  const struct esk_member_operation *operation,
                                  struct esk_error *error) {
     if (operation->topic_count < 1 || operation->topic_count > ESK_MEMBER_TOPICS_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "topics: name 1 to %d of them",
+        return esk_fail(error, ESK_ERR_INVALID, "topics must list between 1 and %d topics",
                         ESK_MEMBER_TOPICS_MAX);
     }
     for (uint32_t i = 0; i < operation->topic_count; i++) {

@@ -42,7 +42,8 @@ enum esk_err eski_unknown_group_error(struct esk_slice group, struct esk_error *
 }
 
 enum esk_err eski_queue_conflict(enum esk_err err, struct esk_error *error) {
-    return esk_fail(error, err, "it is a share group: its records are taken and acknowledged");
+    return esk_fail(error, err,
+                    "the group is a share group, so its records must be taken and acknowledged");
 }
 
 enum esk_err eski_classic_conflict(struct esk_error *error) {

@@ -76,8 +76,9 @@ static enum esk_err check_room(const struct eski_consumer_group *group,
     bool is_new_member = state == NULL || state->membership.member_count == 0 ||
                          (job->action != ESKI_CALL && job->member_id == 0);
     if (is_new_member && !eski_assignments_have_room(shard)) {
-        return esk_fail(&job->error, ESK_ERR_LIMIT,
-                        "members and their assignments fill their part of --memory");
+        return esk_fail(
+            &job->error, ESK_ERR_LIMIT,
+            "the memory for group members and their assignments is full; raise --memory");
     }
     return ESK_OK;
 }
@@ -305,7 +306,7 @@ static enum esk_err explain_edit(const struct esk_group_edit *edit, struct eski_
     }
     if (edit->err == ESK_ERR_GROUP_PROTOCOL) {
         return esk_fail(&job->error, ESK_ERR_CONFLICT,
-                        "the group is that of a running Kafka Streams application");
+                        "the group belongs to a running Kafka Streams application");
     }
     return edit->err;
 }

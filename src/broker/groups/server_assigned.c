@@ -131,9 +131,9 @@ static void run_heartbeat(struct eski_coordinator_op *op) {
     if (is_new && !esk_server_assigned_call_joins(call)) {
         eski_coordinator_op_complete(op, eski_unknown_group_error(request->group, &request->error));
     } else if (is_new && !eski_groups_have_room(op->coordinator, 0)) {
-        eski_coordinator_op_complete(op,
-                                     esk_fail(&request->error, ESK_ERR_UNAVAILABLE,
-                                              "groups and commits fill their part of --memory"));
+        eski_coordinator_op_complete(op, esk_fail(&request->error, ESK_ERR_UNAVAILABLE,
+                                                  "the memory for groups and commits is full; "
+                                                  "delete unused groups or raise --memory"));
     } else if (!esk_server_assigned_call_joins(call) || eski_coordinator_op_ensure_owner(op)) {
         eski_server_assigned_submit(op, call);
     }

@@ -15,8 +15,8 @@ static enum esk_err explain_stop(const struct esk_broker *broker,
                                  const struct eski_cluster_file *other, struct esk_error *error) {
     return esk_fail(error, ESK_ERR_CONFLICT,
                     "%s, a node of another cluster, expects a member at this address. Start this "
-                    "node with an empty folder and --join. If that cluster was given up, stop its "
-                    "nodes and remove %s/" ESKI_OTHER_CLUSTER_FILE,
+                    "node with an empty data directory and --join. If that cluster was abandoned, "
+                    "stop its nodes and remove %s/" ESKI_OTHER_CLUSTER_FILE,
                     other->address, broker->data_folder);
 }
 

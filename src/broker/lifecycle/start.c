@@ -142,8 +142,8 @@ static bool relieve(void *context) {
     struct esk_broker *broker = context;
     if (!atomic_exchange(&broker->descriptors_short, true)) {
         ESK_LOG(broker->options.log, ESK_LOG_WARN, "descriptors-short",
-                "the system lets this process open no more files: segment files are closed for "
-                "others, which takes time; raise the limit (ulimit -n, LimitNOFILE=)",
+                "the limit on open files is low, so segment files must be closed and reopened, "
+                "which is slow; raise the limit (ulimit -n, LimitNOFILE=)",
                 esk_field_u64("limit", esk_descriptors_limit()));
     }
     return broker->storage.pool != NULL && esk_pool_close_files(broker->storage.pool);

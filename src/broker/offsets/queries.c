@@ -346,7 +346,8 @@ enum esk_err esk_offset_query_explain(const struct esk_broker_shard *shard,
             return esk_topic_config_check_writable(&topic->config, query->topic, error);
         }
         return esk_fail(error, query->err,
-                        "a topic whose cleanup_policy is compact alone cannot be trimmed");
+                        "a topic with cleanup_policy=compact cannot be trimmed; add delete to its "
+                        "policy first");
     case ESK_ERR_NOT_LEADER:
         return eski_no_leader(error);
     default:

@@ -261,8 +261,8 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     uint64_t bytes = record_bytes(record);
     if (bytes > limit) {
         return esk_fail(&produce->error, ESK_ERR_TOO_LARGE,
-                        "records[%u] has %llu bytes; a record may have %llu", job->record_count,
-                        (unsigned long long)bytes, (unsigned long long)limit);
+                        "records[%u] has %llu bytes, but the limit for a record is %llu",
+                        job->record_count, (unsigned long long)bytes, (unsigned long long)limit);
     }
     uint32_t partition = 0;
     enum esk_err err = check_sequence(produce, job->record_count, record);
@@ -303,7 +303,9 @@ enum esk_err esk_produce_put(struct esk_produce *produce, const struct esk_produ
     return err == ESK_OK && part->builder.block->size <= BATCH_BYTES_MAX
                ? ESK_OK
                : esk_fail(&produce->error, ESK_ERR_TOO_LARGE,
-                          "one partition's records of the request pass %u bytes", BATCH_BYTES_MAX);
+                          "the request's records for one partition exceed %u bytes; send smaller "
+                          "requests",
+                          BATCH_BYTES_MAX);
 }
 
 /* Finishes a batch. The returned block has room for `trailer` more bytes and little other spare

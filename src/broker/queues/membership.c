@@ -40,7 +40,8 @@ static enum esk_err store_member(struct eski_queue *queue, const struct esk_queu
     if ((known == NULL || bytes > esk_queue_member_bytes(known)) &&
         budget->bytes + bytes > budget->bytes_max) {
         esk_limit_refuse(ESK_LIMIT_MEMBER_MEMORY);
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the memory for members is in use, --memory");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "the memory for group members is full; raise --memory");
     }
     struct esk_queue_member *copy = esk_queue_member_copy(member, esk_alloc(bytes));
     eski_queue_remove_member(queue, copy->id);
@@ -64,7 +65,8 @@ static enum esk_err renew_member(struct eski_queue *queue, struct esk_queue_hear
         return ESK_OK;
     }
     if (known != NULL && member.epoch > known->epoch) {
-        return esk_fail(error, ESK_ERR_MEMBER_EPOCH, "the member's epoch is %d", known->epoch);
+        return esk_fail(error, ESK_ERR_MEMBER_EPOCH,
+                        "the member epoch is wrong; the current one is %d", known->epoch);
     }
     if (known != NULL) {
         member.epoch = known->epoch;

@@ -27,7 +27,8 @@ enum esk_err eski_queue_check(const struct eski_coordinator_op *op) {
 enum esk_err eski_queue_check_room(const struct esk_broker_shard *shard, struct esk_error *error) {
     return eski_groups_have_room(shard, 0)
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_UNAVAILABLE, "the memory for groups is in use, --memory");
+               : esk_fail(error, ESK_ERR_UNAVAILABLE,
+                          "the memory for groups is full; delete unused groups or raise --memory");
 }
 
 static void on_session_timer(struct esk_timer *timer) {

@@ -122,7 +122,7 @@ static void on_commits_reread(struct esk_offset_fetch *commits, enum esk_err err
     const struct esk_offset_view *commit = err == ESK_OK ? find_commit(redrive) : NULL;
     if (commit != NULL && commit->offset > redrive->progress.position) {
         err = esk_fail(&commits->error, ESK_ERR_CONFLICT,
-                       "another redrive or a seek has moved it; run the redrive again");
+                       "another redrive or a seek has changed its offsets; run the redrive again");
     }
     if (err == ESK_OK) {
         commit_progress(redrive, false, on_committed);

@@ -65,7 +65,7 @@ enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
                         operation->version, operation->wanted_version);
     }
     if (err == ESK_OK && (operation->id >= INT32_MAX || operation->version > INT32_MAX)) {
-        return esk_fail(error, ESK_ERR_NO_SPACE, "the highest %s is in use already",
+        return esk_fail(error, ESK_ERR_NO_SPACE, "the highest possible %s is already in use",
                         operation->id >= INT32_MAX ? "schema id" : "version");
     }
     return err;

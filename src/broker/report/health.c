@@ -74,7 +74,7 @@ static const struct rule rules[] = {
     {"security_differs", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_SECURITY_DIFFERS,
      .text = "with security settings that differ from the others; see GET /cluster"},
     {"relayed", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_RELAYED,
-     .text = "with a link to another node that works only through a third"},
+     .text = "with a link to another node that works only through a third node"},
     {"clock_off", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_CLOCK_OFF,
      .text = "with a clock that differs from the others by over a minute"},
 };

@@ -103,7 +103,8 @@ static enum esk_err decide_subscription(struct esk_change *change,
         esk_subscription_at(&catalogue->subscriptions, at);
     if (at == ESK_SUBSCRIPTIONS_MAX) {
         esk_limit_refuse(ESK_LIMIT_METRICS_SUBSCRIPTIONS);
-        return esk_fail(error, ESK_ERR_INVALID, "there are at most %d subscriptions",
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the limit of %d subscriptions is reached; delete one first",
                         ESK_SUBSCRIPTIONS_MAX);
     }
     values.name = asked->values.name;

@@ -426,7 +426,7 @@ static void receive_response(struct eski_rpc_call *call, struct esk_serde *serde
     }
     if (serde->in.failed) {
         err =
-            esk_fail(&rpc->error, ESK_ERR_CORRUPT, "a malformed response from node %u", call->node);
+            esk_fail(&rpc->error, ESK_ERR_CORRUPT, "node %u sent a malformed response", call->node);
     } else if (text.size > 0) {
         esk_fail(&rpc->error, err, "%.*s", (int)text.size, (const char *)text.data);
     }

@@ -145,13 +145,15 @@ static enum esk_err stand_back(const struct claiming *claiming) {
         ESK_REACHED(TIER_CONTESTED);
         esk_fail(claiming->error, ESK_ERR_CONFLICT,
                  "another broker with this cluster's identity has used the store, or has adopted "
-                 "its objects (claim %016" PRIx64 "): no uploads or deletions. If it is a copy "
-                 "of this one, stop the one that is wrong, then: esk tier claim",
+                 "its objects (claim %016" PRIx64
+                 "), so uploads and deletions have stopped. If it is a copy of this broker, stop "
+                 "the wrong one and run esk tier claim",
                  claiming->rival);
     } else {
         esk_fail(claiming->error, ESK_ERR_CONFLICT,
-                 "the store has no claim of this cluster: nothing is written to it. Is it mounted, "
-                 "the right one, and the same for all nodes? To use it as it is: esk tier claim");
+                 "the store has no claim of this cluster, so nothing is written to it. Check that "
+                 "it is mounted, and that all nodes use the right store. To use it anyway, run esk "
+                 "tier claim");
     }
     set_claim_state(claiming->tier_manager->tier,
                     claiming->rival ? ESK_TIER_CONTESTED : ESK_TIER_MISSING, claiming->error->text);

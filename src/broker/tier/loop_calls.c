@@ -41,7 +41,7 @@ static enum esk_err call_operation(struct eski_tier_manager *tier_manager,
                                    struct loop_call *loop_call, void (*run)(struct esk_mail *mail),
                                    const struct esk_error *told, struct esk_error *error) {
     if (esk_tier_is_closing(tier_manager->tier)) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker stops");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the broker is stopping");
     }
     call_in_loop(tier_manager, loop_call, run);
     *error = *told;

@@ -32,7 +32,8 @@ static enum esk_err decide_beginning(void *context, const struct esk_catalogue *
         return esk_tier_same_uuid(eski_tier_state_cluster(&catalogue->tier_state, 1),
                                   restore->operation->cluster)
                    ? ESK_OK
-                   : esk_fail(error, ESK_ERR_CONFLICT, "the restore of another cluster has begun");
+                   : esk_fail(error, ESK_ERR_CONFLICT,
+                              "a restore from another cluster has already begun");
     }
     restore->clusters.size = 0;
     esk_buffer_append(&restore->clusters, catalogue->uuid.bytes, ESK_UUID_BYTES);

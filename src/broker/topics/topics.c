@@ -85,8 +85,8 @@ static enum esk_err check_assigned_nodes(const struct topic_job *job, const uint
     for (uint32_t i = 0; i < count; i++) {
         const struct esk_node *node = esk_nodes_find(&job->shard0->catalogue.nodes, nodes[i]);
         if (node == NULL || node->state != ESK_NODE_ACTIVE) {
-            return esk_fail(error, ESK_ERR_INVALID, "node %u takes no replicas: it is not active",
-                            nodes[i]);
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "node %u cannot receive replicas, because it is not active", nodes[i]);
         }
         has_live_node |= esk_broker_status(job->shard0, nodes[i]).liveness != ESK_NODE_DEAD;
     }
@@ -104,7 +104,8 @@ static enum esk_err place_as_assigned(struct topic_job *job, struct esk_plan *pl
     bool names_copy = assignment->width == 2 && config->replicas != 1 &&
                       esk_nodes_eligible_count(&plan->catalogue->nodes) == 2;
     if (assignment->partition_count != job->made.count - job->led) {
-        return esk_fail(error, ESK_ERR_INVALID, "%u assignments for %u new partitions",
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the request has %u assignments for %u new partitions; give one for each",
                         assignment->partition_count, job->made.count - job->led);
     }
     if (esk_replication_factor_rounded(assignment->width) != voters && !names_copy) {
@@ -294,14 +295,15 @@ static enum esk_err check_tiered_storage(const struct topic_job *job,
     bool configures = job->decide == decide_creation || job->decide == decide_configuration;
     if (configures && wanted->tiered && job->shard0->broker->tier_manager == NULL &&
         (topic == NULL || !topic->config.tiered)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "tiered needs tiered storage, and this broker runs without --tier");
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "the setting tiered needs tiered storage, but this broker runs without --tier");
     }
     if (configures && (wanted->cleanup_policy & ESK_CLEANUP_COMPACT) && topic != NULL &&
         esk_tier_state_find(tier_state, topic->uuid) != NULL) {
         return esk_fail(
             error, ESK_ERR_INVALID,
-            "a topic with records in tiered storage cannot compact; see esk tier forget");
+            "a topic with records in tiered storage cannot be compacted; see esk tier forget");
     }
     return job->operation.is_restored ? ESK_OK
                                       : esk_tier_state_check_not_restoring(tier_state, error);

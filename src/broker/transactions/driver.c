@@ -279,8 +279,9 @@ static void serve_request(struct eski_transaction_driver *driver,
         answer_from_state(driver, request, transition.err);
     } else if (!has_room_for(driver, state != NULL, &transition.next)) {
         esk_limit_refuse(ESK_LIMIT_TRANSACTIONAL_ID_MEMORY);
-        answer_request(request, esk_fail(&request->rpc.error, ESK_ERR_LIMIT,
-                                         "transactional ids fill their part of --memory"));
+        answer_request(request,
+                       esk_fail(&request->rpc.error, ESK_ERR_LIMIT,
+                                "the memory for transactional ids is full; raise --memory"));
     } else {
         driver->grants = transition.step == ESK_TRANSITION_STORE;
         apply_transition(driver, &transition, ESKI_ABORTED);

@@ -99,11 +99,11 @@ static enum esk_err set_value(struct esk_tool_value *value, const struct esk_too
                               const char *text, struct esk_error *error) {
     const char *wrong = wrong_value(option, text, &value->number);
     if (wrong && option->min_text) {
-        return esk_fail(error, ESK_ERR_INVALID, "--%s '%s': %s; allowed is %s to %s", option->name,
+        return esk_fail(error, ESK_ERR_INVALID, "--%s '%s': %s; expected %s to %s", option->name,
                         text, wrong, option->min_text, option->max_text);
     }
     if (wrong) {
-        return esk_fail(error, ESK_ERR_INVALID, "--%s '%s': %s; allowed is %s", option->name, text,
+        return esk_fail(error, ESK_ERR_INVALID, "--%s '%s': %s; expected %s", option->name, text,
                         wrong, option->value);
     }
     value->text = text;
@@ -178,7 +178,7 @@ static enum esk_err take_value(struct esk_arguments *arguments,
         option = find_option(arguments->command, field, strlen(field), &index);
     }
     return option ? set_value(&arguments->values[index], option, text, error)
-                  : esk_fail(error, ESK_ERR_INVALID, "--key: a field is for esk produce only");
+                  : esk_fail(error, ESK_ERR_INVALID, "--key may name a field only in esk produce");
 }
 
 static void set_flag(struct esk_arguments *arguments, unsigned index) {

@@ -97,7 +97,7 @@ static void two_dashes_end_the_options(void **state) {
 static void wrong_lines_say_what_is_allowed(void **state) {
     (void)state;
     assert_refused(PARSE("topic", "create", "a", "--partitions", "0"),
-                   "--partitions '0': too small; allowed is 1 to 10000");
+                   "--partitions '0': too small; expected 1 to 10000");
     assert_refused(PARSE("topic", "create", "a", "--partitons", "3"),
                    "unknown option of esk topic create, perhaps --partitions is meant");
     assert_refused(PARSE("topic", "create", "a", "--partitions", "many"), "not a whole number");
@@ -107,7 +107,7 @@ static void wrong_lines_say_what_is_allowed(void **state) {
     assert_refused(PARSE("topic", "list", "--partitions", "3"),
                    "--partitions: unknown option of esk topic list");
     assert_refused(PARSE("consume", "a", "--encoding", "latin1"),
-                   "unknown; allowed is utf8|base64|raw");
+                   "unknown; expected utf8|base64|raw");
     assert_refused(PARSE("consume", "a", "--follow=yes"), "it takes no value");
     assert_refused(PARSE("consume", "a", "-x"), "-x: unknown option of esk consume; esk");
     assert_refused(PARSE("-v"), "-v: unknown option, perhaps --version is meant");

@@ -97,7 +97,7 @@ bool esk_help_group(const char *word, struct esk_buffer *out) {
         }
     }
     if (found) {
-        esk_buffer_append_text(out, "\nesk help COMMAND shows what one takes.\n");
+        esk_buffer_append_text(out, "\nesk help COMMAND shows a command's options.\n");
     }
     return found;
 }
@@ -109,11 +109,10 @@ void esk_help_all(struct esk_buffer *out) {
         append_summary(out, &esk_tool_commands[i]);
     }
     append_globals(out);
-    append_paragraphs(
-        out, "\nesk help COMMAND shows what one takes. Times: 500ms 10s 5m 1h 7d. Sizes: bytes, or "
-             "such as 64k 10MB 1.5GiB.\n\n"
-             "Exit codes: 0 done, 1 the broker failed or answered with an error, 2 the command "
-             "line is wrong.\n");
+    append_paragraphs(out,
+                      "\nesk help COMMAND shows a command's options. Times: 500ms 10s 5m 1h 7d. "
+                      "Sizes: bytes, or such as 64k 10MB 1.5GiB.\n\nExit codes: 0 done, 1 the "
+                      "broker failed or answered with an error, 2 the command line is wrong.\n");
 }
 
 void esk_help_command(const struct esk_tool_command *command, struct esk_buffer *out) {

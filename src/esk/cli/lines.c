@@ -97,7 +97,7 @@ static enum esk_err fill(struct esk_lines *lines, struct esk_error *error) {
 
 static enum esk_err refuse_foreign(const char *path, struct esk_slice beginning, bool offers_raw,
                                    struct esk_error *error) {
-    const char *or_raw = offers_raw ? ", or --raw takes its bytes" : "";
+    const char *or_raw = offers_raw ? ", or use --raw to send its bytes" : "";
     const char *packer = esk_compression_detect(beginning);
     if (packer) {
         return esk_fail(error, ESK_ERR_INVALID, "%s is compressed; unpack it with %s -dc%s", path,
@@ -124,7 +124,7 @@ static enum esk_err detect_format(struct esk_lines *lines, struct esk_slice line
     if (!has_end && has_cr_line_ends(line)) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "%s: its lines end in CR alone; save it with LF or CR LF%s", name,
-                        lines->offers_raw ? ", or --raw takes its bytes as one line" : "");
+                        lines->offers_raw ? ", or use --raw to send it as one line" : "");
     }
     lines->is_text =
         esk_text_bom_size(line) > 0 || (has_end && line.size && line.data[line.size - 1] == '\r');

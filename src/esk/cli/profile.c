@@ -85,24 +85,24 @@ static enum esk_err check_value(const struct parser *parser, enum esk_profile_se
     case ESK_SETTING_BINARY_SERVER:
         return esk_binary_server_valid(*value)
                    ? ESK_OK
-                   : refuse_line(parser, "binary-server: allowed is HOST:PORT, not ", *value);
+                   : refuse_line(parser, "binary-server: expected HOST:PORT, not ", *value);
     case ESK_SETTING_KEY: /* The error message must not contain the key. */
         for (const char *at = *value; *at; at++) {
             if (*at <= ' ' || *at >= 0x7f) {
-                return refuse_line(parser, "key: it has a character that no key has", "");
+                return refuse_line(parser, "key: it contains an invalid character", "");
             }
         }
         return ESK_OK;
     case ESK_SETTING_INSECURE:
         if (!is_one_of(*value, yes) && !is_one_of(*value, no)) {
-            return refuse_line(parser, "insecure: allowed is true or false, not ", *value);
+            return refuse_line(parser, "insecure: expected true or false, not ", *value);
         }
         *value = is_one_of(*value, yes) ? "true" : NULL;
         return ESK_OK;
     case ESK_SETTING_TIMEOUT:
         return esk_timeout_read(*value, &timeout_ms)
                    ? ESK_OK
-                   : refuse_line(parser, "timeout: allowed is 1ms to 1h, not ", *value);
+                   : refuse_line(parser, "timeout: expected 1ms to 1h, not ", *value);
     default:
         return ESK_OK;
     }
@@ -148,7 +148,8 @@ static enum esk_err unquote(const struct parser *parser, char **value) {
     const char *behind = end ? trim(end + 1) : NULL;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
         return refuse_line(
-            parser, end ? "unexpected text after the closing quote" : "a quote has no end", "");
+            parser, end ? "unexpected text after the closing quote" : "a closing quote is missing",
+            "");
     }
     *end = '\0';
     *value = text + 1;
@@ -166,7 +167,7 @@ static bool is_name(const char *text, const char *name) {
 static enum esk_err read_pair(struct parser *parser, char *text) {
     char *equals = strchr(text, '=');
     if (!equals) {
-        return refuse_line(parser, "allowed are [SECTION] and NAME = VALUE", "");
+        return refuse_line(parser, "expected [SECTION] or NAME = VALUE", "");
     }
     if (!parser->here) {
         return refuse_line(parser, "no [SECTION] is above it; put general settings under [default]",
@@ -181,7 +182,7 @@ static enum esk_err read_pair(struct parser *parser, char *text) {
         setting++;
     }
     if (setting == ESK_PROFILE_SETTING_COUNT) {
-        return refuse_line(parser, "allowed are " NAMES ", not ", name);
+        return refuse_line(parser, "the valid settings are " NAMES ", not ", name);
     }
     enum esk_err err = unquote(parser, &value);
     const char *checked = value;
@@ -189,7 +190,8 @@ static enum esk_err read_pair(struct parser *parser, char *text) {
         err = check_value(parser, (enum esk_profile_setting)setting, &checked);
     }
     if (err == ESK_OK && parser->here->lines[setting]) {
-        return refuse_line(parser, "it sets a second time: ", esk_profile_setting_names[setting]);
+        return refuse_line(parser,
+                           "this setting is given twice: ", esk_profile_setting_names[setting]);
     }
     parser->here->values[setting] = checked;
     parser->here->lines[setting] = parser->line;
@@ -200,7 +202,8 @@ static enum esk_err begin_section(struct parser *parser, char *text) {
     char *end = strchr(text, ']');
     const char *behind = end ? trim(end + 1) : NULL;
     if (!end || (*behind && *behind != '#' && *behind != ';')) {
-        return refuse_line(parser, end ? "unexpected text after the ]" : "a [ has no ]", "");
+        return refuse_line(parser, end ? "unexpected text after the ]" : "the closing ] is missing",
+                           "");
     }
     *end = '\0';
     const char *name = trim(text + 1);
@@ -250,7 +253,7 @@ static enum esk_err check_text(struct parser *parser, struct esk_slice text) {
     for (const uint8_t *at = text.data; zero && at < zero; at++) {
         parser->line += *at == '\n';
     }
-    return zero ? refuse_line(parser, "it has a zero byte, so it is no text", "") : ESK_OK;
+    return zero ? refuse_line(parser, "it has a zero byte, so it is not a text file", "") : ESK_OK;
 }
 
 /* Returns the file's contents, NUL-terminated and owned. Returns NULL if an optional file is

@@ -38,10 +38,9 @@ int esk_print_error(int code, const char *format, ...) {
 }
 
 const char *esk_key_hint(const struct esk_client_identity *identity) {
-    return identity->is_key_withheld
-               ? "; there is a key, but for another server, and it was not sent; the key comes "
-                 "from --key, ESK_KEY or the profile"
-               : "; the key comes from --key, ESK_KEY or the profile";
+    return identity->is_key_withheld ? "; the configured key is for another server, so it was not "
+                                       "sent; the key comes from --key, ESK_KEY or the profile"
+                                     : "; the key comes from --key, ESK_KEY or the profile";
 }
 
 uint64_t esk_json_field_number(const struct esk_json_value *object, const char *key) {
@@ -100,9 +99,10 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
     }
     struct esk_json_iterator missing = esk_json_field_elements(root, "missing_nodes");
     for (struct esk_json_value node; esk_json_next_element(&missing, &node);) {
-        esk_print_error(ESK_EXIT_DONE,
-                        "node %lld has not confirmed this; it learns of it when it is back",
-                        node.type == ESK_JSON_INT64 ? (long long)node.int64 : 0);
+        esk_print_error(
+            ESK_EXIT_DONE,
+            "node %lld has not confirmed this change, and will apply it when it reconnects",
+            node.type == ESK_JSON_INT64 ? (long long)node.int64 : 0);
     }
     return ESK_EXIT_DONE;
 }

@@ -200,15 +200,15 @@ static void identify(const struct choice *choice, bool is_binary,
 static enum esk_err check(const struct esk_settings *settings, struct esk_error *error) {
     const struct esk_client_identity *identity = &settings->identity;
     if (identity->key && strpbrk(identity->key, "\r\n")) {
-        return esk_fail(error, ESK_ERR_INVALID, "--key: it has a line end in it");
+        return esk_fail(error, ESK_ERR_INVALID, "--key must not contain a line break");
     }
     if (settings->binary_server && !esk_binary_server_valid(settings->binary_server)) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "--binary-server '%s': allowed is HOST:PORT, such as 127.0.0.1:9001",
+                        "--binary-server '%s': expected HOST:PORT, such as 127.0.0.1:9001",
                         settings->binary_server);
     }
     if (!identity->cert != !identity->cert_key) {
-        return esk_fail(error, ESK_ERR_INVALID, "--cert and --cert-key go together");
+        return esk_fail(error, ESK_ERR_INVALID, "--cert and --cert-key must be given together");
     }
     return ESK_OK;
 }

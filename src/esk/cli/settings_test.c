@@ -110,22 +110,22 @@ static void errors_name_their_source(void **state) {
     (void)state;
     write_profiles("[default]\nserver http://a:1\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
-    refuse(", line 2: allowed are [SECTION] and NAME = VALUE");
+    refuse(", line 2: expected [SECTION] or NAME = VALUE");
     write_profiles("[default]\n\nserve = http://a:1\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
-    refuse(", line 3: allowed are server,");
+    refuse(", line 3: the valid settings are server,");
     write_profiles("[default\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
     write_profiles("[default]\ntimeout = soon\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
     write_profiles("[default]\nserver = http://a:1\n[other]\nserve = wrong\n");
     assert_int_equal(READ("--json"), ESK_ERR_INVALID);
-    refuse(", line 4: allowed are server,");
+    refuse(", line 4: the valid settings are server,");
     write_profiles("");
     assert_int_equal(READ("--profile", "none"), ESK_ERR_NOT_FOUND);
     refuse("has no [none]");
     assert_int_equal(READ("--binary-server", "localhost"), ESK_ERR_INVALID);
-    refuse("--binary-server 'localhost': allowed is HOST:PORT");
+    refuse("--binary-server 'localhost': expected HOST:PORT");
     assert_int_equal(READ("--binary-server", "[::1]"), ESK_ERR_INVALID);
     assert_int_equal(READ("--binary-server", "[::1]:9001"), ESK_OK);
     assert_int_equal(READ("--cert", "x"), ESK_ERR_INVALID);
@@ -237,15 +237,15 @@ static void malformed_profiles_are_rejected(void **state) {
         {"server = http://a:1\n", ", line 1: no [SECTION] is above it"},
         {"[default]\nserver = ftp://a:1\n", ", line 2: 'ftp://a:1' is not a server address"},
         {"[default]\nserver =\n", ", line 2: server has no value"},
-        {"[default]\nserver = \"http://a:1\n", ", line 2: a quote has no end"},
+        {"[default]\nserver = \"http://a:1\n", ", line 2: a closing quote is missing"},
         {"[default]\nserver = 'http://a:1' b\n",
          ", line 2: unexpected text after the closing quote"},
-        {"[default]\nkey = \xe2\x80\x9ck\xe2\x80\x9d\n", ", line 2: key: it has a character"},
-        {"[default]\nkey = a b\n", ", line 2: key: it has a character"},
-        {"[default]\ninsecure = maybe\n", ", line 2: insecure: allowed is true or false"},
-        {"[default]\nbinary-server = a\n", ", line 2: binary-server: allowed is HOST:PORT"},
-        {"[default]\ntimeout = soon\n", ", line 2: timeout: allowed is 1ms to 1h, not soon"},
-        {"[default]\nkey = a\nkey = b\n", ", line 3: it sets a second time: key"},
+        {"[default]\nkey = \xe2\x80\x9ck\xe2\x80\x9d\n", ", line 2: key: it contains an invalid"},
+        {"[default]\nkey = a b\n", ", line 2: key: it contains an invalid"},
+        {"[default]\ninsecure = maybe\n", ", line 2: insecure: expected true or false"},
+        {"[default]\nbinary-server = a\n", ", line 2: binary-server: expected HOST:PORT"},
+        {"[default]\ntimeout = soon\n", ", line 2: timeout: expected 1ms to 1h, not soon"},
+        {"[default]\nkey = a\nkey = b\n", ", line 3: this setting is given twice: key"},
         {"[Default]\n[DEFAULT]\n",
          ", line 2: an earlier section has the same name apart from case"},
     };

@@ -107,7 +107,7 @@ int esk_admin_run_compaction(struct esk_session *session) {
 
 int esk_admin_reset_offsets(struct esk_session *session) {
     char *question =
-        esk_text_format("Every group on %s will read it again from its first records. Go on?",
+        esk_text_format("Every group on %s will read it again from its first records. Continue?",
                         session->arguments->arguments[0]);
     int code = esk_confirm(session, question);
     free(question);

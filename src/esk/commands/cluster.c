@@ -20,7 +20,7 @@ int esk_cluster_key(struct esk_session *session) {
     uint8_t key[KEY_BYTES];
     struct stat output;
     if (getrandom(key, sizeof(key), 0) != sizeof(key)) {
-        return esk_print_error(ESK_EXIT_FAILED, "no random bytes: %s", strerror(errno));
+        return esk_print_error(ESK_EXIT_FAILED, "cannot get random bytes: %s", strerror(errno));
     }
     if (fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode) && output.st_size == 0) {
         /* The output is a secret key, and the shell may have created the file world-readable. */
@@ -222,7 +222,7 @@ int esk_cluster_topic(struct esk_session *session) {
 static int read_number(const char *what, const char *text, uint64_t *number) {
     return esk_number_read(text, ESK_TOOL_INTEGER, number)
                ? ESK_EXIT_DONE
-               : esk_print_error(ESK_EXIT_USAGE, "%s '%s': allowed is a number", what, text);
+               : esk_print_error(ESK_EXIT_USAGE, "%s '%s': expected a number", what, text);
 }
 
 static int send_change(struct esk_session *session, const char *method, const char *path,
@@ -231,7 +231,8 @@ static int send_change(struct esk_session *session, const char *method, const ch
     int code = esk_session_call(session, method, path, body, &root);
     if (code == ESK_EXIT_DONE && (code = esk_cluster_nodes(session)) != ESK_EXIT_DONE) {
         (void)esk_print_error(
-            code, "the change was accepted; esk cluster nodes shows it, at a node that stays");
+            code,
+            "the change was accepted; run esk cluster nodes against a remaining node to follow it");
     }
     return code;
 }

@@ -255,7 +255,7 @@ static int copy_all(struct exporter *exporter) {
     code = code == ESK_EXIT_DONE ? write_lines(exporter) : code;
     code = code == ESK_EXIT_DONE ? esk_output_file_finish(&exporter->file) : code;
     if (code != ESK_EXIT_DONE) {
-        return esk_print_error(code, "the export is not whole%s",
+        return esk_print_error(code, "the export is incomplete%s",
                                exporter->file.part_path ? "; run the same command again to resume"
                                                         : "");
     }

@@ -218,8 +218,9 @@ int esk_group_seek(struct esk_session *session) {
         code = session->is_json ? esk_session_print_answer(session)
                                 : confirm_moves(session, path, &root);
     } else if (lacks_group(&session->client.answer)) {
-        (void)esk_print_error(code, "a commit makes the group: esk group commit %s TOPIC 0 0",
-                              session->arguments->arguments[0]);
+        (void)esk_print_error(
+            code, "to create the group, commit an offset: esk group commit %s TOPIC 0 0",
+            session->arguments->arguments[0]);
     }
     esk_buffer_fini(&body);
     free(path);

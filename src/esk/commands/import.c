@@ -55,7 +55,7 @@ static int create_topic(struct eski_produce_state *producer, size_t partition_co
     esk_buffer_fini(&body);
     return code == ESK_EXIT_DONE
                ? code
-               : esk_print_error(code, "%s is not there, and could not be created",
+               : esk_print_error(code, "%s does not exist, and could not be created",
                                  producer->topic);
 }
 
@@ -101,7 +101,8 @@ static int take_head(struct importer *importer, const struct esk_json_value *hea
     struct esk_slice id = esk_json_field_text(head, "id");
     uint64_t version = esk_json_field_number(head, ESKI_EXPORT_HEAD);
     if (version > ESKI_EXPORT_VERSION) {
-        return refuse_line(producer, "the export is of a later version of esk");
+        return refuse_line(producer,
+                           "the export was written by a later version of esk; upgrade esk");
     }
     if (version == 0 || id.size == 0 || id.size > 32 || !esk_json_find(head, "topic", &topic) ||
         !esk_json_field_text(&topic, "name").size ||
@@ -146,7 +147,7 @@ static const char *copy_folder(void) {
 
 static int fail_copy(void) {
     struct esk_error error;
-    (void)esk_fail_errno(&error, ESK_ERR_IO, errno, "a copy of the input in %s", copy_folder());
+    (void)esk_fail_errno(&error, ESK_ERR_IO, errno, "cannot copy the input to %s", copy_folder());
     return esk_print_error(ESK_EXIT_FAILED, "%s; set TMPDIR, or import a file", error.text);
 }
 
@@ -209,8 +210,8 @@ static int check_file(struct importer *importer) {
     }
     return importer->place == AT_HEAD
                ? esk_print_error(ESK_EXIT_FAILED, "%s is empty", esk_lines_name(lines))
-               : refuse_line(producer, "the file ends here, and the export does not: its last "
-                                       "line is {\"" ESKI_EXPORT_END "\":COUNT}");
+               : refuse_line(producer, "the export is truncated here; a complete one ends with the "
+                                       "line {\"" ESKI_EXPORT_END "\":COUNT}");
 }
 
 static int send_file(struct importer *importer) {
@@ -237,7 +238,7 @@ static int send_file(struct importer *importer) {
     }
     if (code != ESK_EXIT_DONE && producer->records) {
         (void)esk_print_error(code,
-                              "the import is not whole; run the same command again to resume");
+                              "the import is incomplete; run the same command again to resume");
     }
     return code;
 }

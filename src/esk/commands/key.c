@@ -15,10 +15,10 @@
 static int write_rule(struct esk_json_writer *writer, const char *text) {
     const char *colon = strchr(text, ':');
     if (!colon || colon == text || colon[1] == '\0') {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--allow '%s': allowed is ACTION:PREFIX, such as read:orders, "
-                               "write:orders. or admin:*",
-                               text);
+        return esk_print_error(
+            ESK_EXIT_USAGE,
+            "--allow '%s': expected ACTION:PREFIX, such as read:orders, write:orders. or admin:*",
+            text);
     }
     char *action = esk_text_format("%.*s", (int)(colon - text), text);
     esk_json_open_object(writer);
@@ -47,8 +47,8 @@ static int write_expiry(struct esk_json_writer *writer, const char *text) {
         expires_ms = now_ms + (int64_t)duration_ms;
     } else if (!esk_timestamp_read(text, now_ms, &expires_ms) || expires_ms <= now_ms) {
         return esk_print_error(ESK_EXIT_USAGE,
-                               "--expires '%s': allowed is a duration such as 90d, or a time in "
-                               "the future such as 2030-12-24T08:00Z",
+                               "--expires '%s': expected a duration such as 90d, or a time in the "
+                               "future such as 2030-12-24T08:00Z",
                                text);
     }
     esk_json_write_key(writer, "expires_ms");

@@ -24,7 +24,7 @@ static int print_acceptance(struct esk_session *session, const struct esk_json_v
         return esk_session_print_answer(session);
     }
     esk_buffer_format(
-        &session->out, "The partition goes on from node %" PRIu64 ", at offset %" PRIu64 ".\n",
+        &session->out, "The partition continues from node %" PRIu64 ", at offset %" PRIu64 ".\n",
         esk_json_field_number(root, "node"), esk_json_field_number(root, "end_offset"));
     return esk_session_flush(session);
 }
@@ -34,7 +34,7 @@ int esk_cluster_accept_loss(struct esk_session *session) {
     const char *number = session->arguments->arguments[1];
     uint64_t partition = 0;
     if (!esk_number_read(number, ESK_TOOL_INTEGER, &partition)) {
-        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': allowed is a number", number);
+        return esk_print_error(ESK_EXIT_USAGE, "PARTITION '%s': expected a number", number);
     }
     char *question = esk_text_format("Give up the acknowledged records of partition %" PRIu64
                                      " that no live node has?",

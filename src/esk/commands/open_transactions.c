@@ -148,7 +148,7 @@ uint64_t esk_blocked_partitions_warn(struct esk_session *session, const char *to
         }
     }
     if (count > PARTITIONS_NAMED_MAX) {
-        (void)esk_print_error(0, "so are offsets of %zu more partitions",
+        (void)esk_print_error(0, "the same applies to %zu more partitions",
                               count - PARTITIONS_NAMED_MAX);
     }
     if (count > 0) {

@@ -166,7 +166,7 @@ int esk_schema_compatibility_command(struct esk_session *session) {
     bool resets = esk_arguments_number(arguments, "reset");
     struct esk_json_value root;
     if (level && resets) {
-        return esk_print_error(ESK_EXIT_USAGE, "--set and --reset exclude each other");
+        return esk_print_error(ESK_EXIT_USAGE, "--set and --reset cannot be used together");
     }
     char *path = arguments->count > 0 ? esk_path("/config/", arguments->arguments[0], "")
                                       : esk_text_copy("/config");

@@ -69,7 +69,8 @@ static bool meets_requirement(const struct esk_session *session,
         return true;
     }
     if (!esk_json_find(root, "health", &health)) {
-        esk_print_error(ESK_EXIT_FAILED, "--require: this broker is too old to give a verdict");
+        esk_print_error(ESK_EXIT_FAILED,
+                        "--require: this broker is too old to report its health; upgrade it");
         return false;
     }
     return has_text(&health, "verdict", "healthy") ||
@@ -98,7 +99,7 @@ static void print_status(struct esk_session *session, const struct esk_json_valu
     esk_session_colour(session, ESK_COLOUR_END);
     esk_buffer_u8(out, '\n');
     if (!esk_json_find(root, "memory", &part)) {
-        esk_buffer_append_text(out, "An admin key is shown topics, memory and disk too.\n");
+        esk_buffer_append_text(out, "Use an admin key to see topics, memory and disk.\n");
         return;
     }
     static const char *const counts[] = {"topics", "partitions", "shards"};

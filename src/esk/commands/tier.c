@@ -64,7 +64,8 @@ static const struct {
 } meanings[] = {
     {"state", "off", "the broker runs without --tier"},
     {"state", "claimed", "in use"},
-    {"state", "unreached", "the store has not answered yet, or refuses; no uploads"},
+    {"state", "unreached",
+     "the store has not answered yet, or refuses access; nothing is uploaded"},
     {"state", "contested",
      "a copy of this broker, or one that adopted its objects, has used it; no uploads"},
     {"state", "missing",

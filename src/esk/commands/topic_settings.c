@@ -22,7 +22,7 @@ static enum esk_err write_quantity(struct esk_json_writer *writer,
                esk_number_read(text, ESK_TOOL_INTEGER, &number)) {
         esk_json_write_uint64(writer, number);
     } else {
-        return esk_fail(error, ESK_ERR_INVALID, "%s '%s': allowed is a %s%s", setting->name, text,
+        return esk_fail(error, ESK_ERR_INVALID, "%s '%s': expected a %s%s", setting->name, text,
                         is_size ? "size, such as 64MiB" : "time, such as 7d",
                         setting->may_be_unlimited ? ", or unlimited" : "");
     }
@@ -42,7 +42,7 @@ static enum esk_err write_setting(struct esk_json_writer *writer, enum esk_setti
         return ESK_OK;
     }
     if (!esk_setting_parse(id, esk_slice_text(text), &value)) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s '%s': allowed is %s", setting->name, text,
+        return esk_fail(error, ESK_ERR_INVALID, "%s '%s': expected %s", setting->name, text,
                         setting->allowed);
     }
     struct esk_buffer json;
@@ -59,9 +59,8 @@ static enum esk_err refuse_name(const char *text, struct esk_error *error) {
     for (size_t i = 0; esk_topic_config_names[i] != NULL; i++) {
         esk_buffer_format(&names, "%s%s", i ? ", " : "", esk_topic_config_names[i]);
     }
-    esk_fail(error, ESK_ERR_INVALID,
-             "'%s' is not a setting; allowed is NAME=VALUE with one of %.*s", text, (int)names.size,
-             (const char *)names.data);
+    esk_fail(error, ESK_ERR_INVALID, "'%s' is not a setting; expected NAME=VALUE with one of %.*s",
+             text, (int)names.size, (const char *)names.data);
     esk_buffer_fini(&names);
     return ESK_ERR_INVALID;
 }

@@ -75,7 +75,7 @@ static int on_header_field(llhttp_t *parser, const char *at, size_t size) {
         answer->has_encoding = true;
     }
     return answer->has_length && answer->has_encoding
-               ? stop(answer, "both Content-Length and Transfer-Encoding")
+               ? stop(answer, "it has both Content-Length and Transfer-Encoding")
                : 0;
 }
 
@@ -100,7 +100,7 @@ static int on_headers_complete(llhttp_t *parser) {
     struct esk_http_answer *answer = ANSWER_OF(parser);
     int status = parser->status_code;
     if (status < 100 || status > 999) {
-        return stop(answer, "its first line");
+        return stop(answer, "its status line is malformed");
     }
     if (answer->has_encoding && !(parser->flags & F_CHUNKED)) {
         return stop(answer, "its Transfer-Encoding");
@@ -146,7 +146,7 @@ static int on_body(llhttp_t *parser, const char *at, size_t size) {
         return 0;
     }
     if (!count_framing(answer, at)) {
-        return stop(answer, "its head is too large");
+        return stop(answer, "its headers are too large");
     }
     answer->framing_bytes = 0;
     answer->counted = at + size;
@@ -214,17 +214,18 @@ static const char *explain_head(const struct esk_http_answer *answer, struct esk
         return "its Content-Length";
     }
     const char *line_end = memchr(head.data, '\n', head.size);
-    return llhttp_get_error_pos(&answer->parser) <= line_end ? "its first line" : "a header line";
+    return llhttp_get_error_pos(&answer->parser) <= line_end ? "its status line is malformed"
+                                                             : "a header line is malformed";
 }
 
 static enum esk_err read_head(struct esk_http_answer *answer, struct esk_slice head,
                               struct esk_error *error) {
     /* llhttp would skip empty lines, and accept RTSP and other versions of HTTP. */
     if (head.size < 7 || memcmp(head.data, "HTTP/1.", 7) != 0) {
-        return refuse_as_no_http(error, "its first line");
+        return refuse_as_no_http(error, "its status line is malformed");
     }
     if (!has_plain_lines(head)) {
-        return refuse_as_no_http(error, "a header line");
+        return refuse_as_no_http(error, "a header line is malformed");
     }
     llhttp_init(&answer->parser, HTTP_RESPONSE, &settings);
     answer->has_length = answer->has_encoding = answer->is_in_chunk = false;
@@ -263,7 +264,7 @@ static enum esk_err take_head(struct esk_http_answer *answer, struct esk_slice i
     const uint8_t *end = memmem(text.data + from, text.size - from, "\r\n\r\n", 4);
     size_t size = end ? (size_t)(end - text.data) + 4 : text.size;
     if (size > ESK_HTTP_ANSWER_HEAD_BYTES_MAX) {
-        return refuse_as_no_http(error, "its head is too large");
+        return refuse_as_no_http(error, "its headers are too large");
     }
     if (!before) {
         esk_buffer_append(&answer->text, input.data, size);
@@ -288,12 +289,14 @@ static enum esk_err take_body(struct esk_http_answer *answer, struct esk_slice i
         return refuse_as_no_http(error, answer->refusal);
     }
     if (result != HPE_OK && result != HPE_PAUSED) {
-        return refuse_as_no_http(error, answer->is_in_chunk ? "a chunk's end" : "a chunk's size");
+        return refuse_as_no_http(error, answer->is_in_chunk ? "a chunk's end is malformed"
+                                                            : "a chunk's size is malformed");
     }
     const char *end =
         result == HPE_PAUSED ? llhttp_get_error_pos(&answer->parser) : begin + input.size;
     *consumed += (size_t)(end - begin);
-    return count_framing(answer, end) ? ESK_OK : refuse_as_no_http(error, "its head is too large");
+    return count_framing(answer, end) ? ESK_OK
+                                      : refuse_as_no_http(error, "its headers are too large");
 }
 
 enum esk_err esk_http_answer_feed(struct esk_http_answer *answer, struct esk_slice input,

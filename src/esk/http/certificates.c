@@ -29,15 +29,15 @@ static const char *find_cause(const char *path, const char *kind) {
     int number = errno;
     fclose(file);
     const char *foreign = esk_text_foreign_encoding(esk_slice(text, size));
-    const char *cause = is_bad      ? strerror(number)
-                        : size == 0 ? "it is empty"
-                        : foreign   ? "it is UTF-16; " ESK_TEXT_SAVE_AS
-                        : (text[0] == 0x30)
-                            ? "it is binary (DER, PKCS #12), and PEM is taken: text "
-                              "that begins with -----BEGIN"
-                        : memmem(text, size, kind, strlen(kind)) ? NULL
-                        : *kind == 'P'                           ? "there is no PRIVATE KEY in it"
-                                                                 : "there is no CERTIFICATE in it";
+    const char *cause =
+        is_bad      ? strerror(number)
+        : size == 0 ? "it is empty"
+        : foreign   ? "it is UTF-16; " ESK_TEXT_SAVE_AS
+        : (text[0] == 0x30)
+            ? "it is binary (DER, PKCS #12); convert it to PEM, which begins with -----BEGIN"
+        : memmem(text, size, kind, strlen(kind)) ? NULL
+        : *kind == 'P'                           ? "there is no PRIVATE KEY in it"
+                                                 : "there is no CERTIFICATE in it";
     free(text);
     return cause;
 }

@@ -14,8 +14,8 @@
 
 static enum esk_err refuse_url(struct esk_error *error, const char *url) {
     return esk_fail(error, ESK_ERR_INVALID,
-                    "'%s' is not a server address; allowed is http://HOST:PORT or "
-                    "https://HOST:PORT, such as http://127.0.0.1:9000 or https://[::1]:9000",
+                    "'%s' is not a server address; expected http://HOST:PORT or https://HOST:PORT, "
+                    "such as http://127.0.0.1:9000 or https://[::1]:9000",
                     url);
 }
 

@@ -32,7 +32,7 @@ static void explain(struct esk_http_stream *stream, int result) {
     if (result == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR) {
         unsigned status = gnutls_session_get_verify_cert_status(stream->session->gnutls);
         if (status & (GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNER_NOT_CA)) {
-            hint = "; --ca names the authority that signed it";
+            hint = "; use --ca to name the authority that signed it";
         }
     } else if (result == GNUTLS_E_FATAL_ALERT_RECEIVED) {
         gnutls_alert_description_t alert = gnutls_alert_get(stream->session->gnutls);
@@ -40,7 +40,7 @@ static void explain(struct esk_http_stream *stream, int result) {
         before = "the server refuses: ";
         text = name ? name : text;
         if (is_about_certificate(alert)) {
-            hint = "; it takes clients with a certificate that it trusts: --cert and --cert-key";
+            hint = "; it requires a client certificate that it trusts: use --cert and --cert-key";
         }
     }
     size_t size = strlen(text);

@@ -132,7 +132,7 @@ enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_b
         return esk_fail(error, ESK_ERR_INVALID, "the record was printed without its headers");
     }
     if (!esk_json_find(object, "value", &value)) {
-        return esk_fail(error, ESK_ERR_INVALID, "a record is an object with a value");
+        return esk_fail(error, ESK_ERR_INVALID, "a record must be an object with a value");
     }
     err = read_bytes(&values, "value", value, &record->value);
     err = err ? err : read_bytes(&keys, "key", field_or_null(object, "key"), &record->key);

@@ -221,14 +221,14 @@ int esk_printer_init(struct esk_printer *printer, struct esk_session *session) {
         return esk_print_error(ESK_EXIT_USAGE, "--format takes a pattern; --json writes JSON");
     }
     if (session->is_json || printer->separator) {
-        return esk_print_error(ESK_EXIT_USAGE, "--format and --%s exclude each other",
+        return esk_print_error(ESK_EXIT_USAGE, "--format and --%s cannot be used together",
                                session->is_json ? "json" : "key-separator");
     }
     const char *wrong = put_formatted(printer, &ESK_TOOL_RECORD_EMPTY);
     session->out.size = 0;
     return wrong
-               ? esk_print_error(ESK_EXIT_USAGE, "--format: '%.2s' means nothing; there are %s",
-                                 wrong,
+               ? esk_print_error(ESK_EXIT_USAGE,
+                                 "--format: '%.2s' is not a placeholder; use one of %s", wrong,
                                  "%t %p %o %T %k %K %s %S %R %h %% and \\n \\r \\t \\0 \\\\ \\xNN")
                : ESK_EXIT_DONE;
 }
@@ -243,7 +243,7 @@ int esk_printer_set_decoding(struct esk_printer *printer) {
         return esk_print_error(ESK_EXIT_USAGE, "--unions needs --decode");
     }
     return printer->decodes && printer->form != ESK_PRINT_TEXT
-               ? esk_print_error(ESK_EXIT_USAGE, "--decode and --encoding exclude each other")
+               ? esk_print_error(ESK_EXIT_USAGE, "--decode and --encoding cannot be used together")
                : ESK_EXIT_DONE;
 }
 

@@ -151,7 +151,7 @@ static enum esk_err check_group_metadata(const struct eski_round_context *work,
         return refuse_call(call, ESK_ERR_GROUP_PROTOCOL,
                            group_metadata->is_streams
                                ? "the group is a streams group, and has members"
-                               : "the group has members, and is no streams group");
+                               : "the group has members, and is not a streams group");
     }
     if (call->topology.data != NULL &&
         (call->topology_epoch != group_metadata->topology_epoch ||

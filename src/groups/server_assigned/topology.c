@@ -209,7 +209,7 @@ static void check_counts(struct layout *layout) {
         } else if (existing != 0 && existing != row->partition_count) {
             set_streams_status(
                 layout, ESK_STREAMS_STATUS_PARTITION_COUNTS,
-                "internal topics have other partition counts than their sources ask for",
+                "the partition counts of internal topics do not match their source topics",
                 row->topic);
         }
     }

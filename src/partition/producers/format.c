@@ -198,7 +198,7 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
         return window_decode(producers, bytes, error);
     }
     if (bytes.size != EMPTY_STAYS_BYTES) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "its mark for empty values is malformed");
+        return esk_fail(error, ESK_ERR_CORRUPT, "its flag for empty values is malformed");
     }
     producers->empty_stays_from = esk_load_u64(bytes.data + 2);
     return ESK_OK;
@@ -210,8 +210,9 @@ enum esk_err eski_windows_decode(struct eski_producers *producers, struct esk_sl
     enum esk_err err = ESK_OK;
     while (err == ESK_OK && esk_reader_left(&reader) > 0) {
         struct esk_slice window = esk_read_bytes(&reader, esk_read_u32(&reader));
-        err = reader.failed ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within a window")
-                            : part_decode(producers, window, error);
+        err = reader.failed
+                  ? esk_fail(error, ESK_ERR_CORRUPT, "it ends within a producer's sequence window")
+                  : part_decode(producers, window, error);
     }
     return err;
 }

@@ -161,8 +161,8 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
     enum esk_err err =
         esk_segment_sweep_and_list(storage, partition->group_id, &files, &count, error);
     if (err == ESK_OK && count > 0 && partition->recovered.term == 0) {
-        err =
-            lost(partition, files[0].base_offset, "the journal knows nothing of its group", error);
+        err = lost(partition, files[0].base_offset, "the journal has no state for its Raft group",
+                   error);
     }
     size_t end;
     for (size_t i = 0; err == ESK_OK && i < count; i = end) {
@@ -322,7 +322,8 @@ static enum esk_err check_state(const struct esk_shard *shard,
     if (checkpoint->log_start_offset > checkpoint->next_offset ||
         checkpoint->segment_offset > checkpoint->next_offset ||
         checkpoint->applied_term > state->term) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "the state of group %016llx contradicts itself",
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "the stored state of Raft group %016llx is inconsistent",
                         (unsigned long long)state->group_id);
     }
     return ESK_OK;

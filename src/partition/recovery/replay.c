@@ -171,7 +171,8 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
                        (unsigned long long)entry->index,
                        (unsigned long long)partition->durable_index);
     } else if (entry->term > partition->recovered.term) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "entry %llu is of term %llu, the group's is %llu",
+        err = esk_fail(error, ESK_ERR_CORRUPT,
+                       "entry %llu has term %llu, but the group's term is %llu",
                        (unsigned long long)entry->index, (unsigned long long)entry->term,
                        (unsigned long long)partition->recovered.term);
     } else if (!applies) {
@@ -234,8 +235,8 @@ static enum esk_err verify(const struct esk_partition *partition, struct esk_err
     if ((was_alone && has_later_files) ||
         !eski_producers_covered(&partition->producers, partition->applied_index)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
-                        "%s: it lost its end: of group %016llx it has entries up to %llu (offset "
-                        "%llu), files in %s have later ones",
+                        "%s: it lost its end: its entries for group %016llx stop at %llu (offset "
+                        "%llu), but files in %s have later ones",
                         shard->options.journal.folder, (unsigned long long)partition->group_id,
                         (unsigned long long)partition->applied_index,
                         (unsigned long long)partition->next_offset, shard->options.storage->folder);

@@ -332,7 +332,7 @@ enum esk_err eski_salvage_check_replay(const struct esk_partition *partition,
                                                  &snapshot_index, error);
     if (err == ESK_OK &&
         (end.next_offset > partition->next_offset || snapshot_index > partition->durable_index)) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "its files reach further than its journal");
+        return esk_fail(error, ESK_ERR_CORRUPT, "its files have later entries than its journal");
     }
     return err;
 }

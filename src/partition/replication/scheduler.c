@@ -85,7 +85,8 @@ static void notify_cluster(struct esk_partition *partition) {
         const struct eski_partition_name name =
             eski_partition_name(partition->shard, partition->group_id);
         ESK_LOG(partition->shard->options.log, ESK_LOG_ERROR, "replica-lost",
-                "a replica has lost entries or votes, and takes no part until it is rebuilt",
+                "a replica has lost entries or votes, and stays out of its Raft group until it is "
+                "rebuilt",
                 esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
                 esk_field_u64("group", partition->group_id));
         ops->lost(context, partition);

@@ -150,7 +150,7 @@ static void segments_of_a_group_that_the_journal_does_not_know_stay(void **state
             i = 0;
         }
     }
-    expect_refused(world, "journal knows nothing");
+    expect_refused(world, "journal has no state");
     struct esk_segment_file *files;
     size_t count;
     assert_int_equal(esk_segment_list(&world->storage, FIRST_GROUP, &files, &count, NULL), ESK_OK);

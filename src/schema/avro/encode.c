@@ -124,7 +124,7 @@ static bool encode_symbol(struct eski_conversion *conversion, const struct eski_
             return true;
         }
     }
-    return ESKI_REFUSE(conversion, "'%.*s' is no symbol of the enum %.*s",
+    return ESKI_REFUSE(conversion, "'%.*s' is not a symbol of the enum %.*s",
                        ESKI_SHOWN(value->string), ESKI_SHOWN(type->full_name));
 }
 

@@ -145,11 +145,11 @@ static enum esk_err read_head(struct parser *parser, const struct esk_json_value
     size_t dot = eski_avro_last_part(type->full_name);
     type->name = esk_slice(type->full_name.data + dot, type->full_name.size - dot);
     if (!is_name(type->name)) {
-        return refuse_schema(parser, "not a name:", name);
+        return refuse_schema(parser, "invalid name:", name);
     }
     for (size_t i = 0; dot == 0 && i < sizeof primitives / sizeof primitives[0]; i++) {
         if (esk_slice_equal(type->name, esk_slice_text(eski_avro_kind_names[i]))) {
-            return refuse_schema(parser, "a primitive type's name is taken:", type->name);
+            return refuse_schema(parser, "a type cannot have a primitive type's name:", type->name);
         }
     }
     if (esk_json_find(object, "aliases", &value)) {
@@ -221,7 +221,7 @@ static enum esk_err parse_field(struct parser *parser, const struct esk_json_val
     field->name = value.string;
     field->source = *object;
     if (!is_name(field->name)) {
-        return refuse_schema(parser, "not a field's name:", field->name);
+        return refuse_schema(parser, "invalid field name:", field->name);
     }
     if (!esk_json_find(object, "type", &value)) {
         return refuse_schema(parser, "no 'type' in field", field->name);
@@ -257,7 +257,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
         struct eski_avro_field *field = &record->fields[record->field_count++];
         err = parse_field(parser, &element, space_of(record->full_name), field);
         if (err == ESK_OK && esk_map_put(&names, field->name, field) != NULL) {
-            err = refuse_schema(parser, "a record has two fields", field->name);
+            err = refuse_schema(parser, "a record has two fields named", field->name);
         }
     }
     esk_map_fini(&names);
@@ -275,13 +275,13 @@ static enum esk_err parse_enum(struct parser *parser, const struct esk_json_valu
     esk_map_init(&seen);
     for (size_t i = 0; err == ESK_OK && i < type->symbols.count; i++) {
         if (esk_map_put(&seen, type->symbols.names[i], type) != NULL) {
-            err = refuse_schema(parser, "an enum has twice the symbol", type->symbols.names[i]);
+            err = refuse_schema(parser, "an enum repeats the symbol", type->symbols.names[i]);
         }
     }
     if (err == ESK_OK && esk_json_find(object, "default", &value) &&
         value.type == ESK_JSON_STRING) {
         if (esk_map_get(&seen, value.string) == NULL) {
-            err = refuse_schema(parser, "the default is no symbol of enum", type->full_name);
+            err = refuse_schema(parser, "the default is not a symbol of enum", type->full_name);
         } else {
             type->default_symbol = value.string;
         }
@@ -313,7 +313,7 @@ static enum esk_err parse_union(struct parser *parser, const struct esk_json_val
             err = esk_fail(parser->error, ESK_ERR_INVALID,
                            "schema: a union must not hold another directly");
         } else if (esk_map_put(&seen, name, type) != NULL) {
-            err = refuse_schema(parser, "a union has twice", name);
+            err = refuse_schema(parser, "a union repeats the type", name);
         }
         type->branches[type->branch_count++] = branch;
     }
@@ -434,7 +434,7 @@ static enum esk_err parse_named(struct parser *parser, struct esk_slice space,
     } else if (esk_json_find(object, "size", &size) && esk_json_uint64(&size, &type->size_bytes)) {
         read_logical(type, object);
     } else {
-        err = refuse_schema(parser, "no size from 0 in fixed", type->full_name);
+        err = refuse_schema(parser, "'size' must be 0 or more in fixed", type->full_name);
     }
     if (err == ESK_OK && first != type &&
         (first->text_number == type->text_number || !is_same_definition(first, type))) {
@@ -457,7 +457,7 @@ static enum esk_err parse_object(struct parser *parser, const struct esk_json_va
         struct esk_json_value logical;
         return !parser->schema->is_lenient && esk_json_find(object, "logicalType", &logical)
                    ? esk_fail(parser->error, ESK_ERR_INVALID,
-                              "schema: 'logicalType' must stand in the object that names its type")
+                              "schema: 'logicalType' must be in the object that names its type")
                    : parse(parser, &value, space, found);
     }
     enum eski_avro_kind kind = ESKI_AVRO_UNION;

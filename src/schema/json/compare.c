@@ -63,7 +63,7 @@ enum esk_err eski_json_narrows(const struct eski_json_check *check, const char *
 }
 
 enum esk_err eski_json_too_complex(struct eski_json_comparison *comparison) {
-    return esk_fail(comparison->error, ESK_ERR_INVALID, "schema: it is too entangled to compare");
+    return esk_fail(comparison->error, ESK_ERR_INVALID, "schema: it is too complex to compare");
 }
 
 /* --- Building and flattening lists of subschemas --- */

@@ -72,9 +72,9 @@ static void invalid_schemas_are_refused(void **state) {
     check_refused(ESK_SCHEMA_JSON, "{\"properties\":[]}",
                   "schema: 'properties' must be an object of schemas");
     check_refused(ESK_SCHEMA_JSON, "{\"properties\":{\"a\":{\"$ref\":\"#/none\"}}}",
-                  "schema: '$ref' leads nowhere: '#/none'");
+                  "schema: '$ref' cannot be resolved: '#/none'");
     check_refused(ESK_SCHEMA_JSON, "{\"$ref\":\"#/$ref\"}",
-                  "schema: '$ref' leads nowhere: '#/$ref'");
+                  "schema: '$ref' cannot be resolved: '#/$ref'");
     check_refused(ESK_SCHEMA_JSON, "{\"items\":{\"type\":\"text\"}}",
                   "schema: 'type' must be null, boolean, object, array, integer, number or string, "
                   "or an array of them");

@@ -19,7 +19,7 @@ struct table {
 };
 
 static enum esk_err too_complex(struct eski_json_schema *schema) {
-    return esk_fail(schema->error, ESK_ERR_INVALID, "schema: its references are too entangled");
+    return esk_fail(schema->error, ESK_ERR_INVALID, "schema: its references are too complex");
 }
 
 static struct table *make_table(struct eski_json_schema *schema,
@@ -224,11 +224,11 @@ static enum esk_err follow(struct eski_json_schema *schema, struct eski_json_lin
         err = too_complex(schema);
     } else if (!found ||
                (link->target.type != ESK_JSON_OBJECT && link->target.type != ESK_JSON_BOOL)) {
-        err = schema->is_lenient
-                  ? ESK_OK
-                  : esk_fail(schema->error, ESK_ERR_INVALID, "schema: '$ref' leads nowhere: '%.*s'",
-                             link->uri.size > 200 ? 200 : (int)link->uri.size,
-                             (const char *)link->uri.data);
+        err = schema->is_lenient ? ESK_OK
+                                 : esk_fail(schema->error, ESK_ERR_INVALID,
+                                            "schema: '$ref' cannot be resolved: '%.*s'",
+                                            link->uri.size > 200 ? 200 : (int)link->uri.size,
+                                            (const char *)link->uri.data);
     } else {
         link->is_known = true;
         link->draft = resource->draft;

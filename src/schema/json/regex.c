@@ -165,7 +165,7 @@ bool eski_json_pattern_matches(struct eski_conversion *conversion,
                      : pcre2_match(pattern->code, text.data, text.size, 0, PCRE2_NO_UTF_CHECK,
                                    matcher->data, matcher->context);
     if (result < 0 && result != PCRE2_ERROR_NOMATCH) {
-        return ESKI_ABORT(conversion, "matching the pattern '%.*s' exceeds the limit on work",
+        return ESKI_ABORT(conversion, "matching the pattern '%.*s' takes too many steps",
                           ESKI_SHOWN(pattern->text));
     }
     return result >= 0;

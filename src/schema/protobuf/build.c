@@ -91,7 +91,7 @@ struct eski_proto_message *eski_proto_add_message(struct eski_proto_message *par
                                                   struct esk_slice name) {
     struct eski_proto_set *set = parent->file->set;
     if (name.size > ESKI_PROTO_NAME_BYTES_MAX) {
-        (void)eski_proto_refuse(set, "too long a name:", name);
+        (void)eski_proto_refuse(set, "the name is too long:", name);
         return NULL;
     }
     struct eski_proto_message *message = eski_proto_alloc(set, sizeof *message);
@@ -108,7 +108,7 @@ struct eski_proto_message *eski_proto_add_message(struct eski_proto_message *par
 struct eski_proto_enum *eski_proto_add_enum(struct eski_proto_set *set,
                                             struct eski_proto_enum ***end, struct esk_slice name) {
     if (name.size > ESKI_PROTO_NAME_BYTES_MAX) {
-        (void)eski_proto_refuse(set, "too long a name:", name);
+        (void)eski_proto_refuse(set, "the name is too long:", name);
         return NULL;
     }
     struct eski_proto_enum *type = eski_proto_alloc(set, sizeof *type);

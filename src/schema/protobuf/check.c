@@ -36,7 +36,7 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
         const struct eski_proto_reserved *reserved = find_reserved(message->reserved, field);
         if (field->number < 1 || field->number > ESKI_PROTO_NUMBER_MAX ||
             (field->number >= SPARE_FIRST && field->number <= SPARE_LAST)) {
-            err = eski_proto_refuse(set, "not a field's number, at field", field->name);
+            err = eski_proto_refuse(set, "invalid number for field", field->name);
         } else if (esk_u64_map_put(&numbers, field->number, field) != NULL) {
             err = eski_proto_refuse(set, "a number is given twice, at field", field->name);
         } else if (esk_map_put(&names, field->name, field) != NULL) {
@@ -48,8 +48,8 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
             err = eski_proto_refuse_if_strict(set, "its number or name is reserved, at field",
                                               field->name);
         } else if (reserved != NULL) {
-            err = eski_proto_refuse_if_strict(set, "its number is for extensions, at field",
-                                              field->name);
+            err = eski_proto_refuse_if_strict(
+                set, "the number is reserved for extensions, at field", field->name);
         }
     }
     esk_u64_map_fini(&numbers);
@@ -63,13 +63,14 @@ static enum esk_err check_extensions(const struct eski_proto_message *scope) {
          field = field->next) {
         const struct eski_proto_message *extended = field->extendee.message;
         if (field->extendee.kind == ESKI_PROTO_ENUM) {
-            return eski_proto_refuse_if_strict(set, "no message to extend:", field->extendee.name);
+            return eski_proto_refuse_if_strict(
+                set, "the message to extend is unknown:", field->extendee.name);
         }
         const struct eski_proto_reserved *reserved =
             extended != NULL ? find_reserved(extended->reserved, field) : NULL;
         if (extended != NULL && (reserved == NULL || !reserved->is_for_extensions)) {
-            return eski_proto_refuse_if_strict(set, "its number is not for extensions, at field",
-                                               field->name);
+            return eski_proto_refuse_if_strict(
+                set, "the number is outside the extension ranges, at field", field->name);
         }
     }
     return ESK_OK;

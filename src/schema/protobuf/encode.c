@@ -33,7 +33,7 @@ static bool read_enum(struct eski_conversion *conversion, const struct eski_prot
         const struct eski_proto_member *named = esk_map_get(&table->by_name, value->string);
         *bits = named != NULL ? (uint64_t)named->number : 0;
         return named != NULL ||
-               ESKI_REFUSE(conversion, "'%.*s' is no value of the enum %.*s",
+               ESKI_REFUSE(conversion, "'%.*s' is not a value of the enum %.*s",
                            ESKI_SHOWN(value->string), ESKI_SHOWN(table->full_name));
     }
     return eski_read_integer(conversion, value, INT32_MIN, INT32_MAX, bits) &&

@@ -123,7 +123,7 @@ static enum esk_err make_visible(struct eski_proto_file *from, struct eski_proto
     struct eski_proto_set *set = from->set;
     enum esk_err err = ESK_OK;
     if (depth == IMPORT_DEPTH_MAX || ++set->work > WORK_MAX / 100) {
-        return eski_proto_refuse(set, "its imports are too entangled, at", to->name);
+        return eski_proto_refuse(set, "its imports are too complex, at", to->name);
     }
     if (esk_u64_map_put(&set->visibility_map, visibility_key(from, to), to) != NULL) {
         return ESK_OK;
@@ -201,7 +201,7 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
     const struct symbol *symbol =
         is_absolute ? find_name(file, name) : look_up(file, scope->full_name, name);
     if (set->work >= WORK_MAX) {
-        return eski_proto_refuse(set, "too deep to be looked through:", scope->path);
+        return eski_proto_refuse(set, "nested too deeply to resolve:", scope->path);
     }
     if (is_type(symbol)) {
         bool is_group = type->kind == ESKI_PROTO_GROUP;

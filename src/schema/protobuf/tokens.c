@@ -60,7 +60,7 @@ static enum esk_err scan_text(struct eski_proto_parser *parser) {
         at += *at == '\\' && parser->end - at > 1 ? 2 : 1;
     }
     if (at >= parser->end || *at != quote) {
-        return eski_token_refuse(parser, "a string does not end");
+        return eski_token_refuse(parser, "a string is not closed");
     }
     parser->at = at + 1;
     return ESK_OK;
@@ -91,7 +91,7 @@ static bool is_inner_hyphen(const uint8_t *word, const uint8_t *at) {
 enum esk_err eski_token_advance(struct eski_proto_parser *parser) {
     enum esk_err err = ESK_OK;
     if (!skip_space(parser)) {
-        return eski_token_refuse(parser, "a comment does not end");
+        return eski_token_refuse(parser, "a comment is not closed");
     }
     const uint8_t *start = parser->at;
     if (start == parser->end) {

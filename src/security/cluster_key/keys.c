@@ -45,7 +45,7 @@ enum esk_err esk_cluster_keys_parse(struct esk_slice text, struct esk_cluster_ke
                                     struct esk_error *error) {
     keys->count = 0;
     if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
-        return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16 or no text: save it as UTF-8");
+        return esk_fail(error, ESK_ERR_INVALID, "it is UTF-16 or binary: save it as UTF-8");
     }
     if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) {
         text = esk_slice(text.data + 3, text.size - 3);

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-#define CUT_SHORT "the payload is not gzip, or damaged: it is cut short"
+#define CUT_SHORT "the payload is not gzip, or damaged: it is truncated"
 
 static struct esk_es01_inflater *inflater_of(struct eski_es01_shard *shard) {
     if (!shard->inflater) {
@@ -137,7 +137,8 @@ enum esk_err eski_es01_inflate_rest(struct eski_es01_request *request, struct es
         if (err == ESK_ERR_AGAIN && plain->size == size) {
             if (room == 0) {
                 return esk_fail(error, ESK_ERR_TOO_LARGE,
-                                "the body is over %" PRIu64 " bytes, --max-request-body-bytes",
+                                "the body is over %" PRIu64
+                                " bytes; send less, or raise --max-request-body-bytes",
                                 limit);
             }
             request->is_malformed = true;

@@ -61,7 +61,7 @@ static void log_refusal(struct eski_es01_shard *shard) {
         now_ns - shard->refusal_logged_ns > REFUSAL_LOG_INTERVAL_NS) {
         shard->refusal_logged_ns = now_ns;
         ESK_LOG(shard->es01->options.log, ESK_LOG_WARN, "connection-refused",
-                "an address has too many connections, --binary-max-connections-per-ip",
+                "an address has too many connections; see --binary-max-connections-per-ip",
                 esk_field_text("door", "binary"),
                 esk_field_u64("connections", shard->es01->options.connections_per_address_max));
     }

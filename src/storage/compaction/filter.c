@@ -173,9 +173,10 @@ static enum esk_err build(struct esk_compaction_filter *filter, const uint8_t *o
     }
     /* A recompressed batch can grow if the producer compressed it better. */
     if (batch->size > ESK_ENTRY_BYTES_MAX) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE,
-                        "what stays of the batch at offset %lld has %zu bytes, at most %u",
-                        (long long)header->base_offset, batch->size, ESK_ENTRY_BYTES_MAX);
+        return esk_fail(
+            error, ESK_ERR_TOO_LARGE,
+            "after compaction, the batch at offset %lld has %zu bytes, but the limit is %u",
+            (long long)header->base_offset, batch->size, ESK_ENTRY_BYTES_MAX);
     }
     uint8_t *at = batch->data;
     esk_store_u32(at + ESK_BATCH_AT_LENGTH, (uint32_t)batch->size - ESK_BATCH_LENGTH_BYTES);

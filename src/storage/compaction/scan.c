@@ -152,7 +152,7 @@ static enum esk_err fill(struct eski_scan *scan, size_t needed, struct esk_error
             return unreadable(err, error);
         }
         if (got == 0) {
-            return damaged(scan, "half a batch", error);
+            return damaged(scan, "a truncated batch", error);
         }
         scan->held += got;
         err = eski_compaction_pace(scan->segment->storage, scan->pace, &scan->unpaced, got, error);

@@ -81,9 +81,9 @@ enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_i
         if (index) {
             esk_index_fini(index);
         }
-        err =
-            esk_fail(error, ESK_ERR_CORRUPT, "%s: is of group %016" PRIx64 ", base offset %" PRIu64,
-                     path, found_group, summary->base_offset);
+        err = esk_fail(error, ESK_ERR_CORRUPT,
+                       "%s: the file belongs to group %016" PRIx64 ", base offset %" PRIu64, path,
+                       found_group, summary->base_offset);
     }
     free(bytes);
     free(path);

@@ -100,8 +100,8 @@ enum esk_err eski_segment_header_parse(const uint8_t *bytes, const char *path,
     }
     uint32_t use = esk_load_u32(bytes + 40);
     if (use != ESKI_USE_SEGMENT && use != ESKI_USE_POOLED) {
-        return esk_fail(error, ESK_ERR_CORRUPT, "%s: its use is %" PRIu32 ", not 1 or 2", path,
-                        use);
+        return esk_fail(error, ESK_ERR_CORRUPT,
+                        "%s: the header's use field is %" PRIu32 ", not 1 or 2", path, use);
     }
     *header = (struct eski_segment_header){
         .generation = esk_load_u64(bytes + 16),

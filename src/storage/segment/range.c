@@ -38,8 +38,8 @@ enum esk_err esk_segment_check_range_end(struct esk_segment *segment, uint64_t b
     }
     if (err == ESK_OK && size < end) {
         err = esk_fail(error, ESK_ERR_CORRUPT,
-                       "%s: has %" PRIu64 " bytes, %" PRIu64 " were synced once", segment->path,
-                       size, end);
+                       "%s: the file has %" PRIu64 " bytes, but %" PRIu64 " had been synced",
+                       segment->path, size, end);
     }
     return err;
 }

@@ -372,8 +372,8 @@ static enum esk_err cut(struct esk_segment *segment, struct esk_file *file, uint
     enum esk_err err = esk_file_size(file, &size, error);
     if (err == ESK_OK && size < end) {
         return esk_fail(error, ESK_ERR_CORRUPT,
-                        "%s: has %" PRIu64 " bytes, %" PRIu64 " were synced once", segment->path,
-                        size, end);
+                        "%s: the file has %" PRIu64 " bytes, but %" PRIu64 " had been synced",
+                        segment->path, size, end);
     }
     if (err == ESK_OK && size > end) {
         if (size > end + ESKI_END_MARK_BYTES) {
@@ -382,7 +382,7 @@ static enum esk_err cut(struct esk_segment *segment, struct esk_file *file, uint
         err = esk_file_truncate(file, end, error);
     }
     if (err != ESK_OK) {
-        esk_wrap(error, "cut %s to %" PRIu64, segment->path, bytes);
+        esk_wrap(error, "truncate %s to %" PRIu64, segment->path, bytes);
         return err;
     }
     const struct esk_slice mark = esk_slice(end_mark, sizeof(end_mark));
@@ -425,7 +425,7 @@ enum esk_err esk_segment_read(struct esk_segment *segment, void *buffer, size_t 
     }
     if (err == ESK_OK && *got < wanted && !(flags & ESK_READ_NOWAIT)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
-                        "%s: ends at %" PRIu64 ", should hold %" PRIu64 " batch bytes",
+                        "%s: the file ends at %" PRIu64 ", but should hold %" PRIu64 " batch bytes",
                         segment->path, position + *got, bytes_end);
     }
     return err;

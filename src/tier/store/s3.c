@@ -221,7 +221,7 @@ static enum esk_err exchange_once(struct exchange *exchange, const char *url,
         return eski_s3_refusal(&exchange->head, esk_buffer_slice(&exchange->text), call, error);
     }
     if (code != CURLE_OK && has_stalled(exchange)) {
-        return esk_fail(error, ESK_ERR_TIMEOUT, "nothing moved for %" PRIu64 " ms",
+        return esk_fail(error, ESK_ERR_TIMEOUT, "no data was transferred for %" PRIu64 " ms",
                         bucket->options.timeout_ms);
     }
     if (code != CURLE_OK || !is_answered || exchange->position < call->size) {

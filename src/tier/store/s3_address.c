@@ -61,7 +61,7 @@ static enum esk_err parse_prefix(const char *text, struct eski_s3_address *addre
         if (length == 0 || size + length + 1 >= sizeof(address->prefix)) {
             return esk_fail(
                 error, ESK_ERR_INVALID,
-                "a prefix has up to 500 letters, digits and -._ between single slashes");
+                "the prefix may have up to 500 letters, digits and -._ between single slashes");
         }
         memcpy(address->prefix + size, text, length);
         size += length;
@@ -79,7 +79,7 @@ static enum esk_err parse_endpoint(const char *endpoint, const char *bucket,
     if (strcspn(host, "/:") == 0 || host[strspn(host, NAME_LETTERS ":[]/")] != '\0' ||
         length > ENDPOINT_BYTES_MAX) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "an endpoint is https://HOST or http://HOST, perhaps with :PORT");
+                        "the endpoint must be https://HOST or http://HOST, optionally with :PORT");
     }
     snprintf(address->bucket_url, sizeof(address->bucket_url), "%.*s/%s",
              (int)length - (endpoint[length - 1] == '/'), endpoint, bucket);
@@ -95,10 +95,10 @@ enum esk_err eski_s3_address_parse(const struct esk_store_options *options,
     *address = (struct eski_s3_address){0};
     if (length == 0 || length > BUCKET_BYTES_MAX) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "a bucket's name has 1 to 63 letters, digits and -._");
+                        "the bucket's name must have 1 to 63 letters, digits and -._");
     }
     if (region[part_length(region)] != '\0' || strlen(region) >= sizeof(address->region)) {
-        return esk_fail(error, ESK_ERR_INVALID, "a region's name is like eu-central-1");
+        return esk_fail(error, ESK_ERR_INVALID, "the region must be a name such as eu-central-1");
     }
     memcpy(bucket, path, length);
     memcpy(address->region, region, strlen(region));

@@ -129,8 +129,9 @@ enum esk_err eski_s3_refusal(const struct eski_s3_head *head, struct esk_slice b
     /* The response to a ranged GET is the whole object, which is no sign that the object is
      * damaged. */
     if (call->size > 0 && head->status == 200) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE,
-                        "status 200 for a range: the store, or a proxy before it, ignores ranges");
+        return esk_fail(
+            error, ESK_ERR_UNAVAILABLE,
+            "a range request got status 200: the store, or a proxy in front of it, ignores ranges");
     }
     if (call->size > 0 && (head->status == 206 || head->status == 416)) {
         return esk_fail(error, ESK_ERR_CORRUPT,
@@ -142,7 +143,7 @@ enum esk_err eski_s3_refusal(const struct eski_s3_head *head, struct esk_slice b
         error, head->status == 503 || head->status == 429 ? ESK_ERR_THROTTLED : ESK_ERR_UNAVAILABLE,
         "status %d%s%s%s%s%s%s", head->status, *code ? " " : "", code,
         *head->request_id ? ", request id " : "", head->request_id,
-        is_elsewhere ? "; the bucket wants --tier-region " : "", is_elsewhere ? region : "");
+        is_elsewhere ? "; the bucket needs --tier-region " : "", is_elsewhere ? region : "");
 }
 
 /* Returns whether Esker could have created this name under the prefix `asked`. Other names are

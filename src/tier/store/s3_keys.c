@@ -33,7 +33,7 @@ enum esk_err eski_keys_set(struct eski_s3_keys *keys, const struct esk_slice val
         for (size_t at = 0; at < values[i].size; at++) {
             if (values[i].data[at] <= ' ' || values[i].data[at] >= 0x7f || at + 1 >= sizes[i]) {
                 return esk_fail(error, ESK_ERR_INVALID,
-                                "%s is too long, or has a blank or an odd character",
+                                "%s is too long, or has a space or an invalid character",
                                 setting_names[i]);
             }
             fields[i][at] = (char)values[i].data[at];

@@ -52,11 +52,12 @@ enum esk_err esk_store_open(const struct esk_store_options *options, struct esk_
     }
     if (strncmp(options->location, ESKI_FOLDER_SCHEME "/", sizeof(ESKI_FOLDER_SCHEME)) != 0) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "allowed is s3://BUCKET/PREFIX, or file:///FOLDER with the whole path");
+                        "expected s3://BUCKET/PREFIX, or file:///FOLDER with an absolute path");
     }
     if (options->endpoint != NULL || options->region != NULL || options->keys_path != NULL ||
         options->has_instance_role) {
-        return esk_fail(error, ESK_ERR_INVALID, "a folder has no endpoint, region or keys");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "a file:// store takes no endpoint, region or keys");
     }
     *store = eski_folder_store_create(options);
     return ESK_OK;

@@ -190,7 +190,7 @@ enum esk_err esk_archive_feed(struct esk_archive_reader *reader, struct esk_slic
     enum esk_err err = ESK_OK;
     while (bytes.size && err == ESK_OK) {
         if (reader->last_kind == ESK_ARCHIVE_END) {
-            return refuse_as_damaged(reader, "something follows its end", error);
+            return refuse_as_damaged(reader, "there are extra bytes after its end", error);
         }
         if (whole_size(reader) > HEAD_BYTES + ESK_ARCHIVE_BYTES_MAX) {
             return refuse_as_damaged(reader, "a frame is too large", error);

@@ -32,7 +32,7 @@ enum esk_err esk_es01_produce_parse(struct esk_slice payload, struct esk_es01_pr
     }
     if (produce->record_count > esk_reader_left(records) / ESK_ES01_RECORD_BYTES_MIN) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "count is %" PRIu32 "; the payload has no room for it",
+                        "count is %" PRIu32 ", but the payload is too short for that many records",
                         produce->record_count);
     }
     return ESK_OK;
@@ -84,7 +84,8 @@ enum esk_err esk_es01_condition_take(struct esk_slice *payload,
                                      struct esk_es01_condition *condition,
                                      struct esk_error *error) {
     if (payload->size < ESK_ES01_CONDITION_BYTES) {
-        return esk_fail(error, ESK_ERR_INVALID, "the payload has no room for the condition");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "the payload is too short for the append condition");
     }
     payload->size -= ESK_ES01_CONDITION_BYTES;
     const uint8_t *at = payload->data + payload->size;

@@ -63,7 +63,8 @@ enum esk_err esk_es01_welcome_parse(struct esk_slice bytes, struct esk_es01_welc
     welcome->features = esk_load_u32(bytes.data + 5);
     uint32_t message_bytes = esk_load_u32(bytes.data + 9);
     if (message_bytes > ESK_ES01_MESSAGE_BYTES_MAX) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE, "msg_len is %" PRIu32, message_bytes);
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "msg_len is %" PRIu32 ", which is too large",
+                        message_bytes);
     }
     if (bytes.size - ESK_ES01_WELCOME_HEAD_BYTES < message_bytes) {
         return ESK_ERR_AGAIN;
@@ -100,8 +101,8 @@ enum esk_err esk_es01_frame_parse(struct esk_slice bytes, uint64_t length_max,
     }
     if (frame->length > length_max) {
         return esk_fail(error, ESK_ERR_TOO_LARGE,
-                        "length is %" PRIu32 "; a frame may have %" PRIu64
-                        " bytes, --max-request-body-bytes and 64 KiB",
+                        "length is %" PRIu32 ", but the limit for a frame is %" PRIu64
+                        " bytes (--max-request-body-bytes plus 64 KiB)",
                         frame->length, length_max);
     }
     if (bytes.size < ESK_ES01_FRAME_HEAD_BYTES) {

@@ -64,7 +64,7 @@ enum esk_err esk_es01_query_parse(uint8_t opcode, struct esk_slice payload,
     }
     uint32_t more = parts & MORE_TOPICS ? esk_read_u16(&r) : 0;
     if (more >= ESK_MEMBER_TOPICS_MAX) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE, "a request names at most %d topics",
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "a request may name at most %d topics",
                         ESK_MEMBER_TOPICS_MAX);
     }
     for (uint32_t i = 0; i < more; i++) {

@@ -42,12 +42,12 @@ static enum esk_err add_coding(struct esk_slice word, enum esk_http_coding *codi
                                                                                   : ESK_HTTP_PLAIN;
     if (found == ESK_HTTP_PLAIN) {
         return esk_fail(error, ESK_ERR_CODING,
-                        "Content-Encoding '%.*s' is not read here; gzip and deflate are", size,
+                        "Content-Encoding '%.*s' is not supported; use gzip or deflate", size,
                         (const char *)word.data);
     }
     if (*coding != ESK_HTTP_PLAIN) {
         return esk_fail(error, ESK_ERR_CODING,
-                        "Content-Encoding '%.*s' over another one: one is read, not several", size,
+                        "Content-Encoding '%.*s' cannot be combined with another encoding", size,
                         (const char *)word.data);
     }
     *coding = found;
@@ -83,10 +83,11 @@ static bool has_zlib_header(struct esk_slice input) {
 
 static enum esk_err damaged(enum esk_http_coding coding, bool is_short, struct esk_error *error) {
     const char *name = coding == ESK_HTTP_GZIP ? "gzip" : "deflate";
-    return esk_fail(error, ESK_ERR_INVALID,
-                    is_short ? "the body ends within its Content-Encoding, %s"
-                             : "the body is not %s, as its Content-Encoding says, or damaged",
-                    name);
+    return esk_fail(
+        error, ESK_ERR_INVALID,
+        is_short ? "the body is truncated (Content-Encoding %s)"
+                 : "the body is not %s, although its Content-Encoding says so, or it is damaged",
+        name);
 }
 
 /* Calls inflate once, with enough room to double the output. The room extends at most one byte past

@@ -27,8 +27,9 @@ static void codings_are_known_or_named(void **state) {
         {"Content-Encoding: identity , gzip,\r\n", ESK_HTTP_GZIP, NULL},
         {"Content-Encoding: br\r\n", ESK_HTTP_PLAIN, "'br'"},
         {"Content-Encoding: gzip, zstd\r\n", ESK_HTTP_PLAIN, "'zstd'"},
-        {"Content-Encoding: deflate, gzip\r\n", ESK_HTTP_PLAIN, "'gzip' over another"},
-        {"Content-Encoding: gzip\r\nContent-Encoding: gzip\r\n", ESK_HTTP_PLAIN, "over another"},
+        {"Content-Encoding: deflate, gzip\r\n", ESK_HTTP_PLAIN, "'gzip' cannot be combined"},
+        {"Content-Encoding: gzip\r\nContent-Encoding: gzip\r\n", ESK_HTTP_PLAIN,
+         "cannot be combined"},
     };
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
         char text[200];

@@ -201,7 +201,7 @@ static enum esk_err check_expect(struct esk_slice value, struct esk_http_head *h
     head->expects_continue = !head->is_http_1_0;
     return is_text(value, "100-continue")
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_INVALID, "the only Expect is 100-continue");
+               : esk_fail(error, ESK_ERR_INVALID, "the Expect header must be 100-continue");
 }
 
 /* Validates one header, selected by its name's length, and stores the values that are needed for
@@ -244,7 +244,7 @@ static enum esk_err check_header(const struct esk_http_header *header, struct es
             return is_text(header->value, "chunked")
                        ? ESK_OK
                        : esk_fail(error, ESK_ERR_INVALID,
-                                  "malformed request: the only transfer coding is chunked");
+                                  "malformed request: Transfer-Encoding must be chunked");
         }
         break;
     default:
@@ -262,11 +262,13 @@ static enum esk_err check_headers(struct esk_http_head *head, struct esk_error *
         }
     }
     if (framing.hosts > 1 || (framing.hosts == 0 && !head->is_http_1_0)) {
-        return esk_fail(error, ESK_ERR_INVALID, "malformed request: not exactly one Host");
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "malformed request: it must have exactly one Host header");
     }
     if (framing.lengths + framing.codings > 1 || (framing.codings && head->is_http_1_0)) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "malformed request: its length is given twice, or not as HTTP/1.0 can");
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "malformed request: its length is given twice, or it is chunked in HTTP/1.0");
     }
     head->is_chunked = framing.codings == 1;
     return ESK_OK;

@@ -140,7 +140,7 @@ static bool encode_slice(struct encoder *e, const struct esk_kafka_op *op, unsig
         return true;
     }
     if (value->size > (kind <= ESK_KAFKA_COMPACT_STRING ? INT16_MAX : INT32_MAX - 1))
-        return fail_encoding(e, op, "longer than its length prefix can say");
+        return fail_encoding(e, op, "too long for its length prefix");
     at = write_length(kind, (int32_t)value->size, at);
     if (is_borrowed) {
         done(e, at);
@@ -157,7 +157,7 @@ static bool encode_array(struct encoder *e, const struct esk_kafka_op *op,
     if (array->count < 0 && !(op->flags & ESK_KAFKA_NULLABLE))
         return fail_encoding(e, op, "null where none is allowed");
     if (array->count == INT32_MAX)
-        return fail_encoding(e, op, "longer than its length prefix can say");
+        return fail_encoding(e, op, "too long for its length prefix");
     done(e, write_length(op->kind, array->count < 0 ? -1 : array->count, room(e, FIXED_BYTES_MAX)));
     const uint8_t *items = array->items;
     if (op->element == ESK_KAFKA_STRUCT) {
@@ -247,7 +247,7 @@ static bool encode_tags(struct encoder *e, const struct esk_kafka_layout *layout
             return fail_encoding(e, &nothing, "unknown tags are not in ascending order");
         previous = u->tag;
         if (u->tag < 32 && (layout->other_tags >> u->tag & 1))
-            return fail_encoding(e, &nothing, "an unknown tag is one of other versions");
+            return fail_encoding(e, &nothing, "an unknown tag is defined in another version");
         for (unsigned i = 0; i < layout->tagged_count; i++)
             if (tagged[i].tag == u->tag)
                 return fail_encoding(e, tagged + i, "its tag is also among the unknown ones");

@@ -73,7 +73,7 @@ impl Consumer {
         topics: &[impl AsRef<str>],
     ) -> Result<Self> {
         if !(1..=TOPICS_MAX).contains(&topics.len()) {
-            return Err(ErrorKind::Invalid.with("topics: allowed are 1 to 100"));
+            return Err(ErrorKind::Invalid.with("topics: expected 1 to 100"));
         }
         let topics: Vec<String> = topics.iter().map(|topic| topic.as_ref().into()).collect();
         let mut encoded_topics = Vec::new();

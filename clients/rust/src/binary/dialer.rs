@@ -49,7 +49,7 @@ impl Dialer {
         let parse = |address| {
             Server::parse(address).ok_or_else(|| {
                 Invalid
-                    .with(format_args!("address '{address}': allowed is HOST:PORT or [::1]:PORT"))
+                    .with(format_args!("address '{address}': expected HOST:PORT or [::1]:PORT"))
             })
         };
         Ok(Self {

@@ -76,17 +76,17 @@ impl ClientOptions {
         let problem = if self.key.as_ref().is_some_and(|key| key.len() > 1024) {
             "key is longer than 1,024 bytes"
         } else if !(1..=65536).contains(&self.in_flight_max) {
-            "in_flight_max: allowed is 1 to 65,536"
+            "in_flight_max: expected 1 to 65,536"
         } else if !(1024..=1 << 30).contains(&self.answer_bytes_max) {
-            "answer_bytes_max: allowed is 1 KiB to 1 GiB"
+            "answer_bytes_max: expected 1 KiB to 1 GiB"
         } else if self.connect_timeout.is_zero() || self.request_timeout.is_zero() {
             "a time-out of 0 leaves no time"
         } else if self.backoff_min.is_zero() || self.backoff_max < self.backoff_min {
-            "backoff_min: allowed is more than 0, up to backoff_max"
+            "backoff_min: expected more than 0, up to backoff_max"
         } else if self.idempotent && self.producer_id.is_some() {
-            "idempotent makes a producer id itself: producer_id must be None"
+            "producer_id must be None with idempotent, which generates its own id"
         } else if !(1..=200).contains(&id_bytes) {
-            "producer_id: allowed are 1 to 200 bytes"
+            "producer_id: expected 1 to 200 bytes"
         } else {
             return Ok(());
         };

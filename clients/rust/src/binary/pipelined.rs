@@ -156,7 +156,7 @@ impl PipelinedClient {
             let problem = if record.partition.is_some_and(|partition| partition >= PARTITIONS_MAX) {
                 "partitions go from 0 to 9,999"
             } else if self.options.idempotent && record.partition.is_none() {
-                "an idempotent record names its partition; Topic::partition_of tells a key's"
+                "an idempotent record must name its partition; see Topic::partition_of"
             } else if record.sequence.is_some() != self.options.producer_id.is_some() {
                 "a sequence and the option producer_id go together"
             } else if record.sequence > Some(i64::MAX as u64) {
@@ -187,7 +187,7 @@ impl PipelinedClient {
     /// requests that a broker works on for a connection; a lost connection ends the wait.
     pub fn fetch(&mut self, fetch: Fetch) -> Result<Ticket> {
         if fetch.wait > WAIT_MAX {
-            return Err(Invalid.with("wait: allowed is up to 30 s"));
+            return Err(Invalid.with("wait: expected up to 30 s"));
         }
         let mut draft = self.draft_read(wire::FETCH, fetch)?;
         draft.frame.u32(fetch.wait.as_millis() as u32);
@@ -236,7 +236,7 @@ impl PipelinedClient {
             return Err(Lost.with(why));
         }
         if self.is_full() {
-            return Err(Full.with(format_args!("{} requests are out", self.in_flight())));
+            return Err(Full.with(format_args!("{} requests are in flight", self.in_flight())));
         }
         let mut frame = self.requests.spare.pop().unwrap_or_default();
         frame.clear();
@@ -246,7 +246,7 @@ impl PipelinedClient {
 
     fn submit(&mut self, mut draft: Draft) -> Result<Ticket> {
         if draft.frame.len() > FRAME_BYTES_MAX {
-            return Err(TooLarge.with("a request may have 1 GiB"));
+            return Err(TooLarge.with("the request exceeds the limit of 1 GiB"));
         }
         wire::set_length(&mut draft.frame);
         let deadline = Instant::now() + (self.options.request_timeout.min(FOREVER) + draft.wait);

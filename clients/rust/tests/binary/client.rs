@@ -167,7 +167,7 @@ fn wrong_options_and_requests_are_refused_here() {
     }
     let mut client = blocking(&address, ClientOptions { idempotent: true, ..quick() });
     let record = Record::new("v").partition(0);
-    assert_fails(client.produce("t", &[Record::new("v")]), Invalid, "names its partition");
+    assert_fails(client.produce("t", &[Record::new("v")]), Invalid, "must name its partition");
     assert_fails(client.produce("", &[record]), Invalid, "topic");
     assert_fails(client.produce("t", &[]), Invalid, "no records");
     assert_fails(client.produce("t", &[record.sequence(4)]), Invalid, "producer_id");

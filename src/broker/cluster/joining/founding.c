@@ -98,8 +98,8 @@ enum esk_err eski_founding_answer(struct eski_founding *founding,
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "that node belongs to no cluster yet");
     }
     if (strcmp(request->list, founding->list) != 0) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "that node has another list: --join %s",
-                        founding->list);
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "that node was started with another list: --join %s", founding->list);
     }
     if (!founding->is_listed || eski_is_first_listed(founding->options) ||
         !begins_with_address(founding->list, request->address)) {

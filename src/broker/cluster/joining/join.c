@@ -53,7 +53,7 @@ enum esk_err eski_join_admission_decide(struct esk_change *change,
             /* The request may be stale: its sender may have exited, and the node at this address
              * may be the sender's next run. */
             return esk_fail(error, ESK_ERR_UNAVAILABLE,
-                            "node %u was at this address before; the next try takes it over",
+                            "node %u was at this address before; the next attempt replaces it",
                             node->id);
         }
         if (node->state != ESK_NODE_JOINING) {

@@ -93,7 +93,7 @@ static enum esk_err decide_state(struct esk_change *change, const struct esk_cat
     }
     if (node == NULL || (asked->state != ESK_NODE_ACTIVE && esk_node_is_eligible(node) &&
                          esk_nodes_eligible_count(&catalogue->nodes) == 1)) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is the only one", asked->node);
+        return esk_fail(error, ESK_ERR_CONFLICT, "node %u is the cluster's only node", asked->node);
     }
     if (!esk_node_is_eligible(node) && asked->state != ESK_NODE_REMOVING) {
         return esk_fail(error, ESK_ERR_CONFLICT, "node %u is %s", node->id,
@@ -133,7 +133,8 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
     }
     if (node == NULL || node->state != ESK_NODE_ACTIVE) {
         return esk_fail(error, ESK_ERR_INVALID, "node %u %s", id,
-                        node == NULL ? "does not exist" : "takes no replicas: it is not active");
+                        node == NULL ? "does not exist"
+                                     : "cannot receive replicas, because it is not active");
     }
     if (is_dead(shard0, id)) {
         return esk_fail(error, ESK_ERR_CONFLICT, "node %u is dead", id);
@@ -144,8 +145,8 @@ static enum esk_err check_target(const struct esk_broker_shard *shard0,
                                    : esk_cluster_heartbeat_stats(shard0->broker->cluster, id);
     if (stats.free_bytes < size + size / 5) {
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "node %u has no room for the partition's %llu bytes and a fifth more", id,
-                        (unsigned long long)size);
+                        "node %u has no room for the partition's %llu bytes plus a margin of 20%%",
+                        id, (unsigned long long)size);
     }
     return ESK_OK;
 }

@@ -439,9 +439,8 @@ static void replica_lost(void *context, struct esk_partition *partition) {
     uint64_t group_id = esk_partition_group_id(partition);
     if (group_id == ESK_CATALOGUE_GROUP) {
         static const struct esk_error error = {
-            ESK_ERR_CORRUPT,
-            "this folder is older than what its node has confirmed: join anew with "
-            "an empty one, and remove this node"};
+            ESK_ERR_CORRUPT, "this data directory lacks data that the node has acknowledged; join "
+                             "again with an empty one, and remove this node"};
         if (!eski_rebuild_begin(shard)) {
             eski_broker_fail(shard->broker, "catalogue-lost", &error);
         }

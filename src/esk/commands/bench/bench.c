@@ -115,9 +115,8 @@ static int run(struct esk_session *session, struct esk_load *load) {
         binary.options.in_flight_max = load->in_flight;
         load->binary = &binary.options;
     } else if (load->in_flight != 1) {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--in-flight: HTTP has one request of a connection in "
-                               "flight; --binary has more");
+        return esk_print_error(ESK_EXIT_USAGE, "--in-flight needs --binary, because HTTP sends one "
+                                               "request at a time on each connection");
     }
     struct esk_load_result *result = esk_alloc(sizeof(*result));
     int code = ESK_EXIT_DONE;

@@ -145,7 +145,7 @@ static enum esk_err check_connections(const struct esk_load *load, struct esk_er
     }
     if (is_known && load->connections > last - first + 1) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "%u connections need as many ports, and this machine gives out %u "
+                        "%u connections need as many local ports, but only %u are available "
                         "(net.ipv4.ip_local_port_range)",
                         load->connections, last - first + 1);
     }

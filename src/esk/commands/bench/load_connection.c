@@ -140,7 +140,7 @@ static void count_answer(struct eski_load_thread *thread, struct eski_load_conne
     if (load->variant_count == 0) {
         bytes = answer->body_bytes;
         if (!take_consumed(connection, &records)) {
-            record_error(thread, connection, "an answer without records", 25);
+            record_error(thread, connection, "the response has no records", 25);
             return;
         }
     }
@@ -178,7 +178,7 @@ static bool read_once(struct eski_load_thread *thread, struct eski_load_connecti
         return false;
     }
     if (err != ESK_ERR_AGAIN) {
-        lose(thread, connection, "an answer that is not HTTP");
+        lose(thread, connection, "the response is not HTTP");
         return false;
     }
     /* TLS returns one record per read. */

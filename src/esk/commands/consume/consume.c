@@ -88,8 +88,8 @@ void eski_consume_advance(const struct eski_consume_state *consumer, struct eski
                           uint64_t next_offset, bool has_records) {
     if (next_offset < cursor->offset && !has_records) {
         (void)esk_print_error(0,
-                              "%s/%" PRIu32 " ends at offset %" PRIu64 ", and %" PRIu64
-                              " was asked for; reading goes on from the end",
+                              "%s/%" PRIu32 " ends at offset %" PRIu64 ", but %" PRIu64
+                              " was requested; reading continues from the end",
                               consumer->topic, cursor->partition, next_offset, cursor->offset);
         cursor->committed = next_offset; /* Suppresses offset commits until a record is printed. */
     } else if (next_offset < cursor->offset) {
@@ -112,11 +112,11 @@ int eski_consume_commit(struct eski_consume_state *consumer, struct eski_cursor 
 
 void eski_consume_stop(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     cursor->is_stopped = consumer->has_stopped = true;
-    (void)esk_print_error(ESK_EXIT_FAILED,
-                          "partition %" PRIu32 " is read up to offset %" PRIu64
-                          ": the next record is not UTF-8; --encoding raw prints its bytes, "
-                          "--encoding base64 writes them as such",
-                          cursor->partition, cursor->offset);
+    (void)esk_print_error(
+        ESK_EXIT_FAILED,
+        "partition %" PRIu32 " is read up to offset %" PRIu64
+        ": the next record is not UTF-8; use --encoding raw or --encoding base64 to print it",
+        cursor->partition, cursor->offset);
 }
 
 int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *cursor,
@@ -237,10 +237,10 @@ int esk_consume(struct esk_session *session) {
     }
     if (esk_arguments_number(arguments, "binary") && *esk_isolation_query(session) != '\0') {
         return esk_print_error(ESK_EXIT_USAGE,
-                               "--isolation read_uncommitted does not go with --binary");
+                               "--isolation read_uncommitted cannot be used with --binary");
     }
     if (esk_arguments_number(arguments, "binary") && esk_arguments_number(arguments, "decode")) {
-        return esk_print_error(ESK_EXIT_USAGE, "--decode does not go with --binary");
+        return esk_print_error(ESK_EXIT_USAGE, "--decode cannot be used with --binary");
     }
     code = eski_consume_init(&consumer, session, esk_arguments_text(arguments, "group"));
     /* Show progress only if stdout is a file, because a pipe's output could end up on the same

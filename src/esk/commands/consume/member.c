@@ -149,7 +149,8 @@ struct eski_member *eski_member_create(struct esk_session *session, const char *
     member->outdated_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int number = member->end_fd < 0 || member->outdated_fd < 0 ? errno : start_thread(member);
     if (number) {
-        (void)esk_print_error(ESK_EXIT_FAILED, "a thread for heartbeats: %s", strerror(number));
+        (void)esk_print_error(ESK_EXIT_FAILED, "cannot start the heartbeat thread: %s",
+                              strerror(number));
         eski_member_destroy(member);
         return NULL;
     }

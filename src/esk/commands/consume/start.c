@@ -213,11 +213,11 @@ static int find_starts(struct eski_consume_state *consumer) {
     const char *offset = esk_arguments_text(arguments, "offset");
     struct start start;
     if (consumer->group && esk_arguments_given(arguments, "offset")) {
-        return esk_print_error(ESK_EXIT_USAGE, "--offset and --group exclude each other");
+        return esk_print_error(ESK_EXIT_USAGE, "--offset and --group cannot be used together");
     }
     if (!read_start(offset, &start)) {
         return esk_print_error(ESK_EXIT_USAGE,
-                               "--offset '%s': allowed is a number, start or end; -5 for the last "
+                               "--offset '%s': expected a number, start or end; -5 for the last "
                                "five; or a time, as @2026-12-24T08:00 or @-1h%s",
                                offset, esk_timestamp_hint(offset));
     }

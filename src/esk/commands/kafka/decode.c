@@ -243,7 +243,7 @@ int eski_kafka_decode(int argc, char **argv) {
 
 int eski_kafka_encode(int argc, char **argv) {
     if (argc != 2 || strcmp(argv[1], "--lines") != 0)
-        return eski_kafka_usage_error("encode: --lines is the only form");
+        return eski_kafka_usage_error("encode: --lines is required");
     struct esk_atlas_sink sink;
     esk_atlas_sink_init(&sink, stdout);
     struct esk_json_document *document = esk_json_document_create();

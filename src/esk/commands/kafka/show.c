@@ -62,7 +62,7 @@ static int parse(int argc, char **argv, struct show *show) {
         return eski_kafka_usage_error("show: the name or the key of an API is needed");
     find_key(show);
     if (!show->request && !show->response)
-        return eski_kafka_usage_error("show: either --request or --response");
+        return eski_kafka_usage_error("show: give either --request or --response, not both");
     return 0;
 }
 

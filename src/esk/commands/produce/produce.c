@@ -50,7 +50,7 @@ static void warn_of_text(struct command *command, struct esk_slice line) {
     }
     if (!command->has_warned_bytes && !esk_utf8_valid(line)) {
         command->has_warned_bytes = true;
-        (void)esk_print_error(0, "%s, line %" PRIu64 " is not UTF-8; such lines go byte for byte",
+        (void)esk_print_error(0, "%s, line %" PRIu64 " is not UTF-8; such lines are sent unchanged",
                               name, producer->lines.number);
     }
 }
@@ -174,10 +174,9 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
 static int warn_of_rest(const struct command *command) {
     uint64_t refused = command->producer.refused;
     if (command->empty) {
-        (void)esk_print_error(
-            0, "%" PRIu64 " empty line%s passed over, the first is %s, line %" PRIu64,
-            command->empty, command->empty == 1 ? " was" : "s were", command->first_empty.name,
-            command->first_empty.line);
+        (void)esk_print_error(0, "%" PRIu64 " empty line%s skipped, the first is %s, line %" PRIu64,
+                              command->empty, command->empty == 1 ? " was" : "s were",
+                              command->first_empty.name, command->first_empty.line);
     }
     if (refused > 1) {
         (void)esk_print_error(0, "%" PRIu64 " lines without a %s were not sent", refused,
@@ -201,7 +200,7 @@ static int check_options(const struct esk_arguments *arguments) {
     for (uint32_t i = 0; i < headers->count; i++) {
         const char *equals = strchr(headers->texts[i], '=');
         if (!equals || equals == headers->texts[i]) {
-            return esk_print_error(ESK_EXIT_USAGE, "--header '%s': allowed is NAME=VALUE",
+            return esk_print_error(ESK_EXIT_USAGE, "--header '%s': expected NAME=VALUE",
                                    headers->texts[i]);
         }
         if (wants_encoding(arguments) && !esk_utf8_valid(esk_slice_text(equals))) {
@@ -217,32 +216,34 @@ static int check_options(const struct esk_arguments *arguments) {
     }
     if (esk_arguments_given(arguments, "expected-offset") &&
         (!esk_arguments_given(arguments, "partition") || esk_arguments_given(arguments, "batch"))) {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--expected-offset needs --partition and excludes --batch");
+        return esk_print_error(
+            ESK_EXIT_USAGE, "--expected-offset needs --partition, and cannot be used with --batch");
     }
     if (separator && !*separator) {
-        return esk_print_error(ESK_EXIT_USAGE, "--key-separator: it is empty");
+        return esk_print_error(ESK_EXIT_USAGE, "--key-separator must not be empty");
     }
     const char *field = esk_arguments_text(arguments, "key-field");
     if (field && !esk_json_path_is_valid(field)) {
         return esk_print_error(
             ESK_EXIT_USAGE,
-            "--key-field '%s': allowed is a path such as .user.id, .items[0] or .\"a.b\"", field);
+            "--key-field '%s': expected a path such as .user.id, .items[0] or .\"a.b\"", field);
     }
     int key_sources =
         (separator != NULL) + (field != NULL) + esk_arguments_given(arguments, "records");
     if (key_sources > 1) {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--key-separator, --key-field and --records exclude each other");
+        return esk_print_error(
+            ESK_EXIT_USAGE, "--key-separator, --key-field and --records cannot be used together");
     }
     if (key_sources > 0 && esk_arguments_given(arguments, "record-key")) {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--record-key excludes --key-separator, --key-field and --records");
+        return esk_print_error(
+            ESK_EXIT_USAGE,
+            "--record-key cannot be used with --key-separator, --key-field or --records");
     }
     if (wants_encoding(arguments) &&
         (esk_arguments_given(arguments, "records") || esk_arguments_number(arguments, "binary") ||
          esk_arguments_number(arguments, "raw"))) {
-        return esk_print_error(ESK_EXIT_USAGE, "--encode excludes --records, --binary and --raw");
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--encode cannot be used with --records, --binary or --raw");
     }
     if (esk_arguments_given(arguments, "unions") && !wants_encoding(arguments)) {
         return esk_print_error(ESK_EXIT_USAGE, "--unions needs --encode");

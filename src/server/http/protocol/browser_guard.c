@@ -166,8 +166,8 @@ static bool check_host(struct esk_request *request, struct esk_slice host) {
 static enum esk_err refuse_name(struct esk_request *request) {
     struct esk_slice name = request->unverified_host;
     return esk_fail(&request->error, ESK_ERR_FORBIDDEN,
-                    "'%.*s' is no name that this machine's hosts file gives to a loopback address; "
-                    "use localhost, or start with --auth required or --allowed-hosts",
+                    "'%.*s' is not a loopback name in this machine's hosts file; use localhost, or "
+                    "start with --auth required or --allowed-hosts",
                     (int)(name.size < 100 ? name.size : 100), (const char *)name.data);
 }
 
@@ -177,8 +177,8 @@ enum esk_err eski_guard_check_origin(struct esk_request *request,
         return ESK_OK;
     }
     return esk_fail(&request->error, ESK_ERR_FORBIDDEN,
-                    "a page of another site may not use the browser's client certificate; "
-                    "--cors-origin lists those that may");
+                    "a page of another site may not use the browser's client certificate; add its "
+                    "origin to --cors-origin");
 }
 
 bool eski_guard_admits(struct esk_request *request, const struct esk_http_head *head) {
@@ -186,8 +186,8 @@ bool eski_guard_admits(struct esk_request *request, const struct esk_http_head *
         struct esk_slice page = head->origin.size ? head->origin : esk_slice_text("another site");
         eski_refuse(request,
                     esk_fail(&request->error, ESK_ERR_FORBIDDEN,
-                             "a page of %.*s may not call this broker; --cors-origin lists "
-                             "those that may, --auth required asks for keys instead",
+                             "a page of %.*s may not call this broker; add it to --cors-origin, or "
+                             "use --auth required",
                              (int)(page.size < 100 ? page.size : 100), (const char *)page.data));
         return false;
     }

@@ -62,7 +62,8 @@ static void route_authenticated(struct esk_request *request, const struct esk_ht
     if (request->content_length > limit) {
         request->keep_alive = false;
         esk_respond_error_text(request, ESK_ERR_TOO_LARGE,
-                               "the body is over %" PRIu64 " bytes, --max-request-body-bytes",
+                               "the body is over %" PRIu64
+                               " bytes; send less, or raise --max-request-body-bytes",
                                limit);
         return;
     }

@@ -107,7 +107,7 @@ static enum esk_err unknown_field(const char *where, struct esk_slice name,
     return guess.nearest
                ? esk_fail(error, ESK_ERR_INVALID, "unknown field %s%.*s, perhaps %s is meant",
                           where, shown, (const char *)name.data, guess.nearest)
-               : esk_fail(error, ESK_ERR_INVALID, "unknown field %s%.*s; known are %s", where,
+               : esk_fail(error, ESK_ERR_INVALID, "unknown field %s%.*s; known fields: %s", where,
                           shown, (const char *)name.data, all);
 }
 

@@ -225,10 +225,12 @@ static void on_expired(struct esk_connection *connection) {
     }
     struct esk_request *request = request_of(connection);
     if (!request) {
-        refuse_and_close(connection, ESK_ERR_TIMEOUT, "the request's head took too long");
+        refuse_and_close(connection, ESK_ERR_TIMEOUT,
+                         "the request's headers took too long to arrive");
     } else if (request->state == ESK_REQUEST_BODY) {
         request->keep_alive = false;
-        esk_respond_error_text(request, ESK_ERR_TIMEOUT, "the request's body took too long");
+        esk_respond_error_text(request, ESK_ERR_TIMEOUT,
+                               "the request's body took too long to arrive");
     } else if (request->state == ESK_REQUEST_RESERVING_BODY ||
                request->state == ESK_REQUEST_RESERVING_PARSER) {
         eski_respond_busy(request);

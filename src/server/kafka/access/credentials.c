@@ -66,8 +66,9 @@ static const described_user *describe_named_users(struct esk_kafka_call *call, i
             list_credentials(call, key, result);
         }
         if (result->credential_infos.count == 0) {
-            eski_entry_result_refuse(ESKI_ENTRY_RESULT(result), ESK_KAFKA_ERR_RESOURCE_NOT_FOUND,
-                                     "this is not the name or id of one key with a credential");
+            eski_entry_result_refuse(
+                ESKI_ENTRY_RESULT(result), ESK_KAFKA_ERR_RESOURCE_NOT_FOUND,
+                "the user does not match exactly one key with a SCRAM credential");
         }
     }
     esk_map_fini(&by_user);
@@ -112,7 +113,7 @@ static struct eski_entry_result open_entry_result(struct alteration *alteration,
     }
     if (mechanism < FIRST_MECHANISM || mechanism >= FIRST_MECHANISM + ESK_SCRAM_HASHES) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM,
-                                 "a mechanism is SCRAM-SHA-256 or SCRAM-SHA-512");
+                                 "the mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512");
     }
     return entry_result;
 }
@@ -124,7 +125,7 @@ static const char *problem_of(const upsertion *given, enum esk_scram_hash hash) 
         return "iterations must be 4096 to 16384";
     }
     if (given->salt.size == 0 || given->salt.size > ESK_SCRAM_SALT_BYTES_MAX) {
-        return "a salt has 1 to 128 bytes";
+        return "the salt must have 1 to 128 bytes";
     }
     return given->salted_password.size == esk_scram_digest_bytes(hash)
                ? NULL

@@ -40,7 +40,7 @@ static void check_components(const struct esk_kafka_describe_client_quotas_reque
         int type = index_of_name(entity_types, component->entity_type);
         if (type < 0) { /* Kafka also returns UNSUPPORTED_VERSION here. */
             eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNSUPPORTED_VERSION,
-                                     "an entity type is user, client-id or ip");
+                                     "the entity type must be user, client-id or ip");
             return;
         }
         if (seen & 1u << type) {
@@ -50,13 +50,13 @@ static void check_components(const struct esk_kafka_describe_client_quotas_reque
         if (component->match_type < MATCH_EXACT || component->match_type > MATCH_ANY ||
             (component->match_type == MATCH_EXACT) != (component->match.data != NULL)) {
             eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                     "a match type is 0 with a name, or 1 or 2 without");
+                                     "the match type must be 0 with a name, or 1 or 2 without one");
         }
         seen |= 1u << type;
     }
     if (seen > 1u << ENTITY_IP) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                 "ip goes with no other entity type");
+                                 "ip cannot be combined with another entity type");
     }
 }
 
@@ -207,13 +207,13 @@ static const char *read_rates(const altered_entry *entry, uint64_t rates[2]) {
             continue; /* Strimzi removes each of Kafka's quotas that it does not set. */
         }
         if (quota < 0) {
-            return "a quota is producer_byte_rate or consumer_byte_rate";
+            return "the quota must be producer_byte_rate or consumer_byte_rate";
         }
         if (rates[quota] != ESK_QUOTA_UNCHANGED) {
             return "a quota is given twice";
         }
         if (!op->remove && !is_rate(op->value)) {
-            return "a rate is a whole number of bytes a second, from 1 to 2^63";
+            return "the rate must be a whole number of bytes per second, from 1 to 2^63";
         }
         rates[quota] = op->remove ? 0 : (uint64_t)op->value;
     }

@@ -78,10 +78,11 @@ static enum esk_err begin_session(struct eski_sasl_step *step, uint64_t *lifetim
     struct esk_kafka_session *session = step->call->session;
     if (session->is_admitted && session->caller.owner != step->caller.owner) {
         esk_caller_release(&step->caller);
-        return esk_fail(&step->error, ESK_ERR_UNAUTHENTICATED,
-                        session->caller.key != NULL
-                            ? "a connection stays with its key and those that replace it"
-                            : "a connection cannot change its user");
+        return esk_fail(
+            &step->error, ESK_ERR_UNAUTHENTICATED,
+            session->caller.key != NULL
+                ? "a connection can reauthenticate only with the same key or its replacement"
+                : "a connection cannot change its user");
     }
     uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(step->call->broker));
     *lifetime_ms = session_lifetime_ms(step, now_ns);
@@ -167,7 +168,8 @@ static void answer_bare_token(struct esk_kafka_call *call) {
 void esk_kafka_sasl_authenticate(struct esk_kafka_call *call) {
     const struct esk_kafka_sasl_authenticate_request *request = call->request;
     if (call->session->sasl == NULL) {
-        refuse_token(call, ESK_KAFKA_ERR_ILLEGAL_SASL_STATE, "a token without a SaslHandshake");
+        refuse_token(call, ESK_KAFKA_ERR_ILLEGAL_SASL_STATE,
+                     "the client sent a token without a SaslHandshake");
     } else {
         answer_token(call, request->auth_bytes);
     }
@@ -185,11 +187,12 @@ void esk_kafka_sasl_handshake(struct esk_kafka_call *call) {
     struct esk_kafka_sasl_handshake_response response = {.mechanisms = {names, MECHANISM_COUNT}};
     if (session->sasl != NULL) {
         response.error_code = ESK_KAFKA_ERR_ILLEGAL_SASL_STATE;
-        esk_kafka_close_after_response(call, "a SaslHandshake in the middle of an authentication");
+        esk_kafka_close_after_response(call,
+                                       "the client sent a SaslHandshake during authentication");
     } else if (chosen == NULL) {
         response.error_code = ESK_KAFKA_ERR_UNSUPPORTED_SASL_MECHANISM;
         esk_kafka_close_after_response(call,
-                                       "a SASL mechanism that is not PLAIN, SCRAM or OAUTHBEARER");
+                                       "the SASL mechanism must be PLAIN, SCRAM or OAUTHBEARER");
     } else {
         struct exchange *exchange = esk_alloc_zeroed(1, sizeof *exchange);
         exchange->mechanism = chosen;

@@ -71,7 +71,7 @@ static enum esk_err challenge(struct eski_sasl_step *step, const struct esk_key 
     step->reply = concatenate(call, esk_slice_text("r"), "=", concatenate(call, nonce, ",", terms));
     struct esk_slice both = concatenate(call, step->token, ",", step->reply);
     if (both.size > sizeof scram->text) {
-        return refuse_form(step, "too long a nonce or extension");
+        return refuse_form(step, "a nonce or extension that is too long");
     }
     memcpy(scram->text, both.data, both.size);
     scram->key_id = key->about.id;
@@ -97,7 +97,7 @@ static enum esk_err answer_first(struct eski_sasl_step *step) {
     }
     if (acts_as.size > 0 &&
         !(eski_sasl_take_prefix(&acts_as, "a=") && esk_slice_equal(acts_as, user))) {
-        return refuse_form(step, "a user that would act as another");
+        return refuse_form(step, "an authorization id that differs from the user");
     }
     struct esk_key *key;
     step->user = eski_sasl_unescape(step->call, user);
@@ -129,7 +129,7 @@ static enum esk_err answer_final(struct eski_sasl_step *step) {
     if (!eski_sasl_take_prefix(&header, "c=") ||
         !esk_slice_equal(header, to_base64(call, scram->header)) ||
         !eski_sasl_take_prefix(&nonce, "r=") || !is_our_nonce(nonce, scram->nonce)) {
-        return refuse_form(step, "another header or nonce than before");
+        return refuse_form(step, "a different header or nonce than the first message");
     }
     while (rest.size > 0 && !eski_sasl_take_prefix(&rest, "p=")) {
         (void)eski_sasl_take_field(&rest, ',');

@@ -35,7 +35,7 @@ find(const struct coordinator_call *own, int8_t type, struct esk_slice key) {
     struct esk_error error;
     if (type != KEY_GROUP && type != KEY_TRANSACTION) {
         found.error_code = esk_kafka_fail(call, ESK_ERR_INVALID, NULL);
-        found.error_message = esk_slice_text("this broker coordinates groups and transactions");
+        found.error_message = esk_slice_text("only groups and transactions have coordinators");
     } else if (type == KEY_GROUP && is_group_refused(call, key)) {
         found.error_code = eski_kafka_group_code(call, ESK_ERR_FORBIDDEN, NULL);
         found.error_message = esk_slice_text(ESKI_GROUP_REFUSED);

@@ -52,8 +52,9 @@ static enum esk_err decode_frame(struct eski_kafka_request *request, struct esk_
                                    &call->request, &used, error);
     if (err == ESK_OK && used > ENTRIES_MAX &&
         count_entries(esk_kafka_layout_of(message, call->version), call->request) > ENTRIES_MAX) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE, "%s with more than %d entries in its lists",
-                        message->api_name, ENTRIES_MAX);
+        return esk_fail(error, ESK_ERR_TOO_LARGE,
+                        "the %s request has more than %d entries in its lists", message->api_name,
+                        ENTRIES_MAX);
     }
     return err;
 }
@@ -99,7 +100,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     request->correlation_id = (int32_t)esk_load_u32(request->frame.data + 4);
     if (call->version < api->version_min || call->version > api->version_max) {
         ESK_ASSERT(request->key == ESKI_KAFKA_API_VERSIONS_KEY);
-        eski_kafka_trace_request(request, "this version is not served");
+        eski_kafka_trace_request(request, "this API version is not supported");
         call->version = 0; /* Every client can parse a version 0 response. */
         api->handler(call);
         return;

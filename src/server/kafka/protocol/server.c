@@ -37,7 +37,7 @@ static void on_opened(struct esk_connection *connection) {
     client->is_counted = esk_addresses_enter(shard->kafka->addresses, &peer);
     if (!client->is_counted) {
         eski_kafka_client_disconnect(
-            client, "its address has too many connections, --kafka-max-connections-per-ip");
+            client, "its address has too many connections; see --kafka-max-connections-per-ip");
         esk_connection_abort(connection);
     }
 }
@@ -114,7 +114,7 @@ static void on_expired(struct esk_connection *connection) {
  * got no response. */
 static void on_overloaded(struct esk_connection *connection) {
     eski_kafka_client_disconnect(esk_connection_data(connection),
-                                 "the broker's memory for requests is in use, --memory");
+                                 "the broker's memory for requests is in use; raise --memory");
 }
 
 static void on_handshake_ended(struct esk_connection *connection, bool succeeded) {

@@ -46,7 +46,8 @@ static bool check_size(struct eski_batch_validation *validation, size_t size) {
         validation->result->error_code = ESK_KAFKA_ERR_MESSAGE_TOO_LARGE;
         validation->result->error_message = esk_kafka_format(
             validation->call,
-            "a batch of %zu bytes; the topic takes %" PRId64 " (max.message.bytes)", size, most);
+            "a batch of %zu bytes exceeds the topic's limit of %" PRId64 " (max.message.bytes)",
+            size, most);
     }
     return (int64_t)size <= most;
 }
@@ -82,7 +83,7 @@ static bool check_head(struct eski_batch_validation *validation, struct candidat
     if (batch->codec >
         (validation->call->version < ZSTD_VERSION ? ESK_CODEC_LZ4 : ESK_CODEC_ZSTD)) {
         return reject(validation, ESK_KAFKA_ERR_UNSUPPORTED_COMPRESSION_TYPE,
-                      "this version of Produce has no such codec");
+                      "this version of Produce does not support the batch's compression codec");
     }
     if (fault_of_head(header) != NULL) {
         return reject(validation, ESK_KAFKA_ERR_INVALID_RECORD, fault_of_head(header));

@@ -235,8 +235,9 @@ void esk_kafka_streams_group_heartbeat(struct esk_kafka_call *call) {
     bool sends_tasks = request->active_tasks.count >= 0;
     if (sends_tasks != (request->standby_tasks.count >= 0) ||
         sends_tasks != (request->warmup_tasks.count >= 0)) {
-        outcome = eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                       "the three lists of tasks come together or not at all");
+        outcome = eski_outcome_refused(
+            call, ESK_KAFKA_ERR_INVALID_REQUEST,
+            "ActiveTasks, StandbyTasks and WarmupTasks must all be set or all be null");
     }
     eski_heartbeat_send(
         heartbeat, outcome.code != 0 ? outcome : read_topology(call, &heartbeat->operation.call));

@@ -40,7 +40,7 @@ static void add_row(struct reading *reading, struct esk_topology_row row) {
                  error.text);
     if (require_that(reading,
                      reading->count < ESK_TOPOLOGY_ROWS_MAX && reading->bytes <= TOPOLOGY_BYTES_MAX,
-                     "a topology may name 5000 topics and take 1 MiB")) {
+                     "the topology exceeds the limit of 5000 topics or 1 MiB")) {
         esk_buffer_append(&reading->rows, &row, sizeof(row));
         reading->count++;
     }
@@ -78,7 +78,7 @@ static void add_internal_topics(struct reading *reading, enum esk_topology_role 
 }
 
 static void add_copartition(struct reading *reading, const given_subtopology *given, int32_t set) {
-    static const char fault[] = "a copartition group names a topic that is not there";
+    static const char fault[] = "a copartition group refers to an unknown topic";
     const struct esk_kafka_streams_group_heartbeat_request_copartition_group *group =
         &given->copartition_groups.items[set];
     struct esk_topology_row row = {.role = ESK_ROLE_COPARTITION, .set = (uint32_t)set};
@@ -129,7 +129,7 @@ eski_topology_read(struct esk_kafka_call *call,
         reading.subtopology = topology->subtopologies.items[i].subtopology_id;
         require_that(&reading,
                      esk_u64_map_put(&ids, esk_subtopology_id(reading.subtopology), &ids) == NULL,
-                     "it is there twice");
+                     "it is listed twice");
         add_subtopology(&reading, &topology->subtopologies.items[i]);
     }
     *bytes = esk_topology_pack((void *)reading.rows.data, reading.count, &call->arena);

@@ -96,7 +96,7 @@ static enum esk_err check_heartbeat(struct esk_kafka_call *call, struct esk_erro
     }
     if ((request->member_epoch == ESK_QUEUE_JOINS && count <= 0) ||
         count > ESK_QUEUE_MEMBER_TOPICS_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "a member joins with 1 to %d topics",
+        return esk_fail(error, ESK_ERR_INVALID, "a joining member must subscribe to 1 to %d topics",
                         ESK_QUEUE_MEMBER_TOPICS_MAX);
     }
     enum esk_err err = ESK_OK;

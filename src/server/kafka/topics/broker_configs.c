@@ -35,7 +35,8 @@ static void add_node(struct config_list *list) {
     uint32_t node = esk_broker_node(list->call->broker);
     add_number(list, "node.id", ESKI_CONFIG_INT, node, "This node, as in /raft.");
     add_number(list, "broker.id", ESKI_CONFIG_INT, node, "The same as node.id.");
-    add_text(list, "process.roles", ESKI_CONFIG_LIST, "broker,controller", "A node is both.");
+    add_text(list, "process.roles", ESKI_CONFIG_LIST, "broker,controller",
+             "Every node is both a broker and a controller.");
     add_text(list, "log.dirs", ESKI_CONFIG_LIST, options->data_folder, "--data-dir");
     add_number(list, "num.network.threads", ESKI_CONFIG_INT, options->shard_count, "--shards");
     add_number(list, "log.retention.check.interval.ms", ESKI_CONFIG_LONG,

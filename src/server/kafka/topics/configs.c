@@ -168,8 +168,8 @@ struct eski_outcome eski_setting_edit(struct esk_kafka_call *call, enum esk_sett
         return ESKI_ACCEPTED;
     }
     if (edit != ESKI_CONFIG_SET && type_of(setting) != ESKI_CONFIG_LIST) {
-        return eski_outcome_refused(call, invalid, "%s is no list to append to or subtract from",
-                                    name);
+        return eski_outcome_refused(
+            call, invalid, "%s is not a list, so it does not support append or subtract", name);
     }
     if (text.data == NULL || text.size > INT16_MAX) {
         return eski_outcome_refused(call, invalid, "the value of %s is null or too long", name);

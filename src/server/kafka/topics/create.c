@@ -24,7 +24,8 @@ static struct eski_outcome require_allowance(const struct eski_topic_series *ser
         return ESKI_ACCEPTED;
     }
     return eski_outcome_refused(series->call, ESK_KAFKA_ERR_POLICY_VIOLATION,
-                                "one request makes at most %d partitions", REQUEST_PARTITIONS_MAX);
+                                "one request may create at most %d partitions",
+                                REQUEST_PARTITIONS_MAX);
 }
 
 /* --- Replication factors and replica assignments --- */
@@ -35,8 +36,8 @@ static struct eski_outcome check_factor(struct esk_kafka_call *call, int32_t fac
         return ESKI_ACCEPTED;
     }
     return eski_outcome_refused(call, code,
-                                "the replication factor must be 1, 3 or 5, and at most the nodes "
-                                "(%u), not %d; 2 counts as 3, and 4 as 5",
+                                "the replication factor must be 1, 3 or 5, and at most the number "
+                                "of nodes (%u), not %d; 2 counts as 3, and 4 as 5",
                                 eski_node_count(call), factor);
 }
 
@@ -283,9 +284,10 @@ static struct eski_outcome prepare_growth(struct eski_topic_series *series) {
     }
     int32_t more = topic->count - (int32_t)view.partition_count;
     if (topic->assignments.count >= 0 && topic->assignments.count != more) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REPLICA_ASSIGNMENT,
-                                    "%d assignments for %d new partitions",
-                                    topic->assignments.count, more);
+        return eski_outcome_refused(
+            call, ESK_KAFKA_ERR_INVALID_REPLICA_ASSIGNMENT,
+            "the request has %d assignments for %d new partitions; give one for each",
+            topic->assignments.count, more);
     }
     uint32_t *nodes =
         topic->assignments.count > 0

@@ -31,7 +31,7 @@ static struct eski_outcome prepare_deletion(struct eski_topic_series *series) {
     struct esk_topic_view view;
     if ((topic.name.data == NULL) == esk_uuid_is_none(topic.topic_id.bytes)) {
         return eski_outcome_refused(call, ESK_KAFKA_ERR_INVALID_REQUEST,
-                                    "a topic is given by either its name or its id");
+                                    "give either the topic's name or its id");
     }
     series->operation.name = topic.name;
     if (topic.name.data != NULL) {

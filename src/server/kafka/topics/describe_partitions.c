@@ -92,7 +92,8 @@ static bool is_cursor_valid(const page_request *request) {
 
 static void refuse_cursor(struct esk_kafka_call *call) {
     struct eski_topic_listing *listing = list_named(call);
-    int16_t code = esk_kafka_fail(call, ESK_ERR_INVALID, "the cursor is in none of the topics");
+    int16_t code = esk_kafka_fail(call, ESK_ERR_INVALID,
+                                  "the cursor's topic is not among the requested topics");
     for (int32_t t = 0; t < listing->count; t++) {
         listing->topics[t] =
             (struct eski_listed_topic){.code = code, .name = listing->topics[t].name};

@@ -35,14 +35,15 @@ static void plan_election(struct elections *own, uint64_t group_id, partition_el
     bool is_unclean = request->election_type == ELECTION_UNCLEAN;
     if (replica_set.leader != 0 &&
         (is_unclean || replica_set.leader == replica_set.replicas.nodes[0])) {
-        refuse_election(result, ESK_KAFKA_ERR_ELECTION_NOT_NEEDED, "it has that leader");
+        refuse_election(result, ESK_KAFKA_ERR_ELECTION_NOT_NEEDED,
+                        "the partition already has that leader");
     } else if (is_unclean) {
         refuse_election(result, ESK_KAFKA_ERR_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                        "only a majority of its replicas elects a leader");
+                        "a leader can be elected only by a majority of the replicas");
     } else if (esk_broker_status(own->call->broker, replica_set.replicas.nodes[0]).liveness ==
                ESK_NODE_DEAD) {
         refuse_election(result, ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,
-                        "the node of its first replica is down");
+                        "the node of the preferred replica is down");
     } else {
         /* Only the leader knows whether the replica is in sync: during a leadership transfer this
          * node's view names no in-sync replicas at all. */
@@ -107,7 +108,7 @@ static void collect_election(struct esk_rpc_round *round, size_t index, struct e
     if (err != ESK_OK) {
         refuse_election(wanted_at(round, index)->result,
                         ESK_KAFKA_ERR_PREFERRED_LEADER_NOT_AVAILABLE,
-                        "its first replica did not take over");
+                        "the preferred replica did not become the leader");
     }
 }
 

@@ -119,7 +119,8 @@ static void list_asked(struct eski_topic_listing *listing, const asked_topic *as
         eski_listing_add_uuid(listing, asked->topic_id);
     } else {
         listing->topics[listing->count++] = (struct eski_listed_topic){
-            .code = esk_kafka_fail(call, ESK_ERR_INVALID, "this version finds topics by name only"),
+            .code = esk_kafka_fail(call, ESK_ERR_INVALID,
+                                   "this version of Metadata needs topic names, not ids"),
             .name = asked->name.data != NULL ? asked->name : esk_slice_text(""),
             .uuid = asked->topic_id,
         };

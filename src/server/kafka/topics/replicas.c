@@ -32,7 +32,7 @@ static void move_decided(struct esk_move *move, enum esk_err err);
 
 static struct eski_outcome refuse_cancelling(struct esk_kafka_call *call) {
     return eski_outcome_refused(call, ESK_KAFKA_ERR_NO_REASSIGNMENT_IN_PROGRESS,
-                                "there is nothing to cancel");
+                                "no reassignment is in progress");
 }
 
 /* Validates one reassignment and fills in own->move. Sets move.done only if a move must be
@@ -56,7 +56,8 @@ static struct eski_outcome prepare_move(struct reassigning *own, struct esk_slic
     const struct esk_replica_set replica_set = esk_broker_replica_set(
         call->broker, esk_partition_group(&view.groups, own->move.partition));
     if (own->is_abandoned) {
-        return eski_outcome_refused(call, ESK_KAFKA_ERR_REQUEST_TIMED_OUT, "it was not begun");
+        return eski_outcome_refused(call, ESK_KAFKA_ERR_REQUEST_TIMED_OUT,
+                                    "the reassignment was not started");
     }
     if (asked->replicas.count >= 0) {
         outcome = eski_require_replicas(call, asked->replicas.items, asked->replicas.count,

@@ -91,8 +91,9 @@ struct eski_outcome eski_subscription_edits_add(struct eski_topic_series *series
                                         INTERVAL_MS_MIN, INTERVAL_MS_MAX);
         }
     } else if (edit == ESKI_CONFIG_SET) {
-        return eski_outcome_refused(series->call, invalid,
-                                    "a subscription has metrics, interval.ms and match");
+        return eski_outcome_refused(
+            series->call, invalid,
+            "a subscription's only configs are metrics, interval.ms and match");
     }
     return ESKI_ACCEPTED;
 }

@@ -149,7 +149,8 @@ static enum esk_err read_hex(const char *text, struct esk_buffer *bytes, struct 
         return ESK_OK;
     }
     if (problem.is_long) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE, "over %d bytes to decode", INPUT_BYTES_MAX);
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "the input to decode is over %d bytes",
+                        INPUT_BYTES_MAX);
     }
     return problem.is_digits
                ? esk_fail(error, ESK_ERR_INVALID, "hex is invalid after byte %zu", problem.byte)
@@ -161,11 +162,12 @@ static enum esk_err read_base64(const char *text, struct esk_buffer *bytes,
     size_t size = strlen(text);
     uint8_t *room = esk_buffer_grow(bytes, esk_base64_decoded_max(size) + 1);
     if (!esk_base64_decode(esk_slice(text, size), room, &bytes->size)) {
-        return esk_fail(error, ESK_ERR_INVALID, "base64 is not base64");
+        return esk_fail(error, ESK_ERR_INVALID, "the field base64 is not valid base64");
     }
     return bytes->size <= INPUT_BYTES_MAX
                ? ESK_OK
-               : esk_fail(error, ESK_ERR_TOO_LARGE, "over %d bytes to decode", INPUT_BYTES_MAX);
+               : esk_fail(error, ESK_ERR_TOO_LARGE, "the input to decode is over %d bytes",
+                          INPUT_BYTES_MAX);
 }
 
 struct output {

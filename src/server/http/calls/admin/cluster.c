@@ -298,7 +298,8 @@ static enum esk_err read_nodes(const struct esk_json_value *array, struct esk_no
     for (struct esk_json_value value; !err && esk_json_next_element(&iterator, &value);) {
         int64_t node = 0;
         if (set->count == ESK_NODES_MAX) {
-            return esk_fail(error, ESK_ERR_INVALID, "nodes has more than %d", ESK_NODES_MAX);
+            return esk_fail(error, ESK_ERR_INVALID, "nodes must list at most %d nodes",
+                            ESK_NODES_MAX);
         }
         err = esk_body_integer("nodes", &value, 1, INT32_MAX, &node, error);
         set->nodes[set->count++] = (uint32_t)node;

@@ -26,8 +26,9 @@ struct ready_call {
 static void on_space_measured(struct esk_node_stats *node_stats) {
     struct esk_request *request = ESK_CONTAINER(node_stats, struct ready_call, node_stats)->request;
     if (!node_stats->accepts_produces) {
-        esk_respond_error_text(request, ESK_ERR_UNAVAILABLE,
-                               "the disk is full: produces are refused, reads and deletes go on");
+        esk_respond_error_text(
+            request, ESK_ERR_UNAVAILABLE,
+            "the disk is full: produces are refused, but reads and deletes still work");
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);

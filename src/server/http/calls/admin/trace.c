@@ -171,7 +171,7 @@ void eski_trace_run(struct esk_request *request) {
     call->trace = esk_request_options(request)->trace;
     if (call->trace == NULL) {
         esk_respond_error_text(request, ESK_ERR_CONFLICT,
-                               "there is no Kafka listener: --bind-kafka none");
+                               "there is no Kafka listener to trace; set --bind-kafka");
         return;
     }
     if (!esk_trace_open(call->trace, &call->filter)) {

@@ -34,8 +34,8 @@ static uint64_t read_lease(struct eski_body_reader *reader) {
     uint64_t holder =
         strspn(digits, "0123456789abcdef") == LEASE_DIGITS ? strtoull(digits, NULL, 16) : 0;
     if (holder == 0 || (holder & ESK_HOLDER_IS_SESSION)) {
-        reader->err =
-            esk_fail(reader->error, ESK_ERR_INVALID, "lease must be a value that a take returned");
+        reader->err = esk_fail(reader->error, ESK_ERR_INVALID,
+                               "lease must be a value from the response to a take request");
     }
     return holder;
 }
@@ -109,7 +109,7 @@ static enum esk_err read_records(struct ack_call *call, const struct esk_json_va
     struct esk_json_value value;
     size_t count = esk_json_count(list);
     if (list->type != ESK_JSON_ARRAY || count > ESK_QUEUE_PENDING_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "records must be an array of at most %d",
+        return esk_fail(error, ESK_ERR_INVALID, "records must be an array of at most %d objects",
                         ESK_QUEUE_PENDING_MAX);
     }
     call->records = esk_arena_alloc_array(&call->request->arena, count + 1, sizeof *call->records);

@@ -70,7 +70,7 @@ static enum esk_err read_moves(struct seek_call *call, const struct esk_json_val
                                struct esk_error *error) {
     struct esk_group_seek *seek = &call->seek;
     if (array->type != ESK_JSON_ARRAY || esk_json_count(array) > ESK_COMMIT_BATCH_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "moves must be an array of at most %d",
+        return esk_fail(error, ESK_ERR_INVALID, "moves must be an array of at most %d objects",
                         ESK_COMMIT_BATCH_MAX);
     }
     seek->target = ESK_SEEK_MOVES;

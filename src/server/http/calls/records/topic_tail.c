@@ -86,7 +86,7 @@ enum esk_err eski_tail_read(struct esk_request *request, const struct esk_json_v
     call->view.preview_bytes = ESK_ENTRY_BYTES_MAX;
     enum esk_err err = eski_record_view_read(request, &call->view, error);
     if (err == ESK_OK && browse->newest_first) {
-        err = esk_fail(error, ESK_ERR_INVALID, "a tail's order is oldest first");
+        err = esk_fail(error, ESK_ERR_INVALID, "a tail supports only the order oldest first");
     }
     if (browse->offset < 0 && browse->timestamp_ms < 0) {
         browse->offset = INT64_MAX;

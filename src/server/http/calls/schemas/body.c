@@ -48,7 +48,8 @@ enum esk_err eski_schema_references_read(struct esk_request *request,
                         esk_json_type_name(references.type));
     }
     if (esk_json_count(&references) > ESK_SCHEMA_REFERENCES_MAX) {
-        return esk_fail(error, ESK_ERR_INVALID, "over %d references", ESK_SCHEMA_REFERENCES_MAX);
+        return esk_fail(error, ESK_ERR_INVALID, "the schema has over %d references",
+                        ESK_SCHEMA_REFERENCES_MAX);
     }
     struct esk_buffer links;
     struct esk_json_value value;
