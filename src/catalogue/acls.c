@@ -14,6 +14,17 @@ void esk_acls_fini(struct esk_acls *acls) {
     *acls = (struct esk_acls){0};
 }
 
+bool esk_acl_list_next(struct esk_slice *list, struct esk_slice *stored) {
+    struct esk_reader reader = esk_reader(*list);
+    struct esk_acl acl;
+    if (!esk_acl_decode(&reader, &acl)) {
+        return false;
+    }
+    *stored = esk_slice(list->data, list->size - esk_reader_left(&reader));
+    *list = esk_slice(reader.at, esk_reader_left(&reader));
+    return true;
+}
+
 enum esk_feature_level esk_acls_level(struct esk_slice list) {
     struct esk_acl acl;
     for (struct esk_reader reader = esk_reader(list); esk_acl_decode(&reader, &acl);) {

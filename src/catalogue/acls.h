@@ -21,6 +21,8 @@ struct esk_acls {
 void esk_acls_init(struct esk_acls *acls);
 void esk_acls_fini(struct esk_acls *acls);
 
+/* Takes the first ACL from a list, in its stored form. Returns false if no valid ACL is left. */
+bool esk_acl_list_next(struct esk_slice *list, struct esk_slice *stored);
 /* Returns the feature level that a cluster needs to store the list of an acls_added entry. */
 enum esk_feature_level esk_acls_level(struct esk_slice list);
 /* Adds or removes the entry's ACLs. Returns ESK_ERR_CORRUPT if one of them is invalid. */

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "catalogue/former_names.h"
+#include "catalogue/mirror_copies.h"
 #include "catalogue/raft_groups_private.h"
 #include "catalogue/topics_private.h"
 #include "model/feature_level.h"
@@ -107,7 +108,9 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
         return esk_keys_apply(&catalogue->keys, change, keeps_former_names(catalogue), error);
     case ESK_CATALOGUE_ACLS_ADDED:
     case ESK_CATALOGUE_ACLS_REMOVED:
-        return esk_acls_apply(&catalogue->acls, change, error);
+    case ESK_CATALOGUE_MIRROR_ACLS:
+    case ESK_CATALOGUE_MIRROR_SCHEMA:
+        return esk_mirror_copies_apply(catalogue, change, error);
     case ESK_CATALOGUE_SCHEMA_REGISTERED:
     case ESK_CATALOGUE_SCHEMA_VERSION:
     case ESK_CATALOGUE_SCHEMA_DELETED:
@@ -216,6 +219,7 @@ static void machine_snapshot(struct esk_state_machine *machine,
     esk_acls_snapshot(&catalogue->acls, emit, context);
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);
     esk_schemas_snapshot(&catalogue->schemas, emit, context);
+    esk_mirror_copies_snapshot(catalogue, emit, context);
 }
 
 static void machine_clear(struct esk_state_machine *machine) {

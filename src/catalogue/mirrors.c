@@ -11,6 +11,7 @@
 void esk_mirrors_fini(struct esk_mirrors *mirrors) {
     while (mirrors->count > 0) {
         esk_block_release(mirrors->all[--mirrors->count].payload);
+        esk_map_fini(&mirrors->all[mirrors->count].acls);
     }
 }
 
@@ -93,6 +94,7 @@ static enum esk_err apply_deleted(struct esk_mirrors *mirrors, uint64_t id,
         return fail_inconsistent(error, "deletes a mirror that is unknown or has topics");
     }
     esk_block_release(mirror->payload);
+    esk_map_fini(&mirror->acls);
     for (mirrors->count--; mirror < mirrors->all + mirrors->count; mirror++) {
         mirror[0] = mirror[1];
     }
@@ -143,6 +145,7 @@ static enum esk_err apply_switched(struct esk_catalogue *catalogue,
     if (!is_sound) {
         return fail_inconsistent(error, "switches a topic that the mirror does not follow");
     }
+    bool was_switched = esk_mirror_is_switched(mirror);
     for (size_t at = 0; at < entry->topics.size; at += 8) {
         struct esk_topic *topic =
             esk_catalogue_topic(catalogue, esk_load_u64(entry->topics.data + at));
@@ -153,6 +156,12 @@ static enum esk_err apply_switched(struct esk_catalogue *catalogue,
     if (entry->is_whole) {
         mirror->settings.phase = entry->phase;
         store_settings(mirror, &mirror->settings);
+    }
+    /* The source may have given out further schema ids, which copied records can carry. */
+    if (entry->phase == ESK_MIRROR_FAILED_OVER && mirror->settings.schema_registry.size > 0 &&
+        !was_switched && esk_mirror_is_switched(mirror) &&
+        catalogue->schemas.next_id <= INT32_MAX - ESK_RECOVERY_SCHEMA_ID_GAP) {
+        catalogue->schemas.next_id += ESK_RECOVERY_SCHEMA_ID_GAP;
     }
     return ESK_OK;
 }

@@ -5,6 +5,7 @@
 #ifndef ESK_CATALOGUE_MIRRORS_H
 #define ESK_CATALOGUE_MIRRORS_H
 
+#include "base/map.h"
 #include "model/entries.h"
 #include "model/topic_config.h"
 
@@ -18,6 +19,7 @@ struct esk_mirror {
     struct esk_catalogue_mirror_defined settings;
     struct esk_block *payload;
     size_t following_count, promoted_count; /* The mirror's live topics. */
+    struct esk_map acls;                    /* Its keys are the copied ACLs in their stored form. */
 };
 
 /* A zeroed struct is valid and empty. */

@@ -11,6 +11,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+const char *const esk_schema_level_names[ESK_SCHEMA_LEVELS] = {
+    [ESK_SCHEMA_LEVEL_NONE] = "NONE",
+    [ESK_SCHEMA_LEVEL_BACKWARD] = "BACKWARD",
+    [ESK_SCHEMA_LEVEL_BACKWARD_TRANSITIVE] = "BACKWARD_TRANSITIVE",
+    [ESK_SCHEMA_LEVEL_FORWARD] = "FORWARD",
+    [ESK_SCHEMA_LEVEL_FORWARD_TRANSITIVE] = "FORWARD_TRANSITIVE",
+    [ESK_SCHEMA_LEVEL_FULL] = "FULL",
+    [ESK_SCHEMA_LEVEL_FULL_TRANSITIVE] = "FULL_TRANSITIVE",
+};
+
 static void free_schema(struct esk_schema *schema) {
     esk_block_release(schema->text);
     free(schema);

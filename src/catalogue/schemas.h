@@ -20,6 +20,8 @@
 #define ESK_SCHEMA_SUBJECT_BYTES_MAX 1000
 /* The most references of one schema, including indirect references. */
 #define ESK_SCHEMA_REFERENCES_MAX 1000
+/* The ids that a recovery or a fail-over skips, because lost schemas may have had them. */
+#define ESK_RECOVERY_SCHEMA_ID_GAP 1000
 
 /* Compatibility levels. The values are stored on disk, and 0 means unset. */
 enum esk_schema_level {
@@ -31,6 +33,8 @@ enum esk_schema_level {
     ESK_SCHEMA_LEVEL_FULL,
     ESK_SCHEMA_LEVEL_FULL_TRANSITIVE,
 };
+#define ESK_SCHEMA_LEVELS (ESK_SCHEMA_LEVEL_FULL_TRANSITIVE + 1)
+extern const char *const esk_schema_level_names[ESK_SCHEMA_LEVELS];
 enum esk_schema_mode {
     ESK_SCHEMA_MODE_READWRITE = 1,
     ESK_SCHEMA_MODE_READONLY,
@@ -68,7 +72,8 @@ struct esk_schema {
     uint32_t id;      /* Starts at 1. An identical schema has the same id in all subjects. */
     uint32_t version; /* Starts at 1 in each subject. */
     enum esk_schema_type type;
-    bool is_deleted; /* Soft-deleted: shown only on request. */
+    bool is_deleted;    /* Soft-deleted: shown only on request. */
+    uint64_t mirror_id; /* The mirror that copied the version, which may be deleted; or 0. */
     /* The hash of the output of esk_schema_canonical, or 0 if another release stored the schema.
      * The first thread that computes the hash then sets it. */
     _Atomic(uint64_t) fingerprint;

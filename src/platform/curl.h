@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The functions of libcurl that are used. The library is loaded at run time, and only by a broker
- * that has an object store or an OIDC provider. Its requests block, so only workers make them. */
+ * that has an object store, an OIDC provider or a mirror of schemas. Its requests block, so only
+ * workers make them. */
 #ifndef ESK_PLATFORM_CURL_H
 #define ESK_PLATFORM_CURL_H
 
@@ -14,10 +15,11 @@
     X(global_cleanup)                                                                              \
     X(version_info)                                                                                \
     X(getdate)                                                                                     \
-    X(easy_init)                                                                                   \
-    X(easy_cleanup)                                                                                \
-    X(easy_getinfo)                                                                                \
-    X(easy_reset) X(easy_setopt) X(easy_perform) X(easy_strerror) X(slist_append) X(slist_free_all)
+    X(multi_init)                                                                                  \
+    X(multi_cleanup)                                                                               \
+    X(multi_setopt) X(multi_add_handle) X(multi_remove_handle) X(multi_perform) X(multi_poll)      \
+        X(multi_info_read) X(easy_init) X(easy_cleanup) X(easy_getinfo) X(easy_reset)              \
+            X(easy_setopt) X(easy_perform) X(easy_strerror) X(slist_append) X(slist_free_all)
 
 #define ESK_CURL_POINTER(name) __typeof__(curl_##name) *(name);
 struct esk_curl {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mirror named prod, and a broker for it to follow."""
-from harness.waiting import until
+from harness.waiting import TIMEOUT_S, attempts, until
 
 PATH = "/admin/mirrors/prod"
 
@@ -42,3 +42,48 @@ def gauge(broker, name):
     prefix = f'esker_mirror_{name}{{mirror="prod"}} '
     lines = broker.client().get("/metrics").body.decode().splitlines()
     return next((float(line[len(prefix):]) for line in lines if line.startswith(prefix)), None)
+
+
+class Mirror:
+    """A mirror with any name and source, through one connection to its target."""
+
+    def __init__(self, client, servers, name="prod", timeout_s=TIMEOUT_S, **settings):
+        self.client, self.path, self.timeout_s = client, f"/admin/mirrors/{name}", timeout_s
+        answer = client.post("/admin/mirrors",
+                             {"name": name, "bootstrap_servers": servers, **settings})
+        assert answer.status == 201, answer
+
+    def change(self, **settings):
+        answer = self.client.put(self.path, settings)
+        assert answer.status == 200, answer
+
+    def refresh(self):
+        """Runs a metadata round, and returns its warnings."""
+        return self.client.get(f"{self.path}?refresh=true").json["warnings"]
+
+    def wait_until(self, holds):
+        """Returns the first status for which holds(status) is true."""
+        answers = [None]
+        for _ in attempts(lambda: f"another status than {answers[0].body[:3000]}", self.timeout_s):
+            answers[0] = self.client.get(self.path)
+            if answers[0].status == 200 and holds(answers[0].json):
+                return answers[0].json
+
+    def await_warning(self, words):
+        return self.wait_until(lambda status: any(words in text for text in status["warnings"]))
+
+    def await_copy(self, topic, ends):
+        """Waits until each partition is copied at least to its item of `ends`."""
+        def has_reached(status):
+            copied = {row["partition"]: row["copied_offset"] or 0
+                      for row in status["partitions"] if row["topic"] == topic}
+            return all(copied.get(partition, -1) >= end for partition, end in enumerate(ends))
+
+        return self.wait_until(has_reached)
+
+    def act(self, action, **fields):
+        return self.client.post(f"{self.path}/{action}", fields)
+
+    def promote(self):
+        answer = self.act("promote")
+        assert answer.status == 200, answer

@@ -4,6 +4,7 @@
 #include "broker/access/acls.h"
 
 #include "broker/access/keys_private.h"
+#include "catalogue/mirror_copies.h"
 #include "observe/limits.h"
 
 #include <stdio.h>
@@ -133,7 +134,11 @@ static enum esk_err decide_entry(struct esk_change *submitted,
     for (struct esk_reader reader = esk_reader(list); esk_acl_decode(&reader, &acl);) {
         changed += esk_acl_table_has(catalogue->acls.table, &acl) == change->removes;
     }
-    if (changed == 0) {
+    bool has_copy = false; /* Adding an ACL that a mirror has copied makes it local. */
+    for (struct esk_slice rest = list, stored; esk_acl_list_next(&rest, &stored);) {
+        has_copy |= esk_mirrors_hold_acl(&catalogue->mirrors, stored);
+    }
+    if (changed == 0 && !has_copy) {
         return ESK_OK;
     }
     const enum esk_feature_level level = esk_acls_level(list);

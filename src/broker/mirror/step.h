@@ -16,6 +16,7 @@ struct esk_mirror_step {
     uint64_t mirror_id; /* The mirror may be changed or deleted while the step runs. */
     struct esk_source *source;
     struct esk_arena *arena; /* Lives until the round ends. */
+    uint64_t round_number;   /* Grows by one with each round on this node. */
     bool is_final;           /* The round belongs to a promotion, so nothing may be put off. */
     /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
     void (*warn)(struct esk_mirror_step *step, const char *format, ...)

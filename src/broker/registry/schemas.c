@@ -7,6 +7,7 @@
  * schemas throughout, which keeps their texts in memory. */
 #include "broker/registry/schemas_private.h"
 
+#include "catalogue/mirror_copies.h"
 #include "observe/limits.h"
 
 #include <stdlib.h>
@@ -106,6 +107,14 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     const struct esk_subject *subject = esk_schemas_subject(schemas, operation->subject);
     if (esk_schema_mode_is_read_only(esk_schemas_settings(schemas, subject).mode)) {
         return eski_schema_read_only(operation, error);
+    }
+    const struct esk_mirror *mirror = esk_mirrors_copying_schemas(&catalogue->mirrors);
+    if (mirror != NULL) {
+        operation->fault = ESK_SCHEMA_FAULT_READ_ONLY;
+        return esk_fail(error, ESK_ERR_FORBIDDEN,
+                        "mirror '%.*s' copies the schemas; register on its source until all its "
+                        "topics are promoted",
+                        (int)mirror->settings.name.size, (const char *)mirror->settings.name.data);
     }
     if (esk_tier_state_check_not_restoring(&catalogue->tier_state, error) != ESK_OK) {
         return error->code;

@@ -99,6 +99,9 @@ static enum esk_err read_line(char *line, struct properties *properties, struct 
     int property = choose(name, names);
     if (property >= 0) {
         const char *value = trim(line);
+        if (*value == '"' && (property == PROTOCOL || property == USER)) {
+            return esk_fail(error, ESK_ERR_INVALID, "write all values without quotes");
+        }
         (is_registry ? properties->registry : properties->plain)[property] = *value ? value : NULL;
         properties->count++;
     } else if (begins_with(name, "ssl.") || begins_with(name, "sasl.") ||

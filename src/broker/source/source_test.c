@@ -269,6 +269,7 @@ static void names_the_fault_of_a_credentials_file(void **state) {
         {"securty.protocol=SSL\nssl.ca.location=ca.pem", "set security.protocol"},
         {"security.protocol=SSL\nsasl.username=a", "SASL_SSL"},
         {"security.protocol=SSL\nssl.key.location=k", "set both"},
+        {"security.protocol=\"SSL\"", "without quotes"},
         {"# empty\n", "set security.protocol"},
         {"\xff\xfes.", "UTF-16"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

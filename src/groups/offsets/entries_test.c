@@ -235,6 +235,8 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("catalogue.key_revoked");
     check("catalogue.acls_added");
     check("catalogue.acls_removed");
+    check("catalogue.mirror_acls");
+    check("catalogue.mirror_schema");
     check("catalogue.key_former_names");
     check("catalogue.producer_block");
     check("catalogue.producer_ids");

@@ -10,9 +10,8 @@
 
 #include "groups/offsets/commits.h"
 
-/* Recovery skips this many schema ids, because ids that were issued after the recovered state may
+/* Recovery skips this many producer ids, because ids that were issued after the recovered state may
  * be in records or in use by clients. */
-#define ESK_RECOVERY_SCHEMA_ID_GAP 1000
 #define ESK_RECOVERY_PRODUCER_ID_GAP (UINT64_C(1) << 32)
 
 struct esk_recovered_log {

@@ -2,6 +2,8 @@
 /* Loads a client's TLS files with GnuTLS. Errors name the file, and never its contents. */
 #include "server/outbound/trust_private.h"
 
+#include "base/authorities.h"
+
 #include <errno.h>
 #include <gnutls/x509.h>
 #include <stdlib.h>
@@ -31,6 +33,7 @@ static enum esk_err check_files(const struct esk_stream_tls_settings *settings,
 
 static enum esk_err load_authorities(gnutls_certificate_credentials_t credentials, const char *path,
                                      struct esk_error *error) {
+    path = path != NULL ? path : esk_authorities_fallback();
     if (path == NULL) {
         return gnutls_certificate_set_x509_system_trust(credentials) > 0
                    ? ESK_OK

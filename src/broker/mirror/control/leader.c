@@ -91,6 +91,7 @@ static void start_round(struct eski_mirror_worker *worker, struct esk_mirror_con
             esk_arena_text(&round->arena, settings->credentials));
     }
     round->step.source = worker->source;
+    round->step.round_number = worker->round_count++;
     if (call != NULL && call->request == ESK_MIRROR_REQUEST_PROMOTION) {
         round->step.is_final = true;
         round->chosen = call->topics;

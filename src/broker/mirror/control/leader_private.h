@@ -22,6 +22,7 @@ struct eski_mirror_worker {
     bool is_source_outdated;
     struct esk_link calls; /* The calls that wait for a round, in order of arrival. */
     bool is_running;
+    uint64_t round_count;
     struct eski_round round;
     struct esk_mirror_control_call *served; /* The call for which the round runs, or NULL. */
     uint64_t due_ns, retry_ns;              /* The earliest next round without and with a call. */

@@ -3,6 +3,8 @@
  * only the differences, so a round may end anywhere, and the next leader needs nothing from it. */
 #include "broker/mirror/control/round_private.h"
 
+#include "broker/mirror/copies/copies.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -37,6 +39,8 @@ static const struct {
     {IN_PROMOTION, .run = eski_round_await_copy},
     {WITH_METADATA, .run = eski_round_read_groups},
     {WITH_METADATA, .run = eski_round_copy_commits},
+    {WITH_METADATA, .copy = esk_mirror_copy_acls},
+    {WITH_METADATA, .copy = esk_mirror_copy_schemas},
     /* The source must have no new topics, partitions or records by now. */
     {IN_PROMOTION, .run = eski_round_read_metadata},
     {IN_PROMOTION, .run = eski_round_copy_topics},

@@ -3,22 +3,12 @@
  * subject accepts new versions. A subject without its own setting inherits the registry's. */
 #include "server/http/calls/schemas/schemas_private.h"
 
-static const char *const levels[] = {
-    [ESK_SCHEMA_LEVEL_NONE] = "NONE",
-    [ESK_SCHEMA_LEVEL_BACKWARD] = "BACKWARD",
-    [ESK_SCHEMA_LEVEL_BACKWARD_TRANSITIVE] = "BACKWARD_TRANSITIVE",
-    [ESK_SCHEMA_LEVEL_FORWARD] = "FORWARD",
-    [ESK_SCHEMA_LEVEL_FORWARD_TRANSITIVE] = "FORWARD_TRANSITIVE",
-    [ESK_SCHEMA_LEVEL_FULL] = "FULL",
-    [ESK_SCHEMA_LEVEL_FULL_TRANSITIVE] = "FULL_TRANSITIVE",
-};
 static const char *const modes[] = {
     [ESK_SCHEMA_MODE_READWRITE] = "READWRITE",
     [ESK_SCHEMA_MODE_READONLY] = "READONLY",
     [ESK_SCHEMA_MODE_READONLY_OVERRIDE] = "READONLY_OVERRIDE",
     [ESK_SCHEMA_MODE_IMPORT] = "IMPORT",
 };
-#define LEVEL_COUNT (sizeof levels / sizeof levels[0])
 #define MODE_COUNT (sizeof modes / sizeof modes[0])
 
 /* Returns the index of `name` in `names`, ignoring letter case, or 0 if it is not there. */
@@ -47,7 +37,7 @@ static void respond_config(struct esk_request *request, const char *level_key,
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     if (settings.level != 0) {
-        eski_write_text(&writer, level_key, levels[settings.level]);
+        eski_write_text(&writer, level_key, esk_schema_level_names[settings.level]);
     }
     if (settings.normalize != 0) {
         esk_json_write_key(&writer, "normalize");
@@ -143,7 +133,7 @@ enum esk_err eski_registry_level_read(struct esk_request *request,
         value.type != ESK_JSON_NULL) {
         err = esk_body_text("compatibility", &value, &name, error);
     }
-    call->operation.set.level = number_of(levels, LEVEL_COUNT, name);
+    call->operation.set.level = number_of(esk_schema_level_names, ESK_SCHEMA_LEVELS, name);
     /* With an unknown level nothing is set, which is refused later with the registry's code. */
     if (err == ESK_OK && (name.size == 0 || call->operation.set.level != 0) &&
         esk_json_find(body, "normalize", &value) && value.type != ESK_JSON_NULL) {

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A reading is a queue of requests, whose responses queue further requests. The API has no list of
+ * changes, and a subject costs four requests: all its versions, its live versions, its settings and
+ * its newest copied version, which reveals a re-created subject. A usual reading therefore covers
+ * only new and vanished subjects, those that use the next ids, and TURN_SUBJECTS others. */
+#include "broker/mirror/copies/registry.h"
+
+#include "broker/source/source.h"
+#include "wire/json/document.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#define TURN_SUBJECTS 50
+#define NEW_SUBJECTS_MAX 200
+#define IDS_AHEAD 4 /* The search for new ids ends after this many unused ids. */
+#define NEW_IDS_MAX 200
+
+struct reader;
+struct request {
+    struct request *next;
+    /* Returns false if the body is malformed. The body is null if the object does not exist. */
+    bool (*handle)(struct reader *reader, const struct request *request,
+                   const struct esk_json_value *body);
+    struct esk_registry_subject *subject;
+    uint32_t number; /* A version or an id. */
+    char *path;
+};
+
+struct reader {
+    struct esk_registry_reading *reading;
+    struct request *first, **end;
+    uint32_t asked_id; /* The highest id that was asked for. */
+    struct esk_json_document *document;
+};
+
+/* --- Subjects and versions --- */
+
+static struct esk_registry_subject *obtain_subject(struct esk_registry_reading *reading,
+                                                   struct esk_slice name) {
+    struct esk_registry_subject *subject = esk_map_get(&reading->subjects, name);
+    if (subject == NULL) {
+        subject = esk_arena_alloc(&reading->arena, sizeof *subject);
+        *subject = (struct esk_registry_subject){
+            .name = esk_slice(esk_arena_text(&reading->arena, name), name.size)};
+        esk_map_put(&reading->subjects, name, subject);
+    }
+    return subject;
+}
+
+struct esk_registry_version *esk_registry_reading_version(struct esk_registry_reading *reading,
+                                                          struct esk_slice name, uint32_t number) {
+    struct esk_registry_subject *subject = obtain_subject(reading, name);
+    struct esk_registry_version *version = esk_u64_map_get(&subject->versions, number);
+    if (version == NULL) {
+        version = esk_arena_alloc(&reading->arena, sizeof *version);
+        *version = (struct esk_registry_version){.subject = subject, .number = number};
+        esk_u64_map_put(&subject->versions, number, version);
+    }
+    return version;
+}
+
+void esk_registry_reading_fini(struct esk_registry_reading *reading) {
+    void *subject;
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &subject);) {
+        esk_u64_map_fini(&((struct esk_registry_subject *)subject)->versions);
+    }
+    esk_map_fini(&reading->subjects);
+    esk_arena_fini(&reading->arena);
+}
+
+static bool has_room(const struct reader *reader) {
+    return reader->reading->arena.bytes <= ESK_SCHEMAS_BYTES_MAX;
+}
+
+/* Each of Confluent's contexts, whose subjects begin with ":.", has ids of its own. */
+static bool can_copy(struct esk_slice name) {
+    return esk_schema_subject_check(name, NULL) == ESK_OK &&
+           (name.size < 2 || memcmp(name.data, ":.", 2) != 0);
+}
+
+/* --- Fields --- */
+
+static struct esk_json_value field(const struct esk_json_value *object, const char *key) {
+    struct esk_json_value value;
+    return esk_json_find(object, key, &value) ? value : (struct esk_json_value){0};
+}
+
+static struct esk_slice text_of(struct esk_json_value value) {
+    return value.type == ESK_JSON_STRING ? value.string : esk_slice_text("");
+}
+
+/* Returns an id or a version, or 0. */
+static uint32_t number_of(struct esk_json_value value) {
+    bool fits = value.type == ESK_JSON_INT64 && value.int64 > 0 && value.int64 < INT32_MAX;
+    return fits ? (uint32_t)value.int64 : 0;
+}
+
+/* --- Requests, and what follows from their responses --- */
+
+/* Queues a request. In `pattern`, $ stands for its subject and # for its number. */
+static void ask(struct reader *reader, const char *pattern, struct request request) {
+    struct esk_buffer path = {0};
+    for (; *pattern != '\0'; pattern++) {
+        for (size_t i = 0; *pattern == '$' && i < request.subject->name.size; i++) {
+            uint8_t byte = request.subject->name.data[i];
+            esk_buffer_format(&path, isalnum(byte) || strchr("-._", byte) ? "%c" : "%%%02X", byte);
+        }
+        if (*pattern == '#') {
+            esk_buffer_format(&path, "%u", (unsigned)request.number);
+        } else if (*pattern != '$') {
+            esk_buffer_u8(&path, (uint8_t)*pattern);
+        }
+    }
+    request.path = esk_arena_text(&reader->reading->arena, esk_buffer_slice(&path));
+    esk_buffer_fini(&path);
+    *reader->end = esk_arena_alloc(&reader->reading->arena, sizeof request);
+    **reader->end = request;
+    reader->end = &(*reader->end)->next;
+}
+
+static void read_subject(struct reader *reader, struct esk_slice name);
+static void read_versions(struct reader *reader, struct esk_registry_subject *subject,
+                          bool distrusts_copies);
+
+static bool take_links(struct reader *reader, struct esk_json_value references,
+                       struct esk_registry_version *version) {
+    struct esk_buffer links = {0};
+    struct esk_json_iterator each = esk_json_each(&references);
+    bool is_sound = esk_json_count(&references) <= ESK_SCHEMA_REFERENCES_MAX;
+    for (struct esk_json_value item; is_sound && esk_json_next_element(&each, &item);) {
+        const struct esk_schema_link link = {text_of(field(&item, "name")),
+                                             text_of(field(&item, "subject")),
+                                             number_of(field(&item, "version"))};
+        is_sound = link.name.size <= UINT16_MAX && link.subject.size <= UINT16_MAX;
+        esk_schema_link_append(&links, &link);
+        if (version->id != version->copied_id) {
+            read_subject(reader, link.subject);
+        }
+    }
+    version->links = esk_arena_copy(&reader->reading->arena, esk_buffer_slice(&links));
+    esk_buffer_fini(&links);
+    return is_sound;
+}
+
+static bool on_version(struct reader *reader, const struct request *request,
+                       const struct esk_json_value *body) {
+    struct esk_registry_version *version =
+        esk_u64_map_get(&request->subject->versions, request->number);
+    if (body->type == ESK_JSON_NULL) {
+        return true;
+    }
+    struct esk_slice label = text_of(field(body, "schemaType"));
+    version->type = ESK_SCHEMA_AVRO;
+    if (label.size > 0 && !esk_schema_type_from_label(label, &version->type)) {
+        version->type = 0;
+    }
+    version->id = number_of(field(body, "id"));
+    version->text = esk_arena_copy(&reader->reading->arena, text_of(field(body, "schema")));
+    version->has_rules = field(body, "ruleSet").type == ESK_JSON_OBJECT ||
+                         field(body, "metadata").type == ESK_JSON_OBJECT;
+    if (version->copied_id != 0 && version->copied_id != version->id) {
+        read_versions(reader, request->subject, true);
+    }
+    return version->id > 0 && take_links(reader, field(body, "references"), version);
+}
+
+/* Asks for the versions that are not copied, and for the newest one that is. */
+static void read_versions(struct reader *reader, struct esk_registry_subject *subject,
+                          bool distrusts_copies) {
+    uint32_t newest = 0;
+    void *value;
+    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+        const struct esk_registry_version *version = value;
+        if (version->is_listed && version->copied_id != 0 && version->number > newest) {
+            newest = version->number;
+        }
+    }
+    for (size_t at = 0;
+         has_room(reader) && esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+        struct esk_registry_version *version = value;
+        if (version->is_listed && !version->is_requested &&
+            (distrusts_copies || version->copied_id == 0 || version->number == newest)) {
+            version->is_requested = true;
+            ask(reader, "/subjects/$/versions/#?deleted=true",
+                (struct request){
+                    .handle = on_version, .subject = subject, .number = version->number});
+        }
+    }
+}
+
+static bool take_versions(struct reader *reader, const struct request *request,
+                          const struct esk_json_value *body, bool are_live) {
+    struct esk_json_iterator each = esk_json_each(body);
+    for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
+        if (number_of(item) == 0) {
+            return false;
+        }
+        struct esk_registry_version *version =
+            esk_registry_reading_version(reader->reading, request->subject->name, number_of(item));
+        version->is_listed = true;
+        version->is_live = are_live;
+    }
+    return body->type == ESK_JSON_ARRAY || body->type == ESK_JSON_NULL;
+}
+
+static bool on_live_versions(struct reader *reader, const struct request *request,
+                             const struct esk_json_value *body) {
+    bool is_sound = take_versions(reader, request, body, true);
+    read_versions(reader, request->subject, false);
+    return is_sound;
+}
+
+/* The live versions are read second, so that one registered in between does not seem deleted. */
+static bool on_all_versions(struct reader *reader, const struct request *request,
+                            const struct esk_json_value *body) {
+    ask(reader, "/subjects/$/versions",
+        (struct request){.handle = on_live_versions, .subject = request->subject});
+    return take_versions(reader, request, body, false);
+}
+
+static bool on_settings(struct reader *reader, const struct request *request,
+                        const struct esk_json_value *body) {
+    (void)reader;
+    struct esk_schema_settings *settings = &request->subject->settings;
+    struct esk_slice name = text_of(field(body, "compatibilityLevel"));
+    struct esk_json_value normalize = field(body, "normalize");
+    for (uint8_t level = ESK_SCHEMA_LEVEL_NONE; level < ESK_SCHEMA_LEVELS; level++) {
+        if (esk_slice_equal(name, esk_slice_text(esk_schema_level_names[level]))) {
+            settings->level = level;
+        }
+    }
+    if (normalize.type == ESK_JSON_BOOL) {
+        settings->normalize =
+            normalize.boolean ? ESK_SCHEMA_NORMALIZE_TRUE : ESK_SCHEMA_NORMALIZE_FALSE;
+    }
+    return (body->type == ESK_JSON_OBJECT || body->type == ESK_JSON_NULL) &&
+           (name.size == 0 || settings->level != 0);
+}
+
+static void read_subject(struct reader *reader, struct esk_slice name) {
+    struct esk_registry_subject *subject =
+        can_copy(name) && has_room(reader) ? obtain_subject(reader->reading, name) : NULL;
+    if (subject != NULL && !subject->is_read) {
+        subject->is_read = true;
+        ask(reader, "/subjects/$/versions?deleted=true",
+            (struct request){.handle = on_all_versions, .subject = subject});
+        ask(reader, "/config/$", (struct request){.handle = on_settings, .subject = subject});
+    }
+}
+
+static void read_ids_after(struct reader *reader, uint32_t id);
+
+static bool on_id(struct reader *reader, const struct request *request,
+                  const struct esk_json_value *body) {
+    struct esk_json_iterator each = esk_json_each(body);
+    for (struct esk_json_value item; esk_json_next_element(&each, &item);) {
+        read_subject(reader, text_of(field(&item, "subject")));
+        read_ids_after(reader, request->number);
+    }
+    return true;
+}
+
+static void read_ids_after(struct reader *reader, uint32_t id) {
+    while (reader->asked_id < id + IDS_AHEAD &&
+           reader->asked_id < reader->reading->next_id + NEW_IDS_MAX) {
+        ask(reader, "/schemas/ids/#/versions?deleted=true",
+            (struct request){.handle = on_id, .number = ++reader->asked_id});
+    }
+}
+
+static bool on_subjects(struct reader *reader, const struct request *request,
+                        const struct esk_json_value *body) {
+    (void)request;
+    struct esk_registry_reading *reading = reader->reading;
+    size_t turns = reading->reads_all ? 1 : esk_json_count(body) / TURN_SUBJECTS + 1;
+    size_t place = 0, new_count = 0;
+    struct esk_json_iterator each = esk_json_each(body);
+    for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
+        if (!can_copy(text_of(item))) {
+            reading->skipped_count++;
+            esk_source_copy_text(text_of(item), reading->skipped_name,
+                                 sizeof reading->skipped_name);
+            continue;
+        }
+        struct esk_registry_subject *subject = obtain_subject(reading, item.string);
+        subject->is_listed = true;
+        if (place++ % turns == reading->turn % turns ||
+            (subject->versions.count == 0 && new_count++ < NEW_SUBJECTS_MAX)) {
+            read_subject(reader, subject->name);
+        }
+    }
+    void *value;
+    for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
+        const struct esk_registry_subject *subject = value;
+        if (!subject->is_listed) {
+            read_subject(reader, subject->name);
+        }
+    }
+    if (turns > 1) {
+        read_ids_after(reader, reader->asked_id);
+    }
+    ask(reader, "/config", (struct request){.handle = on_settings, .subject = &reading->global});
+    return body->type == ESK_JSON_ARRAY;
+}
+
+/* --- The queue --- */
+
+static enum esk_err handle(struct reader *reader, const struct request *request,
+                           struct esk_registry_get *get, struct esk_error *error) {
+    struct esk_json_value body;
+    memset(esk_buffer_grow(&get->body, ESK_JSON_PADDING), 0, ESK_JSON_PADDING);
+    bool is_json = esk_json_document_parse(reader->document, esk_buffer_slice(&get->body), &body,
+                                           NULL) == ESK_OK &&
+                   body.type != ESK_JSON_NULL;
+    /* The 404 of a proxy, which lacks the registry's codes, does not mean that a subject is gone.
+     */
+    bool is_absent =
+        get->status == 404 && is_json && number_of(field(&body, "error_code")) / 100 == 404;
+    if (is_absent) {
+        body = (struct esk_json_value){.type = ESK_JSON_NULL};
+    } else if (get->status != 200) {
+        /* The search for new ids is only a shortcut. */
+        return request->handle == on_id
+                   ? ESK_OK
+                   : esk_fail(error, ESK_ERR_UNAVAILABLE,
+                              "it responded to GET %.200s with status %ld%s", get->path,
+                              get->status,
+                              get->status == 401 || get->status == 403
+                                  ? "; check basic.auth.user.info in the credentials file"
+                                  : "");
+    }
+    if (!is_json || !request->handle(reader, request, &body)) {
+        return esk_fail(error, ESK_ERR_CORRUPT, "its response to GET %.200s is malformed",
+                        get->path);
+    }
+    return has_room(reader) ? ESK_OK
+                            : esk_fail(error, ESK_ERR_TOO_LARGE, "it holds over %u MiB",
+                                       ESK_SCHEMAS_BYTES_MAX >> 20);
+}
+
+enum esk_err esk_registry_read(struct esk_registry_client *client,
+                               struct esk_registry_reading *reading, struct esk_error *error) {
+    struct reader reader = {.reading = reading,
+                            .end = &reader.first,
+                            .asked_id = reading->next_id > 0 ? reading->next_id - 1 : 0,
+                            .document = esk_json_document_create()};
+    reading->global.name = esk_slice_text("");
+    ask(&reader, "/subjects?deleted=true", (struct request){.handle = on_subjects});
+    enum esk_err err = ESK_OK;
+    while (err == ESK_OK && reader.first != NULL) {
+        struct esk_registry_get gets[ESK_REGISTRY_GETS_MAX] = {0};
+        size_t count = 0;
+        for (struct request *at = reader.first; at && count < ESK_REGISTRY_GETS_MAX;
+             at = at->next) {
+            gets[count++].path = at->path;
+        }
+        err = client->get(client, gets, count, error);
+        for (size_t i = 0; i < count; i++) {
+            err = err ? err : handle(&reader, reader.first, &gets[i], error);
+            esk_buffer_fini(&gets[i].body);
+            reader.first = reader.first->next;
+        }
+    }
+    esk_json_document_destroy(reader.document);
+    return err;
+}

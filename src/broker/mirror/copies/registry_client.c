@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Concurrent GET requests with libcurl. They use no proxy and follow no redirect, so the
+ * credentials go only to the address that the mirror names. */
+#include "broker/mirror/copies/registry.h"
+
+#include "platform/curl.h"
+
+#include <stdlib.h>
+
+#define TIMEOUT_MS 10000L
+#define CONNECT_TIMEOUT_MS 4000L
+#define CANCEL_CHECK_MS 50
+#define BODIES_MIB_MAX 20 /* For the responses of one call together. */
+
+struct client {
+    struct esk_registry_client base;
+    struct esk_curl curl;
+    CURLM *multi; /* Keeps the connections. */
+    const char *url;
+    const struct esk_source_credentials *credentials;
+    const atomic_bool *is_cancelled;
+    size_t body_bytes;
+};
+
+struct transfer {
+    struct client *client;
+    struct esk_buffer *body;
+    CURL *handle;
+};
+
+static size_t on_body(char *bytes, size_t one, size_t size, void *context) {
+    struct transfer *transfer = context;
+    esk_buffer_append(transfer->body, bytes, one * size);
+    transfer->client->body_bytes += size;
+    return transfer->client->body_bytes >> 20 < BODIES_MIB_MAX ? size : 0;
+}
+
+#define SET(option, value) curl->easy_setopt(handle, CURLOPT_##option, value)
+
+static void set_credentials(const struct esk_curl *curl, CURL *handle,
+                            const struct esk_source_credentials *credentials) {
+    const struct esk_stream_tls_settings *tls = &credentials->registry_tls;
+    SET(SSL_VERIFYPEER, (long)!tls->accepts_any_certificate);
+    SET(SSL_VERIFYHOST, tls->accepts_any_certificate || tls->accepts_any_host ? 0L : 2L);
+    SET(SSLCERT, tls->certificate_path);
+    SET(SSLKEY, tls->key_path);
+    SET(KEYPASSWD, tls->key_password);
+    if (credentials->registry_token != NULL) {
+        SET(HTTPAUTH, CURLAUTH_BEARER);
+        SET(XOAUTH2_BEARER, credentials->registry_token);
+    } else {
+        SET(USERPWD, credentials->registry_login);
+    }
+}
+
+static bool begin(struct transfer *transfer, const char *path) {
+    const struct client *client = transfer->client;
+    const struct esk_curl *curl = &client->curl;
+    CURL *handle = transfer->handle = curl->easy_init();
+    if (handle == NULL) {
+        return false;
+    }
+    char *url = esk_text_format("%s%s", client->url, path + (strchr(client->url, 0)[-1] == '/'));
+    esk_curl_prepare(curl, handle, url, false, client->credentials->registry_tls.authorities_path);
+    free(url);
+    set_credentials(curl, handle, client->credentials);
+    SET(NOPROGRESS, 1L);
+    SET(PATH_AS_IS, 1L); /* A subject may be named "..". */
+    SET(TIMEOUT_MS, TIMEOUT_MS);
+    SET(CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    SET(WRITEFUNCTION, on_body);
+    SET(WRITEDATA, transfer);
+    return curl->multi_add_handle(client->multi, handle) == CURLM_OK;
+}
+
+static CURLcode await_all(const struct client *client) {
+    const struct esk_curl *curl = &client->curl;
+    for (;;) {
+        int running, left;
+        if (atomic_load(client->is_cancelled) ||
+            curl->multi_perform(client->multi, &running) != CURLM_OK) {
+            return CURLE_ABORTED_BY_CALLBACK;
+        }
+        for (const CURLMsg *message; (message = curl->multi_info_read(client->multi, &left));) {
+            if (message->data.result != CURLE_OK) {
+                return message->data.result;
+            }
+        }
+        if (running == 0) {
+            return CURLE_OK;
+        }
+        (void)curl->multi_poll(client->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
+    }
+}
+
+static enum esk_err get(struct esk_registry_client *base, struct esk_registry_get *gets,
+                        size_t count, struct esk_error *error) {
+    struct client *client = ESK_CONTAINER(base, struct client, base);
+    const struct esk_curl *curl = &client->curl;
+    struct transfer transfers[ESK_REGISTRY_GETS_MAX] = {0};
+    bool has_begun = true;
+    client->body_bytes = 0;
+    for (size_t i = 0; i < count && has_begun; i++) {
+        transfers[i] = (struct transfer){.client = client, .body = &gets[i].body};
+        has_begun = begin(&transfers[i], gets[i].path);
+    }
+    CURLcode code = has_begun ? await_all(client) : CURLE_OUT_OF_MEMORY;
+    for (size_t i = 0; i < count && transfers[i].handle != NULL; i++) {
+        curl->easy_getinfo(transfers[i].handle, CURLINFO_RESPONSE_CODE, &gets[i].status);
+        curl->multi_remove_handle(client->multi, transfers[i].handle);
+        curl->easy_cleanup(transfers[i].handle);
+    }
+    if (code == CURLE_WRITE_ERROR) {
+        return esk_fail(error, ESK_ERR_TOO_LARGE, "its responses are over %d MiB", BODIES_MIB_MAX);
+    }
+    return code == CURLE_OK ? ESK_OK
+                            : esk_fail(error, ESK_ERR_UNAVAILABLE, "%s", curl->easy_strerror(code));
+}
+
+enum esk_err esk_registry_client_create(const char *url, long connections,
+                                        const struct esk_source_credentials *credentials,
+                                        const atomic_bool *is_cancelled,
+                                        struct esk_registry_client **client,
+                                        struct esk_error *error) {
+    struct client made = {
+        .base = {get}, .url = url, .credentials = credentials, .is_cancelled = is_cancelled};
+    enum esk_err err = esk_curl_load(&made.curl, "schema_registry", error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    if ((made.multi = made.curl.multi_init()) == NULL) {
+        made.curl.global_cleanup();
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "libcurl is out of memory");
+    }
+    made.curl.multi_setopt(made.multi, CURLMOPT_MAXCONNECTS, (long)ESK_REGISTRY_GETS_MAX);
+    made.curl.multi_setopt(made.multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, connections);
+    struct client *owned = esk_alloc(sizeof *owned);
+    *owned = made;
+    *client = &owned->base;
+    return ESK_OK;
+}
+
+void esk_registry_client_destroy(struct esk_registry_client *base) {
+    if (base != NULL) {
+        struct client *client = ESK_CONTAINER(base, struct client, base);
+        client->curl.multi_cleanup(client->multi);
+        client->curl.global_cleanup();
+        free(client);
+    }
+}
