@@ -116,7 +116,11 @@ class ScriptedSource:
                 codec = Codec(api, "response", version)
                 data = correlation_id.to_bytes(4) + bytes(codec.flexible and api != "ApiVersions")
                 data += codec.write_struct(codec.root, response)
-                connection.sendall((2**30 if HUGE in data else len(data)).to_bytes(4) + data)
+                size = 2**30 if HUGE in data else len(data)
+                self.send(connection, api, size.to_bytes(4) + data)
+
+    def send(self, connection, _, frame):
+        connection.sendall(frame)
 
     def find(self, topic):
         name = topic.get("Topic") or topic.get("Name") or topic.get("ResourceName")

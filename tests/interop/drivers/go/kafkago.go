@@ -13,7 +13,7 @@ import (
 func runKafkaGo(j job) {
 	reader := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: []string{j.address}, Topic: j.topic, GroupID: j.argument,
-		MaxWait: 300 * time.Millisecond,
+		MaxWait: 300 * time.Millisecond, CommitInterval: 200 * time.Millisecond,
 	})
 	for {
 		m := must(reader.ReadMessage(context.Background()))
