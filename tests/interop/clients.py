@@ -34,7 +34,7 @@ def kcat():
     return ["sh", DRIVERS / "with_kcat.sh"]
 
 
-def jars(project="java"):
+def jars(project: str = "java") -> pathlib.Path:
     command = ["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=.",
                "-DincludeScope=runtime", "-DexcludeArtifactIds=log4j-slf4j-impl"]
     return installed(f"kafka-{project}", command, DRIVERS / project / "pom.xml")

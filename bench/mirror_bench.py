@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A mirror from one Kafka 4.4 node into one Esker broker, beside MirrorMaker 2 into Esker.
+
+Records have 1,000 bytes and are not compressed. The copying rate is that of a backlog in 16
+partitions, after a first backlog has warmed the JVMs. Its CPU time is that of Esker and MirrorMaker
+together. The lag is the time until Esker has the ends that Kafka had at some moment.
+"""
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from statistics import median
+from typing import Any
+
+from lib import Process, Run
+from peers.peers import JVM, Kafka
+
+# isort: split
+from harness.kafka import KafkaClient, batch
+from harness.transactions import Producer
+from harness.waiting import attempts, until
+from interop.clients import jars
+
+PARTITIONS = 16
+BATCH_RECORDS = 16  # This fills the Java producer's default batch.size.
+BACKLOG_RECORDS = 128000  # for each of --seconds
+LAG_RATE = 20000
+LAG_BATCH_RECORDS = 50
+MEMORY_MIB = 512
+PATIENCE_S = 300
+
+
+class Side:
+    """One connection to a single broker."""
+
+    def __init__(self, address: str) -> None:
+        self.address = address
+        self.kafka: Any = KafkaClient(address, PATIENCE_S)
+
+    def ends(self, topic: str, partitions: int = PARTITIONS) -> list[int]:
+        """A partition without a leader has the end -1."""
+        asked = [{"PartitionIndex": index, "Timestamp": -1} for index in range(partitions)]
+        [found] = self.kafka.call("ListOffsets", 7, ReplicaId=-1,
+                                  Topics=[{"Name": topic, "Partitions": asked}])["Topics"]
+        return [row["Offset"] for row in sorted(found["Partitions"],
+                                                key=lambda row: row["PartitionIndex"])]
+
+    def await_ends(self, topic: str, ends: list[int]) -> None:
+        for _ in attempts(f"the ends of {topic}", PATIENCE_S):
+            if all(map(int.__ge__, self.ends(topic, len(ends)), ends)):
+                return
+            time.sleep(len(ends) / 10000)  # A long request costs both sides CPU time.
+
+    def create(self, topic: str, partitions: int = PARTITIONS) -> None:
+        self.kafka.call("CreateTopics", 7, timeoutMs=PATIENCE_S * 1000, Topics=[
+            {"Name": topic, "NumPartitions": partitions, "ReplicationFactor": 1}])
+        until(lambda: not any(self.ends(topic, partitions)), "empty partitions", PATIENCE_S)
+
+    def produce(self, topic: str, data: bytes, partitions: range = range(PARTITIONS)) -> None:
+        """Appends one batch to each partition."""
+        rows = [{"Index": index, "Records": data} for index in partitions]
+        [found] = self.kafka.call("Produce", 9, Acks=-1, TimeoutMs=60000,
+                                  TopicData=[{"Name": topic, "PartitionData": rows}])["Responses"]
+        assert not any(row["ErrorCode"] for row in found["PartitionResponses"]), found
+
+
+def records(count: int) -> bytes:
+    return bytes(batch(*(os.urandom(1000) for _ in range(count)),
+                       timestamp=int(time.time() * 1000)))
+
+
+@contextlib.contextmanager
+def kafka_source(run: Any) -> Iterator[Side]:
+    (run.folder / "kafka").symlink_to(jars())
+    peer: Any = Kafka(run.folder, run.folder / "source", False)
+    peer.format("ABEiM0RVZneImaq7zN3u_w", {"log.retention.bytes": -1, "log.segment.bytes": 1 << 30,
+                                           "offsets.topic.num.partitions": 1})
+    peer.launch()
+    try:
+        for _ in attempts("Kafka's start", PATIENCE_S):
+            with contextlib.suppress(ConnectionError):
+                side = Side(f"127.0.0.1:{peer.port}")
+                if side.kafka.call("Metadata", 9)["Brokers"]:
+                    break
+        yield side
+    finally:
+        peer.process.kill()
+        peer.process.wait()
+
+
+@contextlib.contextmanager
+def mirror(_: Any, source: Side, broker: Any) -> Iterator[list[int]]:
+    """Copies the topic "load". Yields the processes that do the work."""
+    broker.esk("mirror", "create", "prod", "--from", source.address, "--topic", "load")
+    yield [broker.pid]
+
+
+@contextlib.contextmanager
+def mirror_maker(run: Any, source: Side, broker: Any) -> Iterator[list[int]]:
+    """Its producer has larger batches than by default, which raises its rate."""
+    settings = {
+        "clusters": "kafka, esker", "kafka->esker.enabled": "true", "topics": "load",
+        "kafka.bootstrap.servers": source.address, "esker.bootstrap.servers": broker.door("kafka"),
+        "replication.policy.class": "org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
+        "tasks.max": 2, "esker.producer.batch.size": 262144, "emit.heartbeats.enabled": "false",
+        "kafka.consumer.isolation.level": "read_committed", "sync.topic.acls.enabled": "false",
+        "esker.plugin.discovery": "service_load",
+        **{f"{kind}replication.factor": 1 for kind in (
+            "", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.",
+            "config.storage.", "offset.storage.", "status.storage.")}}
+    path = run.folder / "mirror-maker.properties"
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    with open(path.with_suffix(".log"), "wb") as log, subprocess.Popen(
+            ["java", *JVM, "-cp", f"{jars('connect')}/*",
+             "org.apache.kafka.connect.mirror.MirrorMaker", path], stdout=log, stderr=log) as java:
+        try:
+            yield [broker.pid, java.pid]
+        finally:
+            java.kill()
+
+
+def copy_backlog(run: Any, source: Side, target: Side, pids: list[int]) -> tuple[float, float]:
+    """Returns records per second, and CPU microseconds per record. An open transaction holds the
+    backlog back until it is complete."""
+    gate: Any = Producer(source.kafka)
+    for partition in range(PARTITIONS):
+        assert not gate.send("load", "gate", partition=partition)
+    data, before = records(BATCH_RECORDS), target.ends("load")
+    requests = run.seconds * BACKLOG_RECORDS // (BATCH_RECORDS * PARTITIONS)
+    for _ in range(requests):
+        source.produce("load", data)
+    os.sync()
+    processes: list[Any] = [Process(pid) for pid in pids]
+    assert not gate.end(True)
+    began = time.monotonic()
+    target.await_ends("load", [end + 1 + requests * BATCH_RECORDS for end in before])
+    count = requests * BATCH_RECORDS * PARTITIONS
+    return (count / (time.monotonic() - began),
+            sum(process.used_cpu_seconds() for process in processes) * 1e6 / count)
+
+
+def longest_lag_s(run: Any, source: Side, target: Side) -> float:
+    data, before = records(LAG_BATCH_RECORDS), target.ends("load")
+    interval_s = LAG_BATCH_RECORDS * PARTITIONS / LAG_RATE
+    requests = int(2 * run.seconds / interval_s)
+    sent: list[float] = []
+    copied, longest_s, began = 0, 0.0, time.monotonic()
+    while copied < requests and longest_s < PATIENCE_S:
+        if len(sent) < requests:
+            source.produce("load", data)
+            sent.append(time.monotonic())
+        due = began + len(sent) * interval_s if len(sent) < requests else time.monotonic() + 0.01
+        time.sleep(max(0.0, due - time.monotonic()))
+        ends = target.ends("load")
+        longest_s = max(longest_s, time.monotonic() - sent[copied])
+        copied = min(map(int.__sub__, ends, before)) // LAG_BATCH_RECORDS
+    run.goal("rate of the load", requests * interval_s / (sent[-1] - began) * 100, 95,
+             " % of 20,000 records/s", at_least=True)
+    return longest_s
+
+
+def measure(run: Any, source: Side, copier: Any) -> list[float]:
+    """Returns the rate, the CPU time and the lag."""
+    source.create("load")
+    source.produce("load", records(1))
+    broker = run.broker()
+    target = Side(broker.door("kafka"))
+    with copier(run, source, broker) as pids:
+        target.await_ends("load", [1] * PARTITIONS)
+        rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + run.rounds)][1:]
+        figures = [*map(median, zip(*rounds, strict=True)), longest_lag_s(run, source, target)]
+    run.stop(broker)
+    source.kafka.call("DeleteTopics", 5, TopicNames=["load"], TimeoutMs=60000)
+    return figures
+
+
+def compare(run: Any, source: Side) -> None:
+    for _ in attempts("the transaction coordinator", PATIENCE_S):
+        source.kafka.call("FindCoordinator", 3, Key="tx", KeyType=1)
+        if not Producer(source.kafka).code:
+            break
+    # MirrorMaker goes first, and its first backlog also warms Kafka.
+    theirs, ours = (measure(run, source, copier) for copier in (mirror_maker, mirror))
+    for what, unit, own, other in zip(
+            ("copying a backlog", "CPU time per record", "longest lag at 20,000 records/s"),
+            (" records/s", " µs", " s"), ours, theirs, strict=True):
+        run.note(f"{what}: mirror {own:,.2f}{unit}, MirrorMaker 2 {other:,.2f}{unit}")
+        run.headline(f"mirror: {what}", own, unit, {"MirrorMaker 2": other})
+    run.goal("rate to MirrorMaker's", ours[0] / theirs[0], 2, at_least=True)
+    run.goal("CPU to MirrorMaker's and Esker's", ours[1] / theirs[1], 1 / 4)
+    run.goal("longest lag", ours[2], 1, " s")
+
+
+def copy_many(source: Side, broker: Any, partitions: int, count: int) -> None:
+    """Creates a mirror, and lets it copy `count` records from each of that many partitions."""
+    source.create("many", partitions)
+    data = records(count)
+    for first in range(0, partitions, 50):
+        source.produce("many", data, range(first, first + 50))
+    broker.esk("mirror", "create", "prod", "--from", source.address, "--topic", "many")
+    Side(broker.door("kafka")).await_ends("many", [count] * partitions)
+    broker.esk("mirror", "status", "prod")
+
+
+def promotion(run: Any, source: Side) -> None:
+    broker, partitions = run.broker(), 100 if run.quick else 1000
+    copy_many(source, broker, partitions, 1)
+    began = time.monotonic()
+    broker.esk("mirror", "promote", "prod")
+    seconds = time.monotonic() - began
+    run.stop(broker)
+    run.headline(f"mirror: promotion of {partitions:,} partitions", seconds, " s")
+    run.goal(f"promotion of {partitions:,} partitions", seconds, 5, " s")
+
+
+def memory(run: Any) -> None:
+    """The source is Esker, which keeps the run short. The backlog
+    is larger than --memory."""
+    source, partitions = run.broker(), 500 if run.quick else 10000
+    broker = run.broker("--memory", f"{MEMORY_MIB}MiB")
+    copy_many(Side(source.door("kafka")), broker, partitions, 64)
+    status = pathlib.Path(f"/proc/{broker.pid}/status").read_text(encoding="ascii")
+    peak_mib = int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) / 1024
+    what = f"peak memory with {partitions:,} partitions"
+    run.headline(f"mirror: {what}", peak_mib, " MiB", {"--memory": MEMORY_MIB})
+    run.goal(what, peak_mib, MEMORY_MIB, " MiB")
+
+
+def main() -> int:
+    with Run("Mirroring", seconds=3, rounds=3) as run:
+        with kafka_source(run) as source:
+            compare(run, source)
+            promotion(run, source)
+        memory(run)
+    return int(run.code)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
