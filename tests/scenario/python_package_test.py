@@ -17,7 +17,8 @@ from harness.waiting import TIMEOUT_S, until
 
 
 @pytest.fixture
-def package(monkeypatch, data_root):
+def package(monkeypatch, data_root, tmp_path_factory):
+    tmp_path_factory.getbasetemp()  # Otherwise pytest would create it in data_root.
     monkeypatch.syspath_prepend(PACKAGE)
     monkeypatch.setenv("PATH", user_environment(data_root)["PATH"])
     monkeypatch.setenv("ESKER_DATA_DIR", str(data_root / "of-the-user"))
@@ -37,6 +38,7 @@ def test_a_broker_has_its_topics_and_ends_with_the_block(package):
         assert len(client.get("/topics/orders").json["partitions"]) == 3
         assert f"door=kafka address={broker.bootstrap_servers}" in until(
             lambda: "ready" in (log := broker.nodes[0].log) and log)
+        os.kill(broker.nodes[0].pid, signal.SIGSTOP)
     assert broker.nodes[0].pid is None
 
 
@@ -72,8 +74,9 @@ def test_a_cluster_can_require_keys(package, tmp_path):
 
 
 TEST_PROCESS = """
-import os, sys, esker_broker
+import os, signal, sys, esker_broker
 with esker_broker.Broker(nodes={}) as broker:
+    os.kill(broker.nodes[0].pid, signal.SIGSTOP)
     if os.fork():  # Like a worker of multiprocessing, the child can outlive its parent.
         print(*(node.pid for node in broker.nodes), flush=True)
     sys.stdin.read()

@@ -82,4 +82,5 @@ class Node:
     def _end(self, number: int) -> None:
         if self._process is not None:
             self._process.send_signal(number)
+            self._process.send_signal(signal.SIGCONT)  # The test may have paused the node.
             self._process.wait(None if number == signal.SIGKILL else self._timeout)
