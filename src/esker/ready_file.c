@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes and removes the ready file. The file describes a running process, so it is not synced. */
+/* Writes and removes the ready file. The file describes a running process, so it is not synced.
+ * That process holds a lock on it, which tells its file from that of a killed broker. */
 #include "esker/ready_file.h"
 
 #include "wire/json/writer.h"
@@ -8,14 +9,31 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+static int written_fd = -1; /* Holds the lock. */
 
 static enum esk_err fail(const char *path, struct esk_error *error) {
     return esk_fail_errno(error, ESK_ERR_IO, errno, "--ready-file %.300s", path);
 }
 
+static bool is_locked(const char *path) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    bool is_held = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    close(fd);
+    return is_held;
+}
+
 enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error) {
+    if (written_fd >= 0) {
+        close(written_fd);
+        written_fd = -1;
+    }
     struct stat status;
     if (path == NULL || strcmp(path, "-") == 0 || lstat(path, &status) != 0) {
         return ESK_OK;
@@ -24,6 +42,12 @@ enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "--ready-file %.300s: it is not a regular file; name a file, or - for "
                         "standard output",
+                        path);
+    }
+    if (is_locked(path)) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "--ready-file %.300s: it is in use by another broker; stop that broker, or "
+                        "name another file",
                         path);
     }
     return unlink(path) == 0 ? ESK_OK : fail(path, error);
@@ -42,11 +66,14 @@ static enum esk_err replace(const char *path, const struct esk_buffer *json,
         err = fail(path, error);
     } else {
         fchmod(fd, 0644); /* The reader may be another user, such as one outside the container. */
+        flock(fd, LOCK_EX | LOCK_NB); /* Without locks, the file is only unprotected. */
         if (!write_line(fd, json) || rename(temporary, path) != 0) {
             err = fail(path, error);
             unlink(temporary);
+            close(fd);
+        } else {
+            written_fd = fd;
         }
-        close(fd);
     }
     free(temporary);
     return err;

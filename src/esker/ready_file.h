@@ -6,8 +6,8 @@
 
 #include "esker/listener_options.h"
 
-/* Removes the file if it exists. Returns ESK_ERR_INVALID if the path is not a regular file. `error`
- * may be NULL. */
+/* Removes the file if it exists. Returns ESK_ERR_INVALID if the path is not a regular file, and
+ * ESK_ERR_CONFLICT if it belongs to another running broker. `error` may be NULL. */
 enum esk_err esk_ready_file_remove(const char *path, struct esk_error *error);
 
 /* Writes the file under another name and renames it. An address is NULL for a protocol that has no

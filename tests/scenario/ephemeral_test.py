@@ -100,6 +100,8 @@ def test_the_ready_file_exists_while_the_broker_and_its_topics_are_ready(make_br
     broker = make_broker("--ready-file", ready, start=False)
     broker.start("--topic", "a:3", "--topic", "b, c:2", ready=False)
     until(ready.exists)
+    second = make_broker("--ready-file", ready, start=False).start(ready=False)
+    assert (second.wait_exit(), "in use by another broker" in second.log_text()) == (1, True)
     assert json.loads(ready.read_text()) == {
         "http": broker.address, "kafka": broker.door("kafka"), "binary": None}
     assert partitions(broker.client()) == {"a": 3, "b": 1, "c": 2}
