@@ -14,8 +14,8 @@
 
 #define POLL_MS 2
 #define REMINDER_MS 10000
-/* The limit for a shard's send queue to another node is the shard's request memory divided by
- * this. */
+/* The limit for a shard's send queue to another node is the request memory per journal divided by
+ * this. The shards with a journal carry all replication, however many other shards there are. */
 #define QUEUE_SHARE 4
 /* The lowest limit for that send queue: enough for the unacknowledged entries of several Raft
  * groups. */
@@ -108,7 +108,8 @@ void eski_node_create(struct esk_broker *broker) {
         message_received,          node_connected, node_disconnected, node_changed,
         get_heartbeat_stats,       node_expelled,  may_relay,         has_majority,
         eski_other_cluster_called, node_duplicated};
-    uint64_t queue_bytes = broker->memory_share / QUEUE_SHARE;
+    uint64_t queue_bytes =
+        broker->memory_share * broker->shard_count / broker->journal_count / QUEUE_SHARE;
     broker->registration = esk_alloc_zeroed(1, sizeof(*broker->registration));
     broker->cluster = esk_cluster_create(&(struct esk_cluster_options){
         .network = broker->options.network,
