@@ -40,7 +40,7 @@ def test_a_key_sees_itself_its_topics_and_nothing_of_the_machine(make_broker):
     reader = broker.client(key=key.pop("secret"))
     assert reader.get("/whoami").json == {"auth": "required", "admin": False, "key": key}
     assert set(reader.get("/status").json) == {
-        "version", "time_ms", "uptime_ms", "accepts_produces", "health"}
+        "version", "commit", "time_ms", "uptime_ms", "accepts_produces", "health"}
     assert reader.get("/history").status == 403
     assert [t["name"] for t in reader.get("/topics?totals=1").json["topics"]] == ["mine"]
     assert broker.client().get("/whoami").status == broker.client().get("/status").status == 401
