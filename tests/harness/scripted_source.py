@@ -85,6 +85,7 @@ class ScriptedSource:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.connections = []
+        self.throttled_fetches = 0  # That many responses name their partitions without records.
         threading.Thread(target=self.accept, daemon=True).start()
 
     def disconnect(self):
@@ -158,6 +159,10 @@ class ScriptedSource:
                     resource | {"Configs": [{"Name": name, "Value": value} for name, value in
                                             (DEFAULTS | self.find(resource).config).items()]}
                     for resource in request["Resources"]]}
+            case "Fetch" if self.throttled_fetches:
+                self.throttled_fetches -= 1
+                return {"ThrottleTimeMs": 1,
+                        "Responses": each(lambda log, asked: log.fetch(asked) | {"Records": b""})}
             case "Fetch":
                 assert request["IsolationLevel"] == 1
                 return {"Responses": each(Log.fetch)}

@@ -226,3 +226,9 @@ def test_a_restored_copy_continues_and_is_compacted_locally(make_broker, broker,
     assert act(client, "verify")["faults"] == []
     log.batches.append(stored(20, {"key": "k", "value": "after a gap"}))
     assert "delete.retention.ms" in await_partition(client, "t", state="failed")["error"]
+
+
+def test_a_throttled_response_is_not_taken_for_a_gap(client, source):
+    source.throttled_fetches = 10
+    follow(source, client, t=Log(stored(0, "a"), config=COMPACTED))
+    assert client.values("t") == ["a"]

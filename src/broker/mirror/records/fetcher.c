@@ -192,6 +192,8 @@ static void read_batches(struct eski_fetcher *fetcher) {
 
 static void deliver_batches(struct esk_mail *mail) {
     struct eski_fetcher *fetcher = ESK_CONTAINER(mail, struct eski_fetcher, mail);
+    const struct esk_kafka_fetch_response *response = fetcher->call.response;
+    uint64_t bytes = response->throttle_time_ms > 0 ? UINT64_MAX : fetcher->response_bytes;
     uint64_t starved_distance = UINT64_MAX;
     fetcher->writing_count = 0;
     for (size_t i = 0; i < fetcher->fetched_count; i++) {
@@ -207,7 +209,7 @@ static void deliver_batches(struct esk_mail *mail) {
             } else if (has_more && distance < starved_distance) {
                 starved_distance = distance;
             }
-            eski_feed_on_fetched(&view, fetched, fetcher->sent_ns, fetcher->response_bytes);
+            eski_feed_on_fetched(&view, fetched, fetcher->sent_ns, bytes);
             fetcher->writing_count += view.feed->is_writing;
         }
         esk_mirror_batches_fini(&fetched->batches);

@@ -12,9 +12,10 @@
 
 #define SOON_NS (10 * ESK_NS_PER_MS)
 #define SCAN_NS (200 * ESK_NS_PER_MS)
-#define IDLE_SCAN_NS ESK_NS_PER_S /* While the shard has no replica of a mirrored partition. */
+#define FEED_SCAN_NS UINT64_C(100000) /* Added for each feed, which bounds the cost of scans. */
+#define IDLE_SCAN_NS ESK_NS_PER_S     /* While the shard has no replica of a mirrored partition. */
 /* How long a response proves that the copy is complete: a long poll and the pause after it. */
-#define FRESH_NS (1500 * ESK_NS_PER_MS)
+#define FRESH_NS (3 * ESK_NS_PER_S)
 
 static void schedule(struct eski_mirror_records *records, uint64_t delay_ns) {
     uint64_t due_ns = eski_records_now_ns(records) + delay_ns;
@@ -93,7 +94,7 @@ static void scan(struct esk_timer *timer) {
     }
     tend_upstreams(records);
     eski_verifier_tidy(records);
-    schedule(records, has_mirrored ? SCAN_NS : IDLE_SCAN_NS);
+    schedule(records, has_mirrored ? SCAN_NS + records->feeds.count * FEED_SCAN_NS : IDLE_SCAN_NS);
 }
 
 struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {

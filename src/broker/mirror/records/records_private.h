@@ -158,7 +158,8 @@ bool eski_feed_check_batches(const struct eski_feed_view *view, struct esk_mirro
 
 /* Returns whether the feed fetches the source's last stable record, to see whether it exists. */
 bool eski_feed_is_probing(const struct eski_feed *feed);
-/* May take the batches. response_bytes counts the records of all partitions in the response. */
+/* May take the batches. response_bytes counts the records of all partitions in the response. It is
+ * UINT64_MAX if the source throttles, because an empty response then proves nothing. */
 void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
                           uint64_t sent_ns, uint64_t response_bytes);
 
