@@ -39,7 +39,7 @@ set(partition producers log cleaning tier search recovery replication repair sha
 list(TRANSFORM partition PREPEND partition/)
 sim_library(sim_partition "storage;tier;${partition}" sim_journal)
 sim_library(sim_broker
-    "wire/backup;backup;transport;security;catalogue;transactions;queues;groups;broker"
+    "wire/backup;wire/kafka;backup;transport;security;catalogue;transactions;queues;groups;broker"
     "sim_partition;sim_schema;gnutls")
 # The ACLs need this part of src/identity, whose other parts use the network.
 target_sources(sim_broker PRIVATE ${CMAKE_SOURCE_DIR}/src/identity/user_groups.c)
