@@ -2,18 +2,24 @@
 /* Finds the system's certificate authorities; see authorities.h. */
 #include "base/authorities.h"
 
-#include <unistd.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+static bool is_readable(const char *path) {
+    FILE *file = fopen(path, "re");
+    return file != NULL && fclose(file) == 0;
+}
 
 const char *esk_authorities_fallback(void) {
     static const char *const files[] = {
         "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* RHEL, Fedora and Amazon Linux */
         "/etc/ssl/ca-bundle.pem",                            /* SUSE */
     };
-    if (access("/etc/ssl/certs/ca-certificates.crt", F_OK) == 0) {
+    if (is_readable("/etc/ssl/certs/ca-certificates.crt")) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        if (access(files[i], F_OK) == 0) {
+        if (is_readable(files[i])) {
             return files[i];
         }
     }

@@ -246,6 +246,7 @@ scan_sequences(struct esk_slice bytes, uint64_t count, const struct fse_table *t
 #ifdef __x86_64__
 /* The scan consists of variable shifts and masks, for which BMI2 has single instructions. */
 #define BMI2 __attribute__((target("bmi2")))
+
 static BMI2 bool scan_sequences_bmi2(struct esk_slice bytes, uint64_t count,
                                      const struct fse_table *tables, uint64_t window_bytes,
                                      uint64_t *size) {
