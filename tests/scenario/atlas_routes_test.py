@@ -154,7 +154,7 @@ def test_what_the_decoder_refuses(client):
             ({"hex": "0g"}, 400, "hex is invalid after byte 0"),
             ({"hex": "00000000: 0001\n00000010: 0001"}, 400,
              "hex: line 2: offset 10 follows a row that ends at 2"),
-            ({"base64": "*"}, 400, "base64 is not valid base64"),
+            ({"base64": "*"}, 400, "the field base64 is not valid base64"),
             ({"hex": 7}, 400, "hex must be a string, not integer"),
             ({"hex": "00", "type": "request"}, 400, "name and version are required with type"),
             ({"hex": "00", "type": "request", "name": "Nothing", "version": 0}, 400, None),

@@ -239,7 +239,7 @@ def test_version_1_is_restored_and_damage_is_not(restored, data_root):
     assert b"is not empty" in restore(whole, broker.data_dir).stderr
     folder, file, middle = data_root / "none", data_root / "file", len(whole) // 2
     of_cluster = gzip.decompress(GOLDEN.with_name("backup-v2.bin.gz").read_bytes())
-    for wrong, why in [(b"", "cut off"), (whole[:-20], "cut off"), (whole + b"\n", "follows"),
+    for wrong, why in [(b"", "cut off"), (whole[:-20], "cut off"), (whole + b"\n", "extra bytes"),
                        (whole[:middle] + bytes([whole[middle] ^ 1]) + whole[middle + 1:],
                         "damaged"),
                        (whole[:40] + whole[-20:], "checksum"), (whole[1:], "not an Esker backup"),

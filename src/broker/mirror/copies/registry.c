@@ -225,7 +225,7 @@ static bool on_settings(struct reader *reader, const struct request *request,
     struct esk_schema_settings *settings = &request->subject->settings;
     struct esk_slice name = text_of(field(body, "compatibilityLevel"));
     struct esk_json_value normalize = field(body, "normalize");
-    for (uint8_t level = ESK_SCHEMA_LEVEL_NONE; level < ESK_SCHEMA_LEVELS; level++) {
+    for (uint8_t level = ESK_SCHEMA_LEVEL_NONE; level < (uint8_t)ESK_SCHEMA_LEVELS; level++) {
         if (esk_slice_equal(name, esk_slice_text(esk_schema_level_names[level]))) {
             settings->level = level;
         }
