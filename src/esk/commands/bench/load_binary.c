@@ -69,7 +69,7 @@ static void count(struct eski_load_thread *thread, struct eski_load_request *req
         bytes = bytes_of(batch);
         request->offset = batch->next_offset >= batch->high_watermark ? 0 : batch->next_offset;
         if (records == 0) {
-            eski_load_count_error(thread, "the response has no records", 25);
+            eski_load_count_error(thread, "the response has no records", 27);
             return;
         }
     }

@@ -140,7 +140,7 @@ static void count_answer(struct eski_load_thread *thread, struct eski_load_conne
     if (load->variant_count == 0) {
         bytes = answer->body_bytes;
         if (!take_consumed(connection, &records)) {
-            record_error(thread, connection, "the response has no records", 25);
+            record_error(thread, connection, "the response has no records", 27);
             return;
         }
     }
