@@ -139,7 +139,7 @@ def test_import_mode_needs_force_where_there_are_schemas(client):
     assert client.put("/mode/s?force=true", {"mode": "IMPORT"}).status == 200
     assert register(client, "s", '"int"').json["id"] == 1  # running producers go on
     assert register(client, "s", '"long"', id=2**31 - 2).status == 200
-    assert "highest schema id" in register(client, "other", '"float"').error
+    assert "highest possible" in register(client, "other", '"float"').error
 
 
 @faults_test.pytestmark
