@@ -27,7 +27,7 @@ LATER = re.compile(r"""
     |aes\w+|sha(1|256)\w+|pclmul\w+|v(?!err|erw)\w+
     """, re.VERBOSE)
 # Ours, and those of the crate that gives raft-rs its random numbers.
-CHOSEN = re.compile(r"_(ssse3|sse42)(\.\w+)*$|rand_chacha.*impl_(ssse3|sse41|avx)")
+CHOSEN = re.compile(r"_(ssse3|sse42|bmi2)(\.\w+)*$|rand_chacha.*impl_(ssse3|sse41|avx)")
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("objdump"),
