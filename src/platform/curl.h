@@ -18,9 +18,20 @@
     X(multi_init)                                                                                  \
     X(multi_cleanup)                                                                               \
     X(multi_setopt)                                                                                \
-    X(multi_add_handle) X(multi_remove_handle) X(multi_perform) X(multi_poll) X(multi_info_read)   \
-        X(easy_init) X(easy_cleanup) X(easy_getinfo) X(easy_reset) X(easy_setopt) X(easy_perform)  \
-            X(easy_strerror) X(slist_append) X(slist_free_all)
+    X(multi_add_handle)                                                                            \
+    X(multi_remove_handle)                                                                         \
+    X(multi_perform)                                                                               \
+    X(multi_poll)                                                                                  \
+    X(multi_info_read)                                                                             \
+    X(easy_init)                                                                                   \
+    X(easy_cleanup)                                                                                \
+    X(easy_getinfo)                                                                                \
+    X(easy_reset)                                                                                  \
+    X(easy_setopt)                                                                                 \
+    X(easy_perform)                                                                                \
+    X(easy_strerror)                                                                               \
+    X(slist_append)                                                                                \
+    X(slist_free_all)
 
 #define ESK_CURL_POINTER(name) __typeof__(curl_##name) *(name);
 struct esk_curl {
