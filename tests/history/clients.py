@@ -15,8 +15,9 @@ from interop import clients
 DRIVERS = pathlib.Path(__file__).parent / "drivers"
 TOPICS = ("plain", "transactional")
 PARTITIONS = [(topic, number) for topic in TOPICS for number in range(3)]
-# Clients need one request time-out, 30 or 60 s by default, to leave a node that is silent.
-PROGRESS_TIMEOUT_S = 2 * TIMEOUT_S
+# Clients need one request time-out, 30 or 60 s by default, to leave a node that is silent. They
+# can need it again for each coordinator on that node.
+PROGRESS_TIMEOUT_S = 4 * TIMEOUT_S
 
 
 def prepare(folder: pathlib.Path) -> dict[str, list[Any]]:

@@ -20,6 +20,9 @@ PACE_S = 0.1
 # can then hang in send_offsets_to_transaction (confluentinc/librdkafka#5511). A consumer's main
 # thread can also stop for good if an OffsetForLeaderEpoch request was queued at that moment.
 SERVERS = {"bootstrap.servers": sys.argv[1], "log_level": 2, "metadata.recovery.strategy": "none"}
+# The same call hangs when Metadata omits the group's last coordinator, until any connection of the
+# producer closes.
+TRANSACTIONAL = {"transactional.id": NAME, "connections.max.idle.ms": 20000}
 ending = threading.Event()
 printing = threading.Lock()
 
@@ -60,7 +63,7 @@ def produce() -> None:
 def start_transactional() -> Producer:
     """Fences the previous producer, and so ends its transaction."""
     while True:
-        producer = Producer(SERVERS | {"transactional.id": NAME})
+        producer = Producer(SERVERS | TRANSACTIONAL)
         try:
             producer.init_transactions()
             return producer
