@@ -31,6 +31,11 @@ static enum esk_err read_item(const char **list, struct esk_topic_operation *top
     }
     *topic = (struct esk_topic_operation){.name = esk_slice(item, name_size),
                                           .partition_count = (uint32_t)count};
+    if (**list != '\0' && item[size + strspn(item + size, " ")] != ',') {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "put a colon before the number of partitions and a comma between topics, "
+                        "as in orders:3,payments");
+    }
     if (count == 0 || count > ESK_TOPIC_PARTITIONS_MAX) {
         return esk_fail(error, ESK_ERR_INVALID,
                         "the number of partitions after the colon must be 1 to %d",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The topics of --topic. A list has items of the form NAME[:PARTITIONS], separated by commas or
- * spaces. */
+/* The topics of --topic. A list has items of the form NAME[:PARTITIONS], separated by commas.
+ * A space alone is refused, because "orders 3" would otherwise name two topics. */
 #ifndef ESK_ESKER_INITIAL_TOPICS_H
 #define ESK_ESKER_INITIAL_TOPICS_H
 

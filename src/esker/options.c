@@ -19,6 +19,21 @@ enum esk_option eski_option_find(struct esk_slice name) {
     return (enum esk_option)ESK_OPTION_COUNT;
 }
 
+/* Returns NULL if the type is not a list. */
+static const char *list_separator(enum esk_option_type type) {
+    switch (type) {
+    case ESK_OPTION_TYPE_ORIGIN:
+    case ESK_OPTION_TYPE_HOSTS:
+        return " ";
+    case ESK_OPTION_TYPE_LISTENER:
+        return ";";
+    case ESK_OPTION_TYPE_TOPICS:
+        return ",";
+    default:
+        return NULL;
+    }
+}
+
 enum esk_err eski_option_set(struct esk_options *options, enum esk_option option, const char *given,
                              const char *where, struct esk_error *error) {
     struct esk_option_value *value = &options->values[option];
@@ -35,11 +50,9 @@ enum esk_err eski_option_set(struct esk_options *options, enum esk_option option
     }
     /* Repeated lists accumulate. An existing value is always from the same source,
      * because a source sets only the options that earlier sources left unset. */
-    enum esk_option_type type = esk_option_table[option].type;
-    if (value->text && (type == ESK_OPTION_TYPE_ORIGIN || type == ESK_OPTION_TYPE_HOSTS ||
-                        type == ESK_OPTION_TYPE_LISTENER || type == ESK_OPTION_TYPE_TOPICS)) {
-        char *both = esk_text_format("%s%c%s", value->text,
-                                     type == ESK_OPTION_TYPE_LISTENER ? ';' : ' ', text);
+    const char *separator = list_separator(esk_option_table[option].type);
+    if (value->text && separator) {
+        char *both = esk_text_format("%s%s%s", value->text, separator, text);
         free(text);
         text = both;
     } else if (value->text && strcmp(value->text, text) != 0) {

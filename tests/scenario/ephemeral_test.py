@@ -84,6 +84,8 @@ def test_it_never_waits_for_the_disk(data_root, tmp_path):
     (["--ready-file", "."], {}, 1, "not a regular file"),
     (["--ready-file", "missing/ready"], {}, 1, "--ready-file missing/ready"),
     (["--topic", "a:2100,b:10000", "--memory", "32MiB"], {}, 1, "--topic b: too many"),
+    (["--topic", "a 3"], {}, 2, "as in orders:3,payments"),
+    ([], {"ESKER_TOPIC": "a , b:2 c"}, 2, "as in orders:3,payments"),
     *((["--topic", topic], {}, 2, f"--topic '{topic}'")
       for topic in ("", "a:", "a:0", "a:10001", "a:1:1", "a,b/c")),
 ])
