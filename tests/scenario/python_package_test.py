@@ -40,6 +40,7 @@ def test_a_broker_has_its_topics_and_ends_with_the_block(package):
             lambda: "ready" in (log := broker.nodes[0].log) and log)
         os.kill(broker.nodes[0].pid, signal.SIGSTOP)
     assert broker.nodes[0].pid is None
+    assert "info stopped" in broker.nodes[0].log
 
 
 def test_a_failed_start_says_why(package, tmp_path):

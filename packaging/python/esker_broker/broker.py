@@ -105,7 +105,7 @@ class Broker:
                 own += ["--join", peers[0]] if number > 1 else []
             node = Node(number, workspace, own + self._options, self._timeout)
             self.nodes.append(node)
-            self._cleanup.callback(node.kill)
+            self._cleanup.callback(node.close)
             if not self._count:
                 # After a kill, the child that removes the data stays a zombie in a container
                 # without an init process.

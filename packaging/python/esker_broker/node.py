@@ -25,6 +25,7 @@ class Node:
         self._options = options
         self._timeout = timeout
         self._log = workspace.path / f"node-{number}.log"
+        self._final_log: str | None = None
         self._process: subprocess.Popen[bytes] | None = None
 
     @property
@@ -34,7 +35,9 @@ class Node:
 
     @property
     def log(self) -> str:
-        """All that the node has logged. It is removed when the Broker stops."""
+        """All that the node has logged, also after the Broker has stopped."""
+        if self._final_log is not None:
+            return self._final_log
         return self._log.read_text(encoding="utf-8", errors="replace")
 
     def start(self, *options: str) -> None:
@@ -72,6 +75,11 @@ class Node:
         self._check_restartable()
         self.stop()
         self.start()
+
+    def close(self) -> None:
+        """Kills the node and reads its log. The Broker calls this before it removes the files."""
+        self.kill()
+        self._final_log = self.log
 
     def _check_restartable(self) -> None:
         if not self._workspace.path.exists():
