@@ -120,7 +120,7 @@ static void embedded_data_has_its_version_in_front(void **state) {
            "{\"type\":\"User\",\"name\":\"me!\",\"tokenAuthenticated\":false}");
     /* The version prefix may be missing if the bytes do not also parse with a prefix. */
     expect("data EndTxnMarker 0", "00000007",
-           "\"body\":{\"coordinatorEpoch\":7},\"warnings\":[\"the version in front is missing "
+           "\"body\":{\"coordinatorEpoch\":7},\"warnings\":[\"the leading version field is missing "
            "(offset 0)\"]");
     /* KRaft's data has its version as a field. */
     expect("data SnapshotFooterRecord 0", "000000", "{\"ok\":true,\"body\":{\"version\":0}}");

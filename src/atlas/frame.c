@@ -173,7 +173,7 @@ static bool walk_prefix(struct esk_kafka_scan *scan, const struct esk_atlas_inpu
     if (lacks_prefix(input, wanted)) {
         if (scan->visitor != NULL && scan->visitor->warn != NULL)
             scan->visitor->warn(scan->visitor->context, NULL, NULL, 0,
-                                "the version in front is missing");
+                                "the leading version field is missing");
         return true;
     }
     const char *what = input->message->type == ESK_KAFKA_COORDINATOR_KEY     ? "record type"

@@ -50,7 +50,7 @@ static bool read_escape(struct eski_hex *hex) {
     static const char names[] = "abfnrtv0";
     static const char values[] = "\a\b\f\n\r\t\v";
     if (hex->at == hex->end)
-        return eski_hex_fail(hex, "a string that does not end");
+        return eski_hex_fail(hex, "a string has no closing quote");
     char c = *hex->at++;
     const char *name = c != '\0' ? strchr(names, c) : NULL;
     if (c == '\n') { /* The string continues on the next line. */

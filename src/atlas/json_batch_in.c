@@ -159,7 +159,7 @@ static enum esk_err put_batch(const struct esk_json_value *batch, struct esk_are
                               struct esk_buffer *output, struct esk_error *error) {
     int64_t magic;
     if (!integer(batch, "magic", ESK_BATCH_MAGIC, ESK_BATCH_MAGIC, ESK_BATCH_MAGIC, &magic))
-        return refuse_member(error, "magic", "2; older ones are only read");
+        return refuse_member(error, "magic", "2, because older formats can only be decoded");
     uint8_t head[ESK_BATCH_HEADER_BYTES] = {0};
     enum esk_err err = put_numbers(batch, head, error);
     unsigned codec = esk_load_u16(head + ESK_BATCH_AT_ATTRIBUTES) & ESK_BATCH_CODEC_MASK;

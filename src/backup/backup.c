@@ -60,7 +60,8 @@ static void put_group_folders(struct job *job) {
 static enum esk_err take_image(struct job *job) {
     struct esk_backups *backups = job->backups;
     if (atomic_load(&backups->image)) {
-        return esk_fail(&job->backup.error, ESK_ERR_CONFLICT, "another backup is running");
+        return esk_fail(&job->backup.error, ESK_ERR_CONFLICT,
+                        "another backup is running; try again when it has ended");
     }
     pthread_rwlock_wrlock(&backups->lock);
     enum esk_err err = eski_image_create(backups->inner, backups->data_folder, &job->scope,

@@ -20,7 +20,7 @@ const struct esk_group_setting_row esk_group_setting_rows[ESK_GROUP_SETTING_COUN
          "How long a member may be silent before it is removed."},
     [ESK_GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS] =
         {"consumer.heartbeat.interval.ms", ESK_GROUP_SETTING_INT, "1000", 10, 60000,
-         "The time between heartbeats; at most a third of the session time-out is used."},
+         "The time between heartbeats; at most a third of the session timeout is used."},
     [ESK_GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS] = {"consumer.assignment.interval.ms",
                                                    ESK_GROUP_SETTING_INT, "0", 0, 15000, NO_EFFECT},
     [ESK_GROUP_CONSUMER_ASSIGNOR_OFFLOAD_ENABLE] = {"consumer.assignor.offload.enable",
@@ -58,7 +58,7 @@ const struct esk_group_setting_row esk_group_setting_rows[ESK_GROUP_SETTING_COUN
          "How long a member may be silent before it is removed."},
     [ESK_GROUP_STREAMS_HEARTBEAT_INTERVAL_MS] =
         {"streams.heartbeat.interval.ms", ESK_GROUP_SETTING_INT, "1000", 10, 60000,
-         "The time between heartbeats; at most a third of the session time-out is used."},
+         "The time between heartbeats; at most a third of the session timeout is used."},
     [ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS] =
         {"streams.num.standby.replicas", ESK_GROUP_SETTING_INT, "0", 0, 2,
          "How many further processes keep the state of each task."},

@@ -238,9 +238,10 @@ enum esk_err esk_nodes_apply(struct esk_nodes *nodes, const struct esk_catalogue
     }
     ESK_ASSERT(change->kind == ESK_CATALOGUE_LEVEL_RAISED);
     if (change->level_raised.level > esk_feature_level()) {
-        return esk_fail(error, ESK_ERR_VERSION,
-                        "the cluster has feature level %u; this program knows level %u",
-                        change->level_raised.level, esk_feature_level());
+        return esk_fail(
+            error, ESK_ERR_VERSION,
+            "the cluster has feature level %u; this program knows level %u, so upgrade this node",
+            change->level_raised.level, esk_feature_level());
     }
     nodes->level = change->level_raised.level;
     return ESK_OK;

@@ -278,7 +278,8 @@ static enum esk_err check_version(const struct esk_schemas *schemas,
     uint64_t size = entry->text.size + entry->references.size;
     if (esk_schema_subject_check(entry->subject, NULL) != ESK_OK ||
         entry->text.size > ESK_SCHEMA_BYTES_MAX || size > ESK_SCHEMAS_BYTES_MAX - schemas->bytes) {
-        return fail_inconsistent(error, "not a subject's name, or too large", entry->id);
+        return fail_inconsistent(error, "the subject is invalid, or the schema too large",
+                                 entry->id);
     }
     return ESK_OK;
 }
@@ -362,7 +363,7 @@ static enum esk_err apply_deleted(struct esk_schemas *schemas,
         subject->versions[kept++] = schema;
     }
     if (found == 0) {
-        return fail_inconsistent(error, "no such version to delete", entry->version);
+        return fail_inconsistent(error, "the version to delete does not exist", entry->version);
     }
     subject->count = kept;
     forget_subject(schemas, subject);
@@ -387,7 +388,7 @@ static enum esk_err apply_settings(struct esk_schemas *schemas,
         return ESK_OK;
     }
     if (esk_schema_subject_check(entry->subject, NULL) != ESK_OK) {
-        return fail_inconsistent(error, "not a subject's name", 0);
+        return fail_inconsistent(error, "the subject name is invalid", 0);
     }
     struct esk_subject *subject = make_subject(schemas, entry->subject);
     subject->settings = settings;

@@ -31,7 +31,7 @@ static enum esk_client_code check_options(const struct esk_client_options *optio
     } else if (options->answer_bytes_max < 1024) {
         problem = "answer_bytes_max must be at least 1,024";
     } else if (options->connect_timeout_ms == 0 || options->request_timeout_ms == 0) {
-        problem = "a time-out must be greater than 0 ms";
+        problem = "a timeout must be greater than 0 ms";
     } else if (options->backoff_ms_min == 0 || options->backoff_ms_max < options->backoff_ms_min) {
         problem = "backoff_ms_min must be between 1 and backoff_ms_max";
     } else if (options->idempotent && options->producer_id) {

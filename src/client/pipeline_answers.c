@@ -7,7 +7,8 @@
 #include <stdio.h>
 
 static bool refuse_answer(struct esk_pipeline *pipeline, const char *text) {
-    eski_client_fail(&pipeline->error, ESK_CLIENT_PROTOCOL, "the broker's answer: %s", text);
+    eski_client_fail(&pipeline->error, ESK_CLIENT_PROTOCOL, "the broker's answer is invalid: %s",
+                     text);
     return false;
 }
 

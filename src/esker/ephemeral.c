@@ -81,13 +81,15 @@ enum esk_err esk_ephemeral_init(struct esk_ephemeral *ephemeral, struct esk_opti
     if (mkdtemp(path) == NULL) {
         return esk_fail_errno(
             error, ESK_ERR_IO, errno,
-            "--ephemeral: create a directory in %.300s (TMPDIR names another place)", parent);
+            "--ephemeral: cannot create a directory in %.300s (TMPDIR names another place)",
+            parent);
     }
     int number = start_cleaner(ephemeral, path);
     if (number != 0) {
         rmdir(path);
-        return esk_fail_errno(error, ESK_ERR_LIMIT, number,
-                              "--ephemeral: start the process that removes the data directory");
+        return esk_fail_errno(
+            error, ESK_ERR_LIMIT, number,
+            "--ephemeral: cannot start the process that removes the data directory");
     }
     return ESK_OK;
 }

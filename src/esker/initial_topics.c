@@ -100,7 +100,8 @@ static enum esk_err create(struct esk_broker_shard *shard, const struct esk_topi
         if (err != ESK_ERR_UNAVAILABLE && err != ESK_ERR_OUTCOME_UNKNOWN) {
             return err;
         }
-        ESK_LOG(options->log, ESK_LOG_WARN, "topic-not-created", "the node tries again",
+        ESK_LOG(options->log, ESK_LOG_WARN, "topic-not-created",
+                "a topic of --topic could not be created yet; the node tries again",
                 esk_field_text("error", error->text));
         esk_pause(options->platform, RETRY_NS);
     }

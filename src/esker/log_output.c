@@ -198,7 +198,7 @@ enum esk_err esk_log_output_begin(struct esk_error *error) {
     int failed = pthread_create(&thread, NULL, write_lines, NULL);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed) {
-        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "start a thread for the log");
+        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "cannot start a thread for the log");
     }
     pthread_setname_np(thread, "log");
     pthread_detach(thread);

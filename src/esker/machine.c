@@ -212,7 +212,7 @@ void esk_machine_prepare(const struct esk_log *log) {
         setrlimit(RLIMIT_NOFILE, &files); /* On failure the old limit stays. */
     }
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        ESK_LOG(log, ESK_LOG_DEBUG, "limits", "files that may be open",
+        ESK_LOG(log, ESK_LOG_DEBUG, "limits", "the process may open this many files",
                 esk_field_u64("files", files.rlim_cur));
     }
 }

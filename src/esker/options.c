@@ -69,12 +69,13 @@ enum esk_err eski_option_unknown(const char *where, struct esk_slice name,
     enum esk_option nearest = eski_option_nearest(name);
     int size = name.size > 100 ? 100 : (int)name.size;
     if ((unsigned)nearest == ESK_OPTION_COUNT) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s%.*s: unknown option; esker --help lists all",
-                        where, size, (const char *)name.data);
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "%s%.*s: unknown option; esker --help lists all options", where, size,
+                        (const char *)name.data);
     }
     return esk_fail(error, ESK_ERR_INVALID,
-                    "%s%.*s: unknown option, perhaps %s is meant; esker --help lists all", where,
-                    size, (const char *)name.data, esk_option_table[nearest].name);
+                    "%s%.*s: unknown option, perhaps %s is meant; esker --help lists all options",
+                    where, size, (const char *)name.data, esk_option_table[nearest].name);
 }
 
 /* Parses an argument that begins with --. Sets *took if `next` was consumed as its value. */

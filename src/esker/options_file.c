@@ -102,8 +102,9 @@ static enum esk_err read_setting(struct esk_options *options, char *line, unsign
     }
     if (given[option].line && esk_option_table[option].type != ESK_OPTION_TYPE_LISTENER &&
         esk_option_table[option].type != ESK_OPTION_TYPE_TOPICS) {
-        return esk_fail(error, ESK_ERR_INVALID, "%s%s: given in line %u already", where, name,
-                        given[option].line);
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "%s%s: the option is already set in line %u; remove one of the two lines",
+                        where, name, given[option].line);
     }
     if (given[option].line == 0) {
         given[option].is_overridden = options->values[option].text != NULL;

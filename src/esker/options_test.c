@@ -191,7 +191,7 @@ static void a_wrong_file_is_refused_with_its_line(void **state) {
         {"data-dir = /tmp/x ; mine\n", ":1: data-dir: a comment needs a line of its own"},
         {"data-dir = /tmp/x\"\n", "quotes must enclose the whole value"},
         {"shard = 2", ":1: shard: unknown option, perhaps shards is meant"},
-        {"shards = 2\n\nshards = 2", ":3: shards: given in line 1 already"},
+        {"shards = 2\n\nshards = 2", ":3: shards: the option is already set in line 1"},
         {"shards = none", ":1: shards 'none': not a whole number"},
         {"bind = x", ":1: bind 'x': not an address"},
         {"config = a", ":1: config: this option cannot be set in the file"},

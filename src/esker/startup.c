@@ -195,7 +195,7 @@ static enum esk_err check_data_folder(const struct startup *startup, struct esk_
     const char *path = data_folder(startup);
     struct stat status;
     if (stat(path, &status) == 0 && !S_ISDIR(status.st_mode)) {
-        return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a folder", path);
+        return esk_fail(error, ESK_ERR_INVALID, "--data-dir %.300s: it is not a directory", path);
     }
     return esk_backup_check_unpacked(path, error);
 }
@@ -691,6 +691,6 @@ int esk_startup_run(const struct esk_options *options, const struct esk_listener
     if (esk_stop_wait()) {
         return ESK_EXIT_FAILURE;
     }
-    esk_log_line(log, ESK_LOG_INFO, "stopped", "all is written", NULL, 0);
+    esk_log_line(log, ESK_LOG_INFO, "stopped", "all data is written to disk", NULL, 0);
     return ESK_EXIT_CLEAN;
 }

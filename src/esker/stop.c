@@ -145,7 +145,7 @@ static void *wait_for_signals(void *context) {
                     esk_field_text("signal", signal_name(number)));
             end(ESK_EXIT_FAILURE);
         } else if (number > 0) {
-            ESK_LOG(stop.log, ESK_LOG_INFO, "stopping", "asked to stop by a signal",
+            ESK_LOG(stop.log, ESK_LOG_INFO, "stopping", "the broker was asked to stop by a signal",
                     esk_field_text("signal", signal_name(number)));
             end_if_starting();
         }
@@ -162,7 +162,7 @@ enum esk_err esk_stop_begin(struct esk_error *error) {
     pthread_sigmask(SIG_BLOCK, &set, NULL);
     int failed = pthread_create(&stop.thread, NULL, wait_for_signals, NULL);
     if (failed) {
-        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "start a thread for signals");
+        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "cannot start a thread for signals");
     }
     pthread_setname_np(stop.thread, "signals");
     return ESK_OK;
@@ -195,7 +195,8 @@ enum esk_err esk_stop_on_eof(struct esk_error *error) {
     pthread_t thread;
     int failed = pthread_create(&thread, NULL, wait_for_eof, NULL);
     if (failed) {
-        return esk_fail_errno(error, ESK_ERR_LIMIT, failed, "start a thread for --stop-on-eof");
+        return esk_fail_errno(error, ESK_ERR_LIMIT, failed,
+                              "cannot start a thread for --stop-on-eof");
     }
     pthread_setname_np(thread, "input");
     pthread_detach(thread);

@@ -43,12 +43,14 @@ static void remind(const struct esk_log *log, const struct esk_tls_item *item, i
     format_day(until_ms, until);
     if (now_ms >= until_ms) {
         ESK_LOG(log, ESK_LOG_WARN, "certificate-expired",
-                "the certificate has expired: clients will refuse it", esk_field_text("file", file),
-                esk_field_text("valid_until", until));
+                "the certificate has expired: clients will refuse it; replace its file and the key "
+                "file",
+                esk_field_text("file", file), esk_field_text("valid_until", until));
     } else if (now_ms < esk_certificates_from_ms(certificates)) {
-        ESK_LOG(log, ESK_LOG_WARN, "certificate-not-valid-yet",
-                "the certificate is not valid yet: clients will refuse it",
-                esk_field_text("file", file), esk_field_text("valid_from", from));
+        ESK_LOG(
+            log, ESK_LOG_WARN, "certificate-not-valid-yet",
+            "the certificate is not valid yet: clients will refuse it; check this machine's clock",
+            esk_field_text("file", file), esk_field_text("valid_from", from));
     } else if (now_ms >= until_ms - warning_ms(certificates)) {
         ESK_LOG(log, ESK_LOG_WARN, "certificate-expires-soon",
                 "the certificate expires soon; replace its file and the key file",
@@ -184,8 +186,10 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
     }
     item->has_failed = err != ESK_OK;
     if (err != ESK_OK) {
-        ESK_LOG(log, is_retry ? ESK_LOG_DEBUG : ESK_LOG_ERROR, "certificate-reload-failed",
-                "the current certificate stays in use", esk_field_text("error", error.text));
+        ESK_LOG(
+            log, is_retry ? ESK_LOG_DEBUG : ESK_LOG_ERROR, "certificate-reload-failed",
+            "the certificate files could not be reloaded, so the current certificate stays in use",
+            esk_field_text("error", error.text));
         return;
     }
     esk_server_replace_certificates(server, item->certificates, certificates);
@@ -199,7 +203,8 @@ static void reload(const struct esk_log *log, struct esk_server *server, struct 
 
 void esk_tls_reload(struct esk_tls *tls, struct esk_server *server) {
     if (tls->count == 0) {
-        esk_log_line(tls->log, ESK_LOG_INFO, "hangup", "no certificates to reload", NULL, 0);
+        esk_log_line(tls->log, ESK_LOG_INFO, "hangup", "there are no certificates to reload", NULL,
+                     0);
     }
     for (uint32_t i = 0; i < tls->count; i++) {
         reload(tls->log, server, &tls->items[i], false);

@@ -33,8 +33,9 @@ enum esk_err eski_oidc_fetch(struct esk_oidc *oidc, struct esk_error *error) {
     pthread_mutex_unlock(&oidc->lock);
     esk_key_set_destroy(unused);
     ESK_LOG(oidc->options.log, count > 0 ? ESK_LOG_INFO : ESK_LOG_WARN, "oidc-keys",
-            count > 0 ? "the provider's keys are loaded"
-                      : "the provider has no usable key, so every token is refused",
+            count > 0
+                ? "the provider's keys are loaded"
+                : "the provider has no usable key, so every token is refused; check --oidc-jwks",
             esk_field_u64("keys", count));
     return ESK_OK;
 }

@@ -179,7 +179,9 @@ enum esk_err eski_record_decode(struct esk_reader *reader, struct eski_record *r
         break;
     default:
         if (!body.failed) {
-            return esk_fail(error, ESK_ERR_VERSION, "record kind %u is not known", kind);
+            return esk_fail(error, ESK_ERR_VERSION,
+                            "record kind %u is not known; a newer release may have written it",
+                            kind);
         }
     }
     if (body.failed || esk_reader_left(&body) != 0) {

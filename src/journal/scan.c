@@ -130,8 +130,9 @@ enum esk_err eski_read_window_frame(struct eski_read_window *window, uint64_t po
     }
     if (header->flags != 0) {
         return esk_fail(error, ESK_ERR_VERSION,
-                        "%s at %" PRIu64 ": frame flags %" PRIx32 " are not known", window->path,
-                        position, header->flags);
+                        "%s at %" PRIu64 ": frame flags %" PRIx32
+                        " are not known; a newer release may have written them",
+                        window->path, position, header->flags);
     }
     *frame = bytes;
     return ESK_OK;

@@ -318,7 +318,8 @@ __attribute__((flatten)) enum esk_err esk_batch_stats(struct esk_slice records,
     if (iterator.failed) {
         return number < header->record_count
                    ? malformed(number, "malformed", error)
-                   : esk_fail(error, ESK_ERR_CORRUPT, "batch: bytes after the last record");
+                   : esk_fail(error, ESK_ERR_CORRUPT,
+                              "batch: there are bytes after the last record");
     }
     *stats = seen;
     return ESK_OK;

@@ -52,8 +52,10 @@ enum esk_err esk_setting_values_read(struct esk_slice stored, struct esk_setting
             name = esk_slice_text("tiered");
         }
         if (!esk_setting_find(name, &id)) {
-            return esk_fail(error, ESK_ERR_VERSION, "a topic has the unknown setting %.*s",
-                            (int)name.size, (const char *)name.data);
+            return esk_fail(
+                error, ESK_ERR_VERSION,
+                "a topic has the unknown setting %.*s; a newer release may have written it",
+                (int)name.size, (const char *)name.data);
         }
         if (!esk_setting_values_parse(values, id, line)) {
             return esk_fail(error, ESK_ERR_CORRUPT, "%s must be %s", esk_topic_settings[id].name,

@@ -55,8 +55,8 @@ enum esk_err eski_thread_start(pthread_t *thread, const char *name, void *(*run)
     if (failed) {
         free(start);
         return esk_fail_errno(error, ESK_ERR_LIMIT, failed,
-                              "start the thread '%s' (limits are the container's pids, systemd's "
-                              "TasksMax, ulimit -u, memory)",
+                              "cannot start the thread '%s' (limits are the container's pids, "
+                              "systemd's TasksMax, ulimit -u, memory)",
                               name);
     }
     return ESK_OK;
@@ -118,7 +118,8 @@ static struct esk_executor *worker_create(struct esk_platform *platform, const c
     }
     if (error.code != ESK_OK) {
         ESK_LOG(p->log, ESK_LOG_WARN, "thread-refused",
-                "a thread could not be started; other threads do its work more slowly",
+                "a thread could not be started, so other threads do its work more slowly; raise "
+                "the limit on tasks (pids, TasksMax, ulimit -u)",
                 esk_field_text("reason", error.text));
     }
     return worker;

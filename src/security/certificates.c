@@ -225,7 +225,7 @@ static enum esk_err fill(struct esk_certificates *made, const struct esk_certifi
         result = gnutls_session_ticket_key_generate(&made->ticket_key);
     }
     if (result < 0) {
-        return esk_fail(error, ESK_ERR_IO, "start TLS: %s", gnutls_strerror(result));
+        return esk_fail(error, ESK_ERR_IO, "cannot start TLS: %s", gnutls_strerror(result));
     }
     enum esk_err err = add_own(made, files, key, error);
     if (err == ESK_OK && files->client_authorities) {
@@ -249,7 +249,7 @@ enum esk_err esk_certificates_load(const struct esk_certificate_files *files,
     gnutls_x509_privkey_t key;
     if (gnutls_x509_privkey_init(&key) < 0) {
         free(made);
-        return esk_fail(error, ESK_ERR_IO, "start TLS: no memory");
+        return esk_fail(error, ESK_ERR_IO, "cannot start TLS: there is no memory");
     }
     enum esk_err err = fill(made, files, key, error);
     gnutls_x509_privkey_deinit(key);

@@ -40,7 +40,7 @@ enum esk_err esk_snapshot_load(const struct esk_storage *storage, uint64_t group
     if (err == ESK_OK) {
         err = eski_snapshot_parse(esk_slice(bytes, bytes_size), path, &header, &found, error);
     } else if (err == ESK_ERR_TOO_LARGE) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "%s: too large for a snapshot", path);
+        err = esk_fail(error, ESK_ERR_CORRUPT, "%s: the file is too large for a snapshot", path);
     }
     if (err == ESK_OK && (header.group_id != group_id || header.index != index)) {
         err = esk_fail(error, ESK_ERR_CORRUPT,

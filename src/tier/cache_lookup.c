@@ -244,7 +244,8 @@ enum esk_err esk_tier_cache_find(struct esk_tier_cache *cache, struct esk_tier_c
     }
     if (descent.entry == NULL) {
         esk_limit_refuse(ESK_LIMIT_COLD_STORAGE_READS);
-        return esk_fail(error, ESK_ERR_COLD_STORAGE, "tiered storage: too many reads are waiting");
+        return esk_fail(error, ESK_ERR_COLD_STORAGE,
+                        "tiered storage: too many reads are waiting; try again");
     }
     if (descent.entry->state != ESKI_CACHE_FAILED) {
         if (descent.entry->kind == ESKI_CACHE_RANGE && descent.entry->is_ahead &&

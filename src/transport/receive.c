@@ -65,9 +65,9 @@ static void report_foreign_node(struct esk_transport *transport, const struct es
     if (now_ns >= cluster->foreign_node_ns) {
         cluster->foreign_node_ns = now_ns + FOREIGN_NODE_NS;
         ESK_LOG(cluster->options.log, ESK_LOG_ERROR, "other-cluster",
-                "a node of another cluster expects a member here. If that cluster was given up, "
-                "stop the caller. If this node began anew because its folder was lost, stop it, "
-                "set its folder aside, and start it with an empty one and --join",
+                "a node of another cluster expects a member at this address. If that cluster was "
+                "abandoned, stop that node. If this node lost its data and started empty, stop it, "
+                "move its data directory away, and start it with an empty one and --join",
                 esk_field_text("caller", address), esk_field_u64("expected_node", hello->receiver));
     }
     cluster->options.events->other_cluster_called(transport->shard, hello->uuid, address);
@@ -328,7 +328,7 @@ void eski_port_received(struct esk_port *port, struct esk_peer_channel *channel,
                !dispatch_frame(transport, channel, &frame)) {
         transport->cluster->options.network->ops->close(channel);
         endpoint_ended(transport, endpoint, ESK_CHANNEL_BROKEN,
-                       "it sent what this program cannot read");
+                       "it sent a message that this program cannot read");
     }
 }
 

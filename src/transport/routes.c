@@ -107,7 +107,8 @@ void eski_probe_received(struct esk_cluster *cluster, struct eski_monitored_node
     } else if (probe->acks >= (is_relayed ? TO_RELAY_ACKS : TO_DIRECT_ACKS)) {
         ESK_LOG(cluster->options.log, is_relayed ? ESK_LOG_WARN : ESK_LOG_INFO,
                 is_relayed ? "node-relayed" : "node-direct",
-                is_relayed ? "a node cannot be reached directly; another node relays its traffic"
+                is_relayed ? "a node cannot be reached directly; another node relays its traffic; "
+                             "check the network between the two nodes"
                            : "a node can be reached directly again",
                 esk_field_u64("node", monitored->peer_info.node),
                 esk_field_u64("relay", probe->route.relay));

@@ -245,7 +245,7 @@ def test_who_cannot_join_is_told_why(make_cluster, make_broker):
     newcomer = make_broker(start=False)
     assert "key" in refusal(newcomer, *join, str(other.key_file)).splitlines()[-1]
     assert newcomer.start().stop() == 0
-    assert "only an empty folder" in refusal(newcomer, *join, str(cluster.key_file))
+    assert "an empty data directory" in refusal(newcomer, *join, str(cluster.key_file))
     assert list(members(cluster, "state")) == [1]
 
 

@@ -91,7 +91,7 @@ def test_data_in_a_file_is_refused(make_broker, data_root):
     broker = make_broker(data_dir=path, start=False)
     broker.start(ready=False)
     assert broker.wait_exit() == 1
-    assert "is not a folder" in broker.events("failed")[0]["text"]
+    assert "is not a directory" in broker.events("failed")[0]["text"]
 
 
 def test_an_open_address_is_warned_about(make_broker):

@@ -58,7 +58,7 @@ def test_answers_keep_their_order_however_the_bytes_come(broker):
     (b"\x16\x03\x01\x02\x00\x01\x00\x01", "speaks TLS"),
     (struct.pack(">i", -1), "a request of -1 bytes"),
     (struct.pack(">i", (100 << 20) + 1), "a request of 104857601 bytes"),
-    (struct.pack(">ihh", 1000, 4, 0), "API key 4 is not served"),
+    (struct.pack(">ihh", 1000, 4, 0), "API key 4 is not supported"),
     (struct.pack(">ihhih", 10, 18, 0, 1, 30000), "ClientId"),
 ])
 def test_what_is_no_request_ends_the_connection(broker, data, reason):

@@ -83,7 +83,7 @@ def test_versions_and_ids(broker):
     ({"subject": "s", "type": "avro", "schema": "{}"}, 400,
      "schema: an object must have a 'type'"),
     ({"subject": "s", "type": "protobuf", "schema": "message M { int32 a = 0; }"}, 400,
-     "schema: invalid number for field 'a'"),
+     "schema: the number must be 1 to 536870911, and not 19000 to 19999, in field 'a'"),
 ])
 def test_what_is_refused(broker, body, status, text):
     answer = broker.client().post("/schemas", body)
@@ -489,12 +489,12 @@ def test_references(broker):
     # What another schema needs stays, softly deleted or not.
     refused(client.delete("/subjects/common%2Funit.proto"), 422, 42206,
             "version 1 of subject 'common/unit.proto' is referred to by version 1 of "
-            "'common/money.proto'")
+            "'common/money.proto'; delete the referring schema first")
     assert client.delete("/subjects/orders-value").json == [1]
     assert client.delete("/subjects/common%2Fmoney.proto").json == [1]
     refused(client.delete("/subjects/common%2Fmoney.proto?permanent=true"), 422, 42206,
             "version 1 of subject 'common/money.proto' is referred to by version 1 of "
-            "'orders-value'")
+            "'orders-value'; delete the referring schema first")
     broker.kill9()
     broker.start()
     client = broker.client()

@@ -42,7 +42,7 @@ static void read_log_line(void *world, const char *line, size_t size) {
     if (memmem(line, size, "journal-lost", strlen("journal-lost")) != NULL) {
         cluster->nodes[host - cluster->network.hosts].must_notice_loss = false;
     }
-    static const char from_copy[] = "another node has voted from an older copy";
+    static const char from_copy[] = "another node has voted while it ran on an older copy";
     if (memmem(line, size, from_copy, strlen(from_copy)) != NULL) {
         cluster->nodes[host - cluster->network.hosts].must_notice_copy = false;
     }

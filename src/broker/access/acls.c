@@ -153,7 +153,8 @@ static enum esk_err decide_entry(struct esk_change *submitted,
     }
     if (esk_acl_table_count(catalogue->acls.table) + changed > ESK_ACLS_MAX) {
         esk_limit_refuse(ESK_LIMIT_ACLS);
-        return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d ACLs", ESK_ACLS_MAX);
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "a cluster has at most %d ACLs; remove unused ACLs first", ESK_ACLS_MAX);
     }
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_ACLS_ADDED, .acls_added = {list}};
     return ESK_OK;

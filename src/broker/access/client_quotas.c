@@ -124,8 +124,10 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
     }
     if (old == NULL && catalogue->client_quotas.by_entity.count >= ESK_CLIENT_QUOTAS_MAX) {
         esk_limit_refuse(ESK_LIMIT_CLIENT_QUOTAS);
-        return esk_fail(error, ESK_ERR_INVALID, "there can be at most %d quotas beside the keys'",
-                        ESK_CLIENT_QUOTAS_MAX);
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "there can be at most %d quotas beside the keys'; remove unused quotas first",
+            ESK_CLIENT_QUOTAS_MAX);
     }
     if (!operation->is_dry_run) {
         *entry = esk_client_quota_entry(&quota);

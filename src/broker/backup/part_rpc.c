@@ -130,7 +130,8 @@ static enum esk_err check_step(const struct esk_broker_shard *shard0, struct esk
     if (call->step == ESKI_PART_OPEN) {
         return state->part == NULL
                    ? ESK_OK
-                   : esk_fail(&call->rpc.error, ESK_ERR_CONFLICT, "another backup is running");
+                   : esk_fail(&call->rpc.error, ESK_ERR_CONFLICT,
+                              "another backup is running; try again when it has ended");
     }
     if (state->part == NULL || state->part_token != call->token ||
         (call->step == ESKI_PART_READ && state->part_request != NULL)) {

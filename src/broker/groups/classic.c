@@ -190,7 +190,7 @@ static enum esk_err check_join(const struct eski_coordinator_op *op,
     if (timeout_ms < options->session_timeout_ms_min ||
         timeout_ms > options->session_timeout_ms_max) {
         return esk_fail(error, ESK_ERR_SESSION_TIMEOUT,
-                        "the session time-out must be %" PRIu64 " to %" PRIu64 " ms",
+                        "the session timeout must be between %" PRIu64 " and %" PRIu64 " ms",
                         options->session_timeout_ms_min, options->session_timeout_ms_max);
     }
     if (eski_is_queue(state, group)) {
@@ -198,7 +198,7 @@ static enum esk_err check_join(const struct eski_coordinator_op *op,
     }
     if (group != NULL && group->busy && !eski_has_classic_members(group) &&
         !is_server_assigned(op)) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed");
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the group is being changed; try again");
     }
     if (state == NULL && group == NULL && !eski_groups_have_room(op->coordinator, 0)) {
         return esk_fail(

@@ -113,8 +113,9 @@ static enum esk_err check_rule(const struct plan *plan) {
                         "the group has members: stop them before you change its offsets");
     }
     if (plan->group != NULL && (plan->group->commits_out > 0 || plan->group->busy)) {
-        return esk_fail(&request->error, ESK_ERR_CONFLICT,
-                        "a client is committing to the group or joining it");
+        return esk_fail(
+            &request->error, ESK_ERR_CONFLICT,
+            "a client is committing to the group or joining it; stop that client, and try again");
     }
     return ESK_OK;
 }
@@ -141,9 +142,10 @@ static enum esk_err plan_item(struct plan *plan, const struct esk_commit_item *i
             ? NULL
             : esk_commits_find(&plan->state->commits, topic->first_group, item->partition);
     if (plan->batch->rule == ESK_COMMIT_SEEK && item->previous != esk_committed_position(old)) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "the commit of %s/%u has changed since the preview", topic->name,
-                        item->partition);
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "the commit of %s/%u has changed since the preview; preview the change again",
+            topic->name, item->partition);
     }
     size_t bytes = sizeof(*old) + item->metadata.size;
     size_t old_bytes = old == NULL ? 0 : sizeof(*old) + old->metadata.size;
@@ -173,7 +175,9 @@ static enum esk_err plan_items(struct plan *plan) {
             return item->err;
         }
         if (plan->bytes > BATCH_BYTES_MAX) {
-            return esk_fail(error, ESK_ERR_TOO_LARGE, "too many commits at once");
+            return esk_fail(
+                error, ESK_ERR_TOO_LARGE,
+                "the request commits too many offsets at once; split it into smaller requests");
         }
     }
     if ((plan->added_bytes > 0 && !eski_groups_have_room(plan->shard, plan->added_bytes)) ||

@@ -80,12 +80,13 @@ static enum esk_err check_deletion(const struct eski_consumer_group *group,
         return ESK_ERR_FORBIDDEN;
     }
     if (state != NULL && state->membership.member_count > 0) {
-        return esk_fail(&job->error, ESK_ERR_CONFLICT, "the group has %u members",
+        return esk_fail(&job->error, ESK_ERR_CONFLICT, "the group has %u members; stop them first",
                         state->membership.member_count);
     }
     if (group->queue_members != NULL) {
-        return esk_fail(&job->error, ESK_ERR_CONFLICT,
-                        "the share group has members or requests in progress");
+        return esk_fail(
+            &job->error, ESK_ERR_CONFLICT,
+            "the share group has members or requests in progress; stop its workers first");
     }
     if (eski_has_classic_members(group)) {
         return eski_classic_conflict(&job->error);

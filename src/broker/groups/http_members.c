@@ -52,7 +52,8 @@ enum esk_err eski_member_report(const struct eski_consumer_group *group,
     }
     if (member == NULL) {
         return job->action == ESKI_JOIN
-                   ? esk_fail(&job->error, ESK_ERR_CONFLICT, "member_id: the member left meanwhile")
+                   ? esk_fail(&job->error, ESK_ERR_CONFLICT,
+                              "member_id: the member left meanwhile; join the group again")
                    : esk_fail(&job->error, ESK_ERR_NOT_FOUND,
                               "member_id: no such member of the group");
     }

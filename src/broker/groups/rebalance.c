@@ -53,7 +53,7 @@ static bool is_join(const struct eski_member_job *job) {
 static enum esk_err check_conversion(const struct esk_classic *classic,
                                      struct eski_member_job *job) {
     if (classic->is_storing || classic->member_count == 0) {
-        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group is being changed");
+        return esk_fail(&job->error, ESK_ERR_UNAVAILABLE, "the group is being changed; try again");
     }
     if ((job->call != NULL && job->call->group_protocol == ESK_GROUP_PROTOCOL_STREAMS) ||
         !esk_server_assigned_can_convert(classic)) {

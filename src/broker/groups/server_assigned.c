@@ -190,7 +190,8 @@ static void run_description(struct eski_coordinator_op *op) {
     if (state == NULL && !is_classic) {
         err = eski_unknown_group_error(request->group, &request->error);
     } else if (is_classic || state->generation == 0 || state->classic_metadata != NULL) {
-        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND, "the group is of another type");
+        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND,
+                       "the group is of another type; ListGroups shows its type");
     } else {
         operation->phase = eski_server_assigned_phase(state);
         copy_outcome(op, operation, true);

@@ -136,7 +136,8 @@ static enum esk_err merge_settings(struct settings_job *job,
     if (job->lines.size > 0 && settings->groups.count >= ESK_CONFIGURED_GROUPS_MAX &&
         esk_map_get(&settings->groups, asked->request.group) == NULL) {
         esk_limit_refuse(ESK_LIMIT_CONFIGURED_GROUPS);
-        return esk_fail(error, ESK_ERR_INVALID, "at most %d groups can have settings",
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "at most %d groups can have settings; delete unused groups first",
                         ESK_CONFIGURED_GROUPS_MAX);
     }
     return ESK_OK;

@@ -52,7 +52,10 @@ enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
             *lock = NULL;
         }
         if (err == ESK_ERR_CONFLICT) {
-            esk_fail(error, err, "data directory %s is in use by another broker", folder);
+            esk_fail(error, err,
+                     "data directory %s is in use by another broker; stop that broker, or name "
+                     "another --data-dir",
+                     folder);
         }
     }
     free(path);

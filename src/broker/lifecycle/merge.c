@@ -188,7 +188,7 @@ static enum esk_err report_absent_partitions(struct merge *merge) {
         const struct esk_raft_group_state key = {.group_id = id};
         if (bsearch(&key, states, count, sizeof(key), compare_group_states) == NULL) {
             err = eski_report_lost(merge->broker, &merge->catalogue, id,
-                                   "the backup does not have a partition: it begins empty",
+                                   "a partition is missing from the backup, so it starts empty",
                                    merge->error);
         }
     }

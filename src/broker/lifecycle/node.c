@@ -79,7 +79,8 @@ static void node_expelled(void *context) {
     const struct esk_broker_shard *shard0 = context;
     struct esk_error error;
     esk_fail(&error, ESK_ERR_CONFLICT,
-             "node %u was removed from its cluster; with an empty folder it can join as a new one",
+             "node %u was removed from its cluster; with an empty data directory it can join as a "
+             "new node",
              shard0->broker->node);
     eski_broker_fail(shard0->broker, "node-removed", &error);
 }
@@ -144,8 +145,9 @@ static bool wait_for_flag(struct esk_broker *broker, const atomic_bool *flag) {
         esk_pause(broker->options.platform, POLL_MS * ESK_NS_PER_MS);
         if (polls % (REMINDER_MS / POLL_MS) == 0) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "start-waits",
-                    "this node waits for the catalogue: the others must reach it at this address; "
-                    "if it began to join at another, let it join anew with an empty folder",
+                    "this node waits for the catalogue, so the other nodes must be able to reach "
+                    "it at this address; if it began to join at another address, join again with "
+                    "an empty data directory",
                     esk_field_text("address", broker->options.cluster_address));
         }
     }

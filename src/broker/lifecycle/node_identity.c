@@ -46,8 +46,8 @@ enum esk_err eski_node_identity_load(struct esk_broker *broker, const struct esk
     if (!is_of_cluster && joins) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
-            "%s has a single broker's data, also after --new-cluster-from, and only an "
-            "empty folder can join; without --join it becomes the first node of a cluster",
+            "%s has a single broker's data (as it does after --new-cluster-from), and only an "
+            "empty data directory can join; without --join it becomes the first node of a cluster",
             broker->data_folder);
     }
     broker->node = layout->node;
@@ -75,11 +75,10 @@ enum esk_err eski_node_identity_end_refounding(struct esk_broker *broker, struct
     }
     broker->is_refounding = false;
     broker->uuid = (struct esk_uuid){0};
-    ESK_LOG(
-        broker->options.log, ESK_LOG_WARN, "new-cluster",
-        "this folder is now a cluster of one node, which others can join with empty folders. It "
-        "has all that its backup or its old folder had stored, acknowledged or not. Later records, "
-        "commits, new topics and revocations of keys are lost",
-        esk_field_text("cluster", broker->shards[0].catalogue.uuid_text));
+    ESK_LOG(broker->options.log, ESK_LOG_WARN, "new-cluster",
+            "this data directory is now a cluster of one node, which empty nodes can join. It has "
+            "everything that the backup or the old node had stored, acknowledged or not. Later "
+            "records, commits, new topics and revocations of keys are lost",
+            esk_field_text("cluster", broker->shards[0].catalogue.uuid_text));
     return eski_node_identity_store(broker, error);
 }

@@ -59,10 +59,10 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
         if (tier != NULL) {
             err = read_manifest(work, tier, row, error);
         } else if (is_lost(work, row)) {
-            err =
-                esk_fail(error, ESK_ERR_CONFLICT,
-                         "it was lost, and its records may be in tiered storage. Start with the "
-                         "old cluster's --tier, or with an empty folder as --tier to give them up");
+            err = esk_fail(
+                error, ESK_ERR_CONFLICT,
+                "it was lost, and its records may be in tiered storage. Start with the old "
+                "cluster's --tier, or with an empty directory as --tier to give them up");
         }
         if (err != ESK_OK) {
             esk_wrap(error, "topic %s, partition %u", row->topic->name, row->number);

@@ -252,8 +252,8 @@ static enum esk_err check_known(struct esk_broker *broker, uint64_t id, struct e
                    eski_is_marked_lost(broker, id)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_CORRUPT,
-                          "%s: it knows nothing of group %llu: the journal, or its beginning, is "
-                          "missing",
+                          "%s: there is no state for Raft group %llu: the journal, or its "
+                          "beginning, is missing",
                           owner->journal_folder, (unsigned long long)id);
 }
 
@@ -457,7 +457,9 @@ static enum esk_err checkpoint_layout(struct esk_broker *broker, const struct es
 static void report_foreign(void *context, const char *name) {
     const struct esk_broker *broker = context;
     ESK_LOG(broker->options.log, ESK_LOG_WARN, "foreign-folder",
-            "the groups folder contains an unrecognised folder", esk_field_text("name", name));
+            "the directory groups/ has an entry that is not a Raft group; move it out of the data "
+            "directory",
+            esk_field_text("name", name));
 }
 
 /* Handles group folders that have no local replica. A deleted topic's folders are removed later,
@@ -485,7 +487,7 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
             err = esk_raft_group_files_remove(&broker->storage, ids[i], error);
         } else if (!deleted) {
             ESK_LOG(broker->options.log, ESK_LOG_WARN, "unknown-group",
-                    "a group's folder that the catalogue does not know is set aside in lost/",
+                    "the directory of a Raft group that is not in the catalogue is moved to lost/",
                     esk_field_u64("group", ids[i]));
             err = esk_raft_group_files_set_aside(&broker->storage, ids[i], error);
         }

@@ -191,7 +191,7 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
 static enum esk_err move_windows(struct call_batch *call_batch, struct esk_queue_call *call) {
     struct esk_error *error = &call->request.error;
     if (call_batch->queue->members.count > 0) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "the group has %zu members",
+        return esk_fail(error, ESK_ERR_CONFLICT, "the group has %zu members; stop them first",
                         call_batch->queue->members.count);
     }
     enum esk_err err =
@@ -324,7 +324,8 @@ static void log_losses(const struct call_batch *call_batch, const struct open_wi
     char *name = esk_text_format("%.*s", (int)group->name_size, (const char *)group->name);
     if (open->window.given_up > 0) {
         ESK_LOG(log, ESK_LOG_WARN, "records-given-up",
-                "they were delivered share.delivery.count.limit times and never accepted",
+                "the share group gave up records that were delivered share.delivery.count.limit "
+                "times and never accepted",
                 esk_field_text("group", name), esk_field_text("topic", topic),
                 esk_field_u64("partition", open->row.partition),
                 esk_field_u64("offset", open->window.first_given_up),

@@ -69,11 +69,13 @@ static enum esk_err check_referrer(struct esk_schema_operation *operation,
                               esk_slice(referrer->subject->name, referrer->subject->name_size)) ==
             ESK_RULE_DENY) {
         return esk_fail(error, ESK_ERR_CONFLICT,
-                        "version %u of subject '%.200s' is referred to by another subject",
+                        "version %u of subject '%.200s' is referred to by another subject; delete "
+                        "the referring schema first",
                         schema->version, schema->subject->name);
     }
     return esk_fail(error, ESK_ERR_CONFLICT,
-                    "version %u of subject '%.200s' is referred to by version %u of '%.200s'",
+                    "version %u of subject '%.200s' is referred to by version %u of '%.200s'; "
+                    "delete the referring schema first",
                     schema->version, schema->subject->name, referrer->version,
                     referrer->subject->name);
 }

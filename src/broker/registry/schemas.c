@@ -252,8 +252,8 @@ static void read(struct esk_mail *mail) {
 static enum esk_err check_size(struct esk_schema_operation *operation) {
     return operation->text.size <= ESK_SCHEMA_BYTES_MAX
                ? ESK_OK
-               : esk_fail(&operation->error, ESK_ERR_TOO_LARGE, "schema is over %u bytes",
-                          ESK_SCHEMA_BYTES_MAX);
+               : esk_fail(&operation->error, ESK_ERR_TOO_LARGE,
+                          "the schema exceeds the limit of %u bytes", ESK_SCHEMA_BYTES_MAX);
 }
 
 static enum esk_err identify(struct esk_schema_operation *operation) {

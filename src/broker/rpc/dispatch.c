@@ -207,7 +207,8 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, 
     const struct inbound_key key = {channel, id};
     uint64_t number = esk_serde_number(request, 0);
     if (number >= ESK_RPC_NUMBER_LIMIT || rpcs->kinds[number] == NULL) {
-        reply(shard, key, ESK_ERR_VERSION, "the other broker does not know this request", NULL);
+        reply(shard, key, ESK_ERR_VERSION,
+              "the other broker does not know this request; it may run an older release", NULL);
     } else if (shard->stopping) {
         reply(shard, key, ESK_ERR_NOT_LEADER, "", NULL);
     } else if (rpcs->inbound_bytes > shard->broker->memory_share &&

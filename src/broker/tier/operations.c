@@ -185,8 +185,9 @@ void esk_broker_tier(struct esk_broker_shard *shard, struct esk_tier_operation *
     } else if (atomic_fetch_add(&tier_manager->operations, 1) >= OPERATIONS_MAX) {
         atomic_fetch_sub(&tier_manager->operations, 1);
         esk_limit_refuse(ESK_LIMIT_COLD_STORAGE_CALLS);
-        operation->err = esk_fail(&operation->error, ESK_ERR_COLD_STORAGE,
-                                  "too many tiered storage operations are in progress");
+        operation->err = esk_fail(
+            &operation->error, ESK_ERR_COLD_STORAGE,
+            "too many tiered storage operations are in progress; try again when one has ended");
     } else {
         esk_limit_record_peak(ESK_LIMIT_COLD_STORAGE_CALLS, atomic_load(&tier_manager->operations),
                               OPERATIONS_MAX);

@@ -40,7 +40,8 @@ static enum esk_err choose_catalogue(struct eski_restore *restore, struct esk_sl
     }
     err = err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
     if (err == ESK_OK && count == 0) {
-        err = esk_fail(restore->error, ESK_ERR_NOT_FOUND, "%s has no copy of %s cluster",
+        err = esk_fail(restore->error, ESK_ERR_NOT_FOUND,
+                       "%s has no copy of %s cluster; check --tier and the cluster's id",
                        tier->options.store->location, wanted.size > 0 ? "that" : "another");
     } else if (err == ESK_OK && count > 1) {
         err = esk_fail(restore->error, ESK_ERR_INVALID,

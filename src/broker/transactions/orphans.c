@@ -216,10 +216,11 @@ static void report_incomplete(struct eski_orphans *orphans) {
         if (!suspect->is_known &&
             age_now_ms(orphans, suspect) > shard->broker->options.transaction_timeout_ms_max) {
             orphans->has_reported = true;
-            log_orphan(shard, "transaction-unverified",
-                       "a transaction is older than --max-transaction-timeout, and stays open "
-                       "because an offset partition that may coordinate it is unavailable",
-                       suspect->orphan.group_id, suspect->orphan.producer_id);
+            log_orphan(
+                shard, "transaction-unverified",
+                "a transaction is older than --max-transaction-timeout, and stays open because an "
+                "offset partition that may coordinate it is unavailable; esk status shows why",
+                suspect->orphan.group_id, suspect->orphan.producer_id);
         }
     }
 }

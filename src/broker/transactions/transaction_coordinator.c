@@ -37,7 +37,8 @@ static enum esk_err check_request(struct esk_transaction_request *request) {
     struct esk_rpc *rpc = &request->rpc;
     uint64_t most_ms = rpc->server->broker->options.transaction_timeout_ms_max;
     if (rpc->group_id != esk_broker_coordinator_raft_group(rpc->server, request->id)) {
-        return esk_fail(&rpc->error, ESK_ERR_INTERNAL, "the id belongs to another coordinator");
+        return esk_fail(&rpc->error, ESK_ERR_INTERNAL,
+                        "the transactional id belongs to another coordinator");
     }
     enum esk_err err = esk_transactional_id_check(request->id, &rpc->error);
     if (err == ESK_OK && request->command.action == ESK_TRANSACTION_INIT &&

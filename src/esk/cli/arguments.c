@@ -157,7 +157,7 @@ static enum esk_err unknown_option(const struct esk_tool_command *command, const
         nearest = "json";
     }
     return esk_fail(
-        error, ESK_ERR_INVALID, "%.*s: unknown option%s%s%s%s%s; esk %s%s--help shows them",
+        error, ESK_ERR_INVALID, "%.*s: unknown option%s%s%s%s%s; esk %s%s--help lists the options",
         (int)size, given, name ? " of esk " : "", name ? name : "", nearest ? ", perhaps --" : "",
         nearest ? nearest : "", nearest ? " is meant" : "", name ? name : "", name ? " " : "");
 }

@@ -255,8 +255,9 @@ enum esk_err esk_lines_read_all(const char *path, size_t bytes_max, struct esk_b
         if (state == ESK_LINES_FAILED) {
             err = ESK_ERR_IO;
         } else if (state == ESK_LINES_LINE && text->size + line.size > bytes_max) {
-            err = esk_fail(error, ESK_ERR_TOO_LARGE, "%s has more than %zu bytes",
-                           esk_lines_name(&lines), bytes_max);
+            err =
+                esk_fail(error, ESK_ERR_TOO_LARGE, "%s has more than %zu bytes, which is the limit",
+                         esk_lines_name(&lines), bytes_max);
         } else if (state == ESK_LINES_LINE) {
             esk_buffer_append(text, line.data, line.size);
             esk_buffer_u8(text, '\n');

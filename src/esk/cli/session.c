@@ -94,7 +94,7 @@ int esk_session_read(struct esk_session *session, const struct esk_http_answer *
             answer->status == 401 ? esk_key_hint(&session->settings.identity) : "");
     }
     if (!is_object) {
-        return esk_print_error(ESK_EXIT_FAILED, "the broker's answer: %s",
+        return esk_print_error(ESK_EXIT_FAILED, "the broker's answer is invalid: %s",
                                err == ESK_OK ? "not a JSON object" : error.text);
     }
     struct esk_json_iterator missing = esk_json_field_elements(root, "missing_nodes");

@@ -136,10 +136,10 @@ static int unknown_command(const char *const *words, uint32_t count) {
             nearest = name;
         }
     }
-    int code =
-        esk_print_error(ESK_EXIT_USAGE, "'%.*s' is not a command%s%s%s; esk --help shows them",
-                        (int)given.size, (const char *)given.data, nearest ? ", perhaps " : "",
-                        nearest ? nearest : "", nearest ? " is meant" : "");
+    int code = esk_print_error(
+        ESK_EXIT_USAGE, "'%.*s' is not a command%s%s%s; esk --help lists the commands",
+        (int)given.size, (const char *)given.data, nearest ? ", perhaps " : "",
+        nearest ? nearest : "", nearest ? " is meant" : "");
     esk_buffer_fini(&given);
     return code;
 }

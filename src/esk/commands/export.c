@@ -209,7 +209,8 @@ static int take_answer(struct exporter *exporter, struct range *range,
         struct esk_tool_record record;
         struct esk_error error;
         if (esk_tool_record_read(&element, true, &exporter->arena, &record, &error) != ESK_OK) {
-            return esk_print_error(ESK_EXIT_FAILED, "the broker's answer: %s", error.text);
+            return esk_print_error(ESK_EXIT_FAILED, "the broker's answer is invalid: %s",
+                                   error.text);
         }
         if ((uint64_t)record.offset < range->end) {
             bool is_text =

@@ -140,10 +140,11 @@ int esk_group_commit(struct esk_session *session) {
     uint64_t partition;
     uint64_t offset;
     if (!esk_number_read(arguments[2], ESK_TOOL_INTEGER, &partition)) {
-        return esk_print_error(ESK_EXIT_USAGE, "partition '%s': not a whole number", arguments[2]);
+        return esk_print_error(ESK_EXIT_USAGE, "partition '%s' is not a whole number",
+                               arguments[2]);
     }
     if (!esk_number_read(arguments[3], ESK_TOOL_INTEGER, &offset)) {
-        return esk_print_error(ESK_EXIT_USAGE, "offset '%s': not a whole number", arguments[3]);
+        return esk_print_error(ESK_EXIT_USAGE, "offset '%s' is not a whole number", arguments[3]);
     }
     int code = esk_commit(session, arguments[0], arguments[1], partition, offset);
     if (code != ESK_EXIT_DONE) {

@@ -83,7 +83,8 @@ enum esk_err esk_http_servers_parse(struct esk_http_servers *servers, const char
         }
     }
     if (rest && err == ESK_OK) {
-        err = esk_fail(error, ESK_ERR_INVALID, "more than %d servers", ESK_HTTP_SERVERS_MAX);
+        err = esk_fail(error, ESK_ERR_INVALID, "the list has more than %d servers; name fewer",
+                       ESK_HTTP_SERVERS_MAX);
     }
     for (size_t i = 0; servers->count > 1 && i < servers->count; i++) {
         servers->items[i].next = &servers->items[(i + 1) % servers->count];

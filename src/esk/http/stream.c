@@ -81,7 +81,10 @@ enum esk_err esk_http_stream_secure(struct esk_http_stream *stream, const struct
         uint64_t now = esk_steady_ms();
         int ready = now < deadline ? poll(&poller, 1, (int)(deadline - now)) : 0;
         if (ready == 0) {
-            err = esk_fail(error, ESK_ERR_TIMEOUT, "TLS: no handshake within %u ms", timeout_ms);
+            err = esk_fail(
+                error, ESK_ERR_TIMEOUT,
+                "the TLS handshake did not finish within %u ms; check that the server uses TLS",
+                timeout_ms);
         } else if (ready < 0 && errno != EINTR) {
             err = esk_fail_errno(error, ESK_ERR_UNAVAILABLE, errno, "poll");
         }

@@ -148,10 +148,11 @@ static enum esk_err check_group_metadata(const struct eski_round_context *work,
         return ESK_OK;
     }
     if (group_metadata->is_streams != (call->group_protocol == ESK_GROUP_PROTOCOL_STREAMS)) {
-        return refuse_call(call, ESK_ERR_GROUP_PROTOCOL,
-                           group_metadata->is_streams
-                               ? "the group is a streams group, and has members"
-                               : "the group has members, and is not a streams group");
+        return refuse_call(
+            call, ESK_ERR_GROUP_PROTOCOL,
+            group_metadata->is_streams
+                ? "the group is a streams group, and has members; use another group name"
+                : "the group has members, and is not a streams group; use another application.id");
     }
     if (call->topology.data != NULL &&
         (call->topology_epoch != group_metadata->topology_epoch ||

@@ -94,7 +94,8 @@ static void removed(struct esk_mail *mail) {
         eski_shard_fail(shard, &removal->error);
     } else if (removal->err != ESK_OK) { /* The file remains, and the next start deletes it. */
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "segment-not-removed",
-                "a segment beyond retention could not be removed",
+                "a segment beyond retention could not be removed; check the disk and the file's "
+                "permissions",
                 esk_field_text("detail", removal->error.text));
     }
     eski_partition_release(removal->partition);

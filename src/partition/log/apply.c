@@ -216,7 +216,8 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
                                struct esk_error *error) {
     if (!fits(partition, entry->entry.kind)) {
         return esk_fail(error, ESK_ERR_VERSION,
-                        "group %llu has an entry of unknown kind %u at index %llu",
+                        "group %llu has an entry of unknown kind %u at index %llu; a newer release "
+                        "may have written it",
                         (unsigned long long)partition->group_id, entry->entry.kind,
                         (unsigned long long)entry->entry.index);
     }

@@ -135,8 +135,10 @@ static enum esk_err window_decode(struct eski_producers *producers, struct esk_s
     uint8_t kind = esk_read_u8(&reader);
     uint8_t version = esk_read_u8(&reader);
     if (!reader.failed && (kind != WINDOW_KIND || version < 1 || version > 2)) {
-        return esk_fail(error, ESK_ERR_VERSION, "a snapshot has kind %u, version %u", kind,
-                        version);
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "a snapshot has kind %u, version %u, which is unknown; a newer release may "
+                        "have written it",
+                        kind, version);
     }
     uint64_t id = esk_read_u64(&reader);
     uint64_t index = esk_read_u64(&reader);

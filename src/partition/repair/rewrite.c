@@ -229,7 +229,7 @@ void eski_rewrite_begin(struct eski_repair_attempt *attempt) {
         if (eski_is_serving(partition) && segment->sealed) {
             eski_segment_writer_request_checkpoint(partition);
         }
-        eski_attempt_fail(attempt, "the segment can't be rewritten before it is sealed");
+        eski_attempt_fail(attempt, "the segment cannot be rewritten before it is sealed");
         return;
     }
     attempt->prefers_remote = compacts && segment->end_offset > attempt->cleaned_offset &&

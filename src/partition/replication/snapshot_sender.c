@@ -305,7 +305,7 @@ static void chunk_was_read(struct esk_mail *mail) {
     } else if (sender->err != ESK_OK) { /* The follower repeats its pull. */
         sender->position = sender->end_position = sender->chunk_position;
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "copy-unreadable",
-                "a segment can't be read for another replica",
+                "a segment cannot be read for another replica; check the disk",
                 esk_field_text("detail", sender->error.text));
         shard->repairer->suspect(partition, sender->segment->base_offset);
         if (++sender->failed_reads == FAILED_READS_MAX) {

@@ -40,7 +40,7 @@ static enum esk_err refuse_schema(const struct parser *parser, const char *what,
 static void *allocate(struct parser *parser, size_t count, size_t size) {
     void *memory = esk_arena_alloc_array(&parser->schema->arena, count ? count : 1, size);
     if (memory == NULL) {
-        (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE, "schema: too large");
+        (void)esk_fail(parser->error, ESK_ERR_TOO_LARGE, "schema: it is too large");
         return NULL;
     }
     memset(memory, 0, (count ? count : 1) * size);
@@ -224,7 +224,7 @@ static enum esk_err parse_field(struct parser *parser, const struct esk_json_val
         return refuse_schema(parser, "invalid field name:", field->name);
     }
     if (!esk_json_find(object, "type", &value)) {
-        return refuse_schema(parser, "no 'type' in field", field->name);
+        return refuse_schema(parser, "'type' is missing in field", field->name);
     }
     enum esk_err err = parse(parser, &value, space, &field->type);
     if (err == ESK_OK && esk_json_find(object, "aliases", &value)) {
@@ -242,7 +242,7 @@ static enum esk_err parse_record(struct parser *parser, const struct esk_json_va
                                  struct eski_avro *record) {
     struct esk_json_value list;
     if (!esk_json_find(object, "fields", &list) || list.type != ESK_JSON_ARRAY) {
-        return refuse_schema(parser, "no array 'fields' in record", record->full_name);
+        return refuse_schema(parser, "the array 'fields' is missing in record", record->full_name);
     }
     record->fields = allocate(parser, esk_json_count(&list), sizeof *record->fields);
     if (record->fields == NULL) {
@@ -268,7 +268,7 @@ static enum esk_err parse_enum(struct parser *parser, const struct esk_json_valu
                                struct eski_avro *type) {
     struct esk_json_value value;
     if (!esk_json_find(object, "symbols", &value)) {
-        return refuse_schema(parser, "no 'symbols' in enum", type->full_name);
+        return refuse_schema(parser, "'symbols' is missing in enum", type->full_name);
     }
     enum esk_err err = read_names(parser, &value, "symbols", NULL, &type->symbols);
     struct esk_map seen;

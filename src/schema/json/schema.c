@@ -10,7 +10,7 @@
 void *eski_json_schema_alloc(struct eski_json_schema *schema, size_t size) {
     void *memory = esk_arena_alloc(&schema->arena, size);
     if (memory == NULL) {
-        (void)esk_fail(schema->error, ESK_ERR_TOO_LARGE, "schema: too large");
+        (void)esk_fail(schema->error, ESK_ERR_TOO_LARGE, "schema: it is too large");
         return NULL;
     }
     memset(memory, 0, size);

@@ -36,7 +36,9 @@ static enum esk_err check_fields(const struct eski_proto_message *message) {
         const struct eski_proto_reserved *reserved = find_reserved(message->reserved, field);
         if (field->number < 1 || field->number > ESKI_PROTO_NUMBER_MAX ||
             (field->number >= SPARE_FIRST && field->number <= SPARE_LAST)) {
-            err = eski_proto_refuse(set, "invalid number for field", field->name);
+            err = eski_proto_refuse(
+                set, "the number must be 1 to 536870911, and not 19000 to 19999, in field",
+                field->name);
         } else if (esk_u64_map_put(&numbers, field->number, field) != NULL) {
             err = eski_proto_refuse(set, "a number is given twice, at field", field->name);
         } else if (esk_map_put(&names, field->name, field) != NULL) {
@@ -87,7 +89,7 @@ static enum esk_err unfold_map(const struct eski_proto_set *set, struct eski_pro
     field->type = (struct eski_proto_type){.kind = ESKI_PROTO_MAP};
     return field->key.kind != 0 && field->value.kind != 0
                ? ESK_OK
-               : eski_proto_refuse(set, "a map without key or value, at field", field->name);
+               : eski_proto_refuse(set, "the map lacks its key or its value in field", field->name);
 }
 
 static enum esk_err check_members(struct eski_proto_message *scope) {

@@ -243,7 +243,8 @@ static enum esk_err read_features(struct eski_proto_set *set,
         }
         if (first != '#' && !set->is_lenient &&
             (options->value.size == 0 || options->value.data[0] == '#')) {
-            return eski_proto_refuse(set, "unknown value of", options->name);
+            return eski_proto_refuse(set, "an unknown value is given for the feature",
+                                     options->name);
         }
         if (esk_slice_equal(options->name, esk_slice_text("features.field_presence"))) {
             features->is_required =

@@ -63,8 +63,8 @@ static enum esk_err bind_to(const struct addrinfo *info, const char *where, int 
     *fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, info->ai_protocol);
     if (*fd < 0) {
         *number = errno;
-        return esk_fail_errno(error, esk_err_from_errno(errno), errno, "open a socket for %s",
-                              where);
+        return esk_fail_errno(error, esk_err_from_errno(errno), errno,
+                              "cannot open a socket for %s", where);
     }
     int on = 1;
     (void)setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -78,7 +78,7 @@ static enum esk_err bind_to(const struct addrinfo *info, const char *where, int 
                        : *number == EACCES        ? ESK_ERR_PERMISSION
                        : *number == EADDRNOTAVAIL ? ESK_ERR_INVALID
                                                   : ESK_ERR_IO;
-    return esk_fail_errno(error, err, *number, "listen at %s", where);
+    return esk_fail_errno(error, err, *number, "cannot listen at %s", where);
 }
 
 static void set_port(struct addrinfo *info, in_port_t port) {

@@ -209,7 +209,7 @@ enum esk_err esk_server_listen(struct esk_server *server, const struct esk_liste
         failed = add_listener(server, &settings, certificates, sockets.fds[--sockets.count]);
     }
     esk_sockets_close(&sockets);
-    return failed ? esk_fail_errno(error, ESK_ERR_IO, failed, "listen at %s", listener->bind)
+    return failed ? esk_fail_errno(error, ESK_ERR_IO, failed, "cannot listen at %s", listener->bind)
                   : ESK_OK;
 }
 

@@ -160,7 +160,8 @@ static enum esk_err dial(struct stream *stream, struct esk_error *error) {
     int code =
         stream->tls ? eski_trust_begin(stream->tls, stream->fd, stream->host, &stream->session) : 0;
     return code == 0 ? ESK_OK
-                     : esk_fail(error, ESK_ERR_UNAVAILABLE, "start TLS: %s", gnutls_strerror(code));
+                     : esk_fail(error, ESK_ERR_UNAVAILABLE, "cannot start TLS: %s",
+                                gnutls_strerror(code));
 }
 
 /* A failed send is ignored here and below. The next receive fails too, and may find an alert that

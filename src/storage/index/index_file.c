@@ -75,7 +75,7 @@ enum esk_err eski_index_load(const struct esk_storage *storage, uint64_t group_i
     if (err == ESK_OK) {
         err = eski_index_parse(esk_slice(bytes, size), path, &found_group, summary, index, error);
     } else if (err == ESK_ERR_TOO_LARGE) {
-        err = esk_fail(error, ESK_ERR_CORRUPT, "%s: too large for an index file", path);
+        err = esk_fail(error, ESK_ERR_CORRUPT, "%s: the file is too large for an index file", path);
     }
     if (err == ESK_OK && (found_group != group_id || summary->base_offset != base_offset)) {
         if (index) {
@@ -113,5 +113,5 @@ enum esk_err esk_segment_load(const struct esk_storage *storage, uint64_t group_
     return err == ESK_OK
                ? err
                : esk_fail(error, err, "%s%s%s", why.text,
-                          refusal.text[0] != '\0' ? "; can't be rebuilt: " : "", refusal.text);
+                          refusal.text[0] != '\0' ? "; cannot be rebuilt: " : "", refusal.text);
 }

@@ -77,7 +77,7 @@ static enum esk_err run_command(const struct eski_credentials *credentials,
     bool has_ended = number == 0 && collect_output(credentials, pid, ends[0], output, &status);
     close(ends[0]);
     if (number != 0) {
-        return esk_fail_errno(error, ESK_ERR_UNAVAILABLE, number, "start /bin/sh");
+        return esk_fail_errno(error, ESK_ERR_UNAVAILABLE, number, "cannot start /bin/sh");
     }
     if (!has_ended) {
         kill(-pid, SIGKILL);

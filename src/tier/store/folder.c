@@ -39,7 +39,7 @@ struct visit {
 static enum esk_err go_on_if(const struct visit *visit, bool is_wanted) {
     return is_wanted && !atomic_load(&visit->folder->store.is_closing)
                ? ESK_OK
-               : esk_fail(visit->error, ESK_ERR_UNAVAILABLE, "broken off");
+               : esk_fail(visit->error, ESK_ERR_UNAVAILABLE, "the listing was interrupted");
 }
 
 /* --- PUT --- */

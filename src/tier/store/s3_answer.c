@@ -201,7 +201,7 @@ enum esk_err eski_s3_listing(struct esk_slice body, const char *prefix, struct e
             listing->name_count++;
             listing->empty_page_count = 0;
             if (!call->receive(call, name)) {
-                return esk_fail(error, ESK_ERR_UNAVAILABLE, "broken off");
+                return esk_fail(error, ESK_ERR_UNAVAILABLE, "the listing was interrupted");
             }
         }
     }

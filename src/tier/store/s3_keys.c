@@ -151,8 +151,10 @@ enum esk_err eski_profile_load(struct esk_platform *platform, const struct esk_l
     eski_profile_parse(text, name, profile);
     free(text);
     if (has_command && profile->values[ESKI_SETTING_PROCESS] != NULL && (mode & S_IWOTH) != 0) {
-        return esk_fail(error, ESK_ERR_INVALID,
-                        "%s has a credential_process, and every user may change the file", path);
+        return esk_fail(
+            error, ESK_ERR_INVALID,
+            "%s has a credential_process, and every user may change the file; run chmod o-w on it",
+            path);
     }
     return ESK_OK;
 }

@@ -72,7 +72,8 @@ static void check_own_clock(struct esk_broker_shard *shard0, const int64_t *wall
     atomic_store(&monitor->is_off, is_off);
     if (changes && is_off) {
         ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "clock-off",
-                "this node's clock differs from the other nodes' clocks by more than a minute",
+                "this node's clock differs from the other nodes' clocks by more than a minute; "
+                "synchronize the clocks",
                 esk_field_u64("node", shard0->broker->node), esk_field_i64("ahead_ms", skew_ms),
                 esk_field_u64("nodes_compared", count));
     } else if (changes) {

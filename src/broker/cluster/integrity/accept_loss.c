@@ -168,7 +168,8 @@ static enum esk_err find_group(const struct esk_broker_shard *shard,
     }
     if (!esk_broker_has_level(shard->broker, ESK_LEVEL_REPAIR)) {
         return esk_fail(&acceptance->error, ESK_ERR_CONFLICT,
-                        "this needs feature level %d: upgrade all nodes first", ESK_LEVEL_REPAIR);
+                        "accepting a loss needs feature level %d: upgrade all nodes first",
+                        ESK_LEVEL_REPAIR);
     }
     *group_id = topic != NULL ? esk_partition_group(&topic->groups, acceptance->partition)
                               : ESK_FIRST_OFFSET_GROUP + acceptance->partition;

@@ -195,7 +195,8 @@ static enum eski_visited apply_verdict(struct eski_visits *visits, struct esk_br
         } else if (partition != NULL && could_go_on(shard, group_id, &verdict->copies) &&
                    !ESK_MUTATED(WITNESS_KEEPS_REPLICAS)) {
             esk_partition_mark_contradicted(
-                partition, "another node has voted from an older copy of its folder");
+                partition,
+                "another node has voted while it ran on an older copy of its data directory");
         }
     }
     esk_buffer_fini(&ids);
@@ -271,9 +272,9 @@ static void check_remembered(struct eski_integrity *integrity, size_t slot,
         ESK_REACHED(OLDER_COPY);
         ESK_LOG(integrity->broker->options.log, ESK_LOG_ERROR, "older-copy",
                 integrity->is_muted
-                    ? "this node's folder is an older copy: all its replicas are rebuilt"
-                    : "this node's folder is an older copy, and the node has voted before a peer "
-                      "could say so: acknowledged records may be lost",
+                    ? "this node's data directory is an older copy, so all its replicas are rebuilt"
+                    : "this node's data directory is an older copy, and the node voted before that "
+                      "was detected: acknowledged records may be lost",
                 esk_field_u64("witness", integrity->state.peers[slot].node));
     }
     exchange->has_answered = true;

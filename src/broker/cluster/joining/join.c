@@ -18,9 +18,10 @@ static enum esk_err check_join_params(const struct esk_broker_shard *shard0,
     /* A sole member uses its own level before the catalogue records it. */
     uint32_t level = nodes->count == 1 ? esk_feature_level() : nodes->level;
     if (join_params->level < level) {
-        return esk_fail(error, ESK_ERR_VERSION,
-                        "the cluster has feature level %u; this program knows level %u", level,
-                        join_params->level);
+        return esk_fail(
+            error, ESK_ERR_VERSION,
+            "the cluster has feature level %u; this program knows level %u, so upgrade this node",
+            level, join_params->level);
     }
     if (nodes->count == ESK_NODES_MAX) {
         esk_limit_refuse(ESK_LIMIT_CLUSTER_NODES);
@@ -29,7 +30,8 @@ static enum esk_err check_join_params(const struct esk_broker_shard *shard0,
     /* The sender retries, because the node's death may not have been noticed yet. */
     const struct esk_node *holder = eski_live_node_named(shard0, join_params->name);
     if (holder != NULL) {
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "node %u is alive and has the name %s",
+        return esk_fail(error, ESK_ERR_UNAVAILABLE,
+                        "node %u is alive and has the name %s; choose another --node-name",
                         holder->id, holder->name);
     }
     return eski_promise_check(join_params->promised, shard0->broker->uuid, error);
@@ -89,7 +91,8 @@ static void respond_to_join(struct esk_change *change, enum esk_err err) {
         ESK_CONTAINER(change, struct eski_join_admission, change);
     const struct esk_broker *broker = admission->shard->broker;
     if (err == ESK_OK && admission->replica == 0) {
-        err = esk_fail(&change->error, ESK_ERR_UNAVAILABLE, "an earlier attempt is being removed");
+        err = esk_fail(&change->error, ESK_ERR_UNAVAILABLE,
+                       "the cluster is still removing this node's earlier attempt to join");
     }
     struct eski_join_response join_response = {
         .err = err,

@@ -126,8 +126,11 @@ static enum esk_err run_round(struct joining *joining, struct esk_error *error) 
         }
     }
     free(list);
-    return asked > 0 ? result
-                     : esk_fail(error, ESK_ERR_CONFLICT, "--join has only this node's own address");
+    return asked > 0
+               ? result
+               : esk_fail(
+                     error, ESK_ERR_CONFLICT,
+                     "--join has only this node's own address; list a member of the cluster too");
 }
 
 static void log_waiting(struct joining *joining, const struct esk_error *refusal) {

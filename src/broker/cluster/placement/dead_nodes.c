@@ -104,7 +104,8 @@ static void log_name_conflict(const struct esk_broker_shard *shard0, struct eski
     if (holder != NULL) {
         dead->has_logged_name_conflict = true;
         ESK_LOG(options->log, ESK_LOG_WARN, "node-name-taken",
-                "--node-name is ignored, because another member has that name",
+                "--node-name is ignored, because another member has that name; give each node its "
+                "own name",
                 esk_field_text("name", options->node_name), esk_field_u64("node", holder->id));
     }
 }
@@ -133,7 +134,8 @@ bool eski_dead_nodes_tick(const struct esk_broker_shard *shard0, struct eski_dea
     }
     if (count > 1 && !dead->is_paused && after_ms > 0) {
         ESK_LOG(log, ESK_LOG_WARN, "rebuild-paused",
-                "several nodes are dead, so their replicas are not rebuilt on other nodes",
+                "several nodes are dead, so their replicas are not rebuilt on other nodes; start "
+                "or remove the dead nodes",
                 esk_field_u64("dead_nodes", count));
     }
     dead->is_paused = count > 1;

@@ -285,7 +285,8 @@ int esk_bench_produce(struct esk_session *session) {
         .requests = esk_arguments_number(arguments, "requests"),
     };
     if ((size + 64) * records > VARIANTS_BYTES_MAX / load.variant_count) {
-        return esk_print_error(ESK_EXIT_USAGE, "requests of that size are too large");
+        return esk_print_error(
+            ESK_EXIT_USAGE, "requests of that size are too large; use smaller records or batches");
     }
     struct esk_slice *variants = esk_alloc_zeroed(load.variant_count, sizeof(*variants));
     struct esk_buffer out;

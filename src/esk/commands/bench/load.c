@@ -180,7 +180,8 @@ enum esk_err esk_load_run(struct esk_load *load, struct esk_load_result *result,
             load->requests ? UINT64_MAX : thread->measure_ns + load->measured_s * ESK_NS_PER_S;
         if (pthread_create(&ids[started], NULL, run_thread, thread) != 0) {
             thread->quota = 0;
-            err = esk_fail(error, ESK_ERR_UNAVAILABLE, "no thread can be started");
+            err = esk_fail(error, ESK_ERR_UNAVAILABLE,
+                           "a thread for the load could not be started; check ulimit -u");
         }
     }
     wait_for(load, threads, started, ids);

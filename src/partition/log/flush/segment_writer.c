@@ -137,7 +137,8 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
         if (now_ns >= shard->segment_writer.logged_ns) {
             shard->segment_writer.logged_ns = now_ns + LOG_INTERVAL_NS;
             ESK_LOG(shard->options.log, ESK_LOG_WARN, "disk-full",
-                    "writing records to their segment waits for disk space or a file descriptor",
+                    "writing records to their segment waits for disk space or a file descriptor; "
+                    "free some space, or raise the limit of open files",
                     esk_field_text("detail", error.text));
         }
         shard->segment_writer.stuck = true;

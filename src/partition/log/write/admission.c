@@ -133,7 +133,8 @@ static void log_no_space(struct esk_shard *shard, enum esk_err err) {
     if (err == ESK_ERR_NO_SPACE && now >= shard->admission.no_space_logged_ns) {
         shard->admission.no_space_logged_ns = now + LOG_NO_SPACE_NS;
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "produce_no_space",
-                "the disk is full: produces are refused until there is room",
+                "the disk is full: produces are refused until there is room; add space, or delete "
+                "records",
                 esk_field_u64("shard", shard->options.journal.shard));
     }
 }

@@ -53,8 +53,10 @@ enum esk_err eski_batch_reference_decode(struct esk_slice payload,
                         payload.size);
     }
     if (!esk_entry_has_batch(reference->kind)) {
-        return esk_fail(error, ESK_ERR_VERSION, "a reference to an entry of unknown kind %u",
-                        reference->kind);
+        return esk_fail(
+            error, ESK_ERR_VERSION,
+            "a reference names an entry of unknown kind %u; a newer release may have written it",
+            reference->kind);
     }
     return ESK_OK;
 }

@@ -223,10 +223,10 @@ static enum esk_err match_filter(struct esk_kafka_call *call, const struct esk_a
         *is_full = found->size / sizeof *rows.items + rows.count > (size_t)DELETED_MAX;
         esk_buffer_append(found, rows.items, *is_full ? 0 : rows.count * sizeof *rows.items);
     }
-    return err == ESK_OK && *is_full
-               ? esk_fail(error, ESK_ERR_INVALID,
-                          "the filters match more ACLs than one request may delete")
-               : err;
+    return err == ESK_OK && *is_full ? esk_fail(error, ESK_ERR_INVALID,
+                                                "the filters match more ACLs than one request may "
+                                                "delete; use narrower filters")
+                                     : err;
 }
 
 void esk_kafka_delete_acls(struct esk_kafka_call *call) {

@@ -199,8 +199,9 @@ static enum esk_err check_size(const struct eski_kafka_client *client, const uin
     if (size > most) {
         esk_limit_refuse(ESK_LIMIT_REQUEST_SIZE);
     }
-    return esk_fail(error, ESK_ERR_INVALID, "a request of %d bytes; allowed are %d to %u",
-                    (int32_t)size, HEADER_BYTES_MIN, most);
+    return esk_fail(error, ESK_ERR_INVALID,
+                    "a request of %d bytes is outside the allowed range of %d to %u", (int32_t)size,
+                    HEADER_BYTES_MIN, most);
 }
 
 static enum esk_err check_api(struct eski_kafka_client *client, int16_t key, int16_t version,
@@ -208,23 +209,25 @@ static enum esk_err check_api(struct eski_kafka_client *client, int16_t key, int
     const struct esk_kafka_api *api =
         key >= 0 && key < ESKI_KAFKA_KEYS ? client->shard->kafka->by_key[key] : NULL;
     if (api == NULL) {
-        return esk_fail(error, ESK_ERR_UNSUPPORTED, "API key %d is not served", key);
+        return esk_fail(error, ESK_ERR_UNSUPPORTED,
+                        "API key %d is not supported; ApiVersions lists the supported keys", key);
     }
     if ((version < api->version_min || version > api->version_max) &&
         key != ESKI_KAFKA_API_VERSIONS_KEY) {
-        return esk_fail(error, ESK_ERR_UNSUPPORTED, "%s v%d; served are v%d to v%d", api->name,
-                        version, api->version_min, api->version_max);
+        return esk_fail(error, ESK_ERR_UNSUPPORTED, "%s v%d is not supported; use v%d to v%d",
+                        api->name, version, api->version_min, api->version_max);
     }
     if (!client->session.is_admitted && api->grant != ESK_KAFKA_ANYONE) {
         return may_skip_sasl(&client->session)
                    ? admit_without_sasl(client, error)
                    : esk_fail(error, ESK_ERR_UNAUTHENTICATED,
-                              "%s before authentication; a key is required, by SASL", api->name);
+                              "the client sent %s before authentication; it must log in with SASL",
+                              api->name);
     }
     if (client->session.expires_ns != 0 && api->grant != ESK_KAFKA_ANYONE &&
         esk_loop_now_ns(client->shard->loop) >= client->session.expires_ns) {
         return esk_fail(error, ESK_ERR_UNAUTHENTICATED,
-                        "%s after the session's end; the client has to authenticate again",
+                        "the client sent %s after its session expired; it must authenticate again",
                         api->name);
     }
     return ESK_OK;

@@ -28,7 +28,8 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     const struct esk_group_metadata group_metadata =
         esk_group_metadata_of(&own->operation.membership);
     if (err == ESK_OK && group_metadata.is_streams != own->ops->is_streams) {
-        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND, "the group is of another type");
+        err = esk_fail(&request->error, ESK_ERR_NOT_FOUND,
+                       "the group is of another type; ListGroups shows its type");
     }
     struct eski_outcome outcome =
         err == ESK_OK ? eski_topology_require_readable(own->call, group_metadata.layout)

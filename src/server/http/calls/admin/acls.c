@@ -353,8 +353,9 @@ void eski_acl_delete_run(struct esk_request *request) {
     call->change.removes = true;
     esk_buffer_fini(&found);
     if (matched > MATCHED_MAX) {
-        esk_respond_error_text(request, ESK_ERR_INVALID,
-                               "the filters match more ACLs than one request may delete");
+        esk_respond_error_text(
+            request, ESK_ERR_INVALID,
+            "the filters match more ACLs than one request may delete; use narrower filters");
     } else if (esk_request_charge(request, call->arena.bytes)) {
         esk_broker_acl_change(request->broker, &call->change);
     }
