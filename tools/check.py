@@ -15,8 +15,8 @@ ALWAYS = ["test", "lint", "promises"]
 # A share has a single build besides the release, because a build takes as long as its tests.
 SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
           ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"]]
-# Each of these parts needs a whole optimised build, so only --full or its name runs it.
-RARE = ["arm64", "dockerfile"]
+# Each of these parts needs another build, so only --full or its name runs it.
+RARE = ["hooks", "arm64", "dockerfile"]
 PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
 # The tests of compatibility with earlier releases that `./do test` does not run.
 PROMISES = re.compile(r"further\.(\w+_release|rust)$")
@@ -42,7 +42,16 @@ def parts_of(kind: str) -> list[str]:
     return [part for part in PARTS if kind in (part, part.partition("-")[0])]
 
 
+def needs_hooks(name: str) -> bool:
+    """Such a test looks for these words in the broker's version, and skips cases without them."""
+    source = ROOT.joinpath("tests", *name.split(".")[:2])
+    source = source.with_name(f"{source.name}_test.py")
+    return source.exists() and "test hooks" in source.read_text()
+
+
 def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
+    if kind == "hooks":
+        return "scenario" not in labels and needs_hooks(name)
     if kind == "asan":
         return bool(labels & {"unit", "scenario"})
     if kind == "arm64":
@@ -87,12 +96,14 @@ class Steps:
 
 def preset_of(part: str) -> str:
     kind = part.partition("-")[0]
+    if kind == "hooks":
+        return "debug"
     return kind if kind in ("asan", "tsan", "fuzz", "arm64") else "release"
 
 
 def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
     """Runs the parts that use one build."""
-    targets = ["fuzzers", "esker", "esk"] if preset == "fuzz" else []
+    targets = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["esker", "esk"]}.get(preset, [])
     if not steps.run(f"build {preset}", "sh", "tools/compile.sh", preset, *targets):
         return
     commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],

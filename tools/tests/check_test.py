@@ -42,6 +42,12 @@ def test_only_the_full_check_emulates_arm64(tests):
         "base.hash", "scenario.stored_data", "scenario.kafka_records", "further.portability"}
 
 
+def test_the_full_check_injects_the_faults_that_no_sanitizer_build_runs(tests):
+    chosen = set(check.select("hooks", tests))
+    assert chosen >= {"further.cluster_impaired", "crash.disk_full", "crash.disk_full.slow"}
+    assert not chosen & {"scenario.faults", "further.rust"}
+
+
 def test_every_share_tests_compatibility_with_earlier_releases(tests):
     always = {name for part in check.ALWAYS for name in check.select(part, tests)}
     assert always >= {"scenario.programs", "further.cluster_release", "further.rust"}
