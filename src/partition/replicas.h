@@ -154,8 +154,8 @@ struct esk_replica_progress {
     bool is_in_sync;
     bool needs_snapshot;
     uint64_t match_index;
-    /* The bytes sent so far and the total bytes of the snapshot being sent to the replica; 0 if
-     * there is none. */
+    /* The bytes sent so far and the total bytes of the snapshot being sent to the replica. Without
+     * a snapshot, they are 0 and about the size of the entries that the replica lacks. */
     uint64_t copied_bytes, copy_bytes;
 };
 /* Fills `progress` with one element for each member, and returns their number. */

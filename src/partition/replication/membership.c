@@ -10,6 +10,19 @@
 /* How many bytes of entries a replica may lack and still count as in-sync. */
 #define IN_SYNC_BYTES (16u << 20)
 
+/* Returns about how many bytes of applied entries the member lacks, or UINT64_MAX if the backlog
+ * does not have them all. */
+static uint64_t lag_bytes(const struct esk_partition *partition,
+                          const struct esk_raft_member *member) {
+    if (member->match_index >= partition->applied_index) {
+        return 0;
+    }
+    const struct eski_backlog *backlog = &partition->replica->backlog;
+    const struct eski_backlog_entry *first = eski_backlog_at(backlog, member->match_index + 1);
+    const struct eski_backlog_entry *last = eski_backlog_at(backlog, partition->applied_index);
+    return first != NULL && last != NULL ? last->position - first->position : UINT64_MAX;
+}
+
 bool eski_member_is_in_sync(const struct esk_partition *partition,
                             const struct esk_raft_member *member) {
     const struct eski_replica *replica = partition->replica;
@@ -19,11 +32,7 @@ bool eski_member_is_in_sync(const struct esk_partition *partition,
     if (!eski_replica_health(partition->shard, member->id).is_alive || member->is_behind) {
         return false;
     }
-    const struct eski_backlog *backlog = &replica->backlog;
-    const struct eski_backlog_entry *first = eski_backlog_at(backlog, member->match_index + 1);
-    const struct eski_backlog_entry *last = eski_backlog_at(backlog, partition->applied_index);
-    return member->match_index >= partition->applied_index ||
-           (first != NULL && last != NULL && last->position - first->position <= IN_SYNC_BYTES);
+    return lag_bytes(partition, member) <= IN_SYNC_BYTES;
 }
 
 size_t esk_partition_progress(const struct esk_partition *partition,
@@ -37,6 +46,10 @@ size_t esk_partition_progress(const struct esk_partition *partition,
         if (partition->replica != NULL) {
             peer = eski_replica_peer_find(partition->replica, member->id);
             copy = eski_snapshot_sender_progress(partition->replica, member->id);
+            uint64_t lag = lag_bytes(partition, member);
+            if (!member->is_behind && lag != UINT64_MAX) {
+                copy = (struct eski_snapshot_progress){.bytes = lag};
+            }
         }
         progress[i] = (struct esk_replica_progress){
             .replica = member->id,

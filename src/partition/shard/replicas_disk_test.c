@@ -87,6 +87,18 @@ static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **state)
     assert_in_range(leader_of(RECORDS), 2, 3);
 }
 
+static void a_follower_that_needs_no_snapshot_has_remaining_bytes(void **state) {
+    (void)state;
+    struct esk_replica_progress progress[ESK_REPLICAS_MAX];
+    net.is_mute[3] = true;
+    write_numbers(0, 5);
+    assert_int_equal(esk_partition_progress(records_at(1), progress), NODES);
+    for (size_t i = 0; i < NODES; i++) {
+        assert_false(progress[i].needs_snapshot);
+        assert_int_equal(progress[i].copy_bytes > 0, progress[i].node == 3);
+    }
+}
+
 static void slow_nodes_on_probation_still_elect_a_leader(void **state) {
     (void)state;
     for (uint32_t node = 2; node <= NODES; node++) {
@@ -248,6 +260,7 @@ int main(void) {
         ON_THREE(a_leader_with_a_stalled_journal_transfers_leadership),
         ON_THREE(a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up),
         ON_THREE(a_slow_leader_that_gets_no_acknowledgements_steps_down),
+        ON_THREE(a_follower_that_needs_no_snapshot_has_remaining_bytes),
         ON_THREE(slow_nodes_on_probation_still_elect_a_leader),
         ON_THREE(a_leader_is_stuck_while_a_live_majority_commits_nothing),
         ON_THREE(no_group_waits_behind_the_missing_majority_of_another),
