@@ -123,6 +123,9 @@ def test_esk_takes_kafkas_names_of_settings(broker):
     assert json.loads(changed).items() >= wanted.items()
     refused = broker.esk("topic", "config", "t", "compression.zstd.level=3", check=False)
     assert refused.returncode == 2 and "no effect in Esker" in refused.stderr
+    refused = broker.esk("topic", "config", "t", "leader.replication.throttled.replicas=*",
+                         check=False)
+    assert refused.returncode == 2 and "use kafka-configs.sh" in refused.stderr
 
 
 def test_lists_have_sizes_and_lag(broker, client):

@@ -88,6 +88,12 @@ enum esk_err esk_topic_settings_write(struct esk_json_writer *writer, const char
         if (settings[i][size] == 0 || !esk_topic_settings_find(esk_slice(settings[i], size), &id)) {
             return refuse_name(settings[i], error);
         }
+        if (id == ESK_SETTING_LEADER_REPLICATION_THROTTLED_REPLICAS ||
+            id == ESK_SETTING_FOLLOWER_REPLICATION_THROTTLED_REPLICAS) {
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "'%s': esk cannot set replication throttles; use kafka-configs.sh",
+                            settings[i]);
+        }
         if (esk_topic_settings[id].is_kept_only) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "'%s': this setting of Kafka has no effect in Esker; leave it out",
