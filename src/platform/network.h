@@ -94,6 +94,8 @@ struct esk_network_ops {
      * port->index. */
     struct esk_peer_channel *(*connect_for)(struct esk_network *network, struct esk_port *port,
                                             const char *address, uint32_t index);
+    /* Returns how many packets this end has retransmitted since the channel opened. */
+    uint32_t (*retransmissions)(const struct esk_peer_channel *channel);
 };
 struct esk_network {
     const struct esk_network_ops *ops;

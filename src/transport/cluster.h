@@ -107,7 +107,8 @@ struct esk_heartbeat_stats esk_cluster_heartbeat_stats(const struct esk_cluster 
                                                        uint32_t node);
 
 /* Returns the longest current round trip on any shard's data channel to the node, including the
- * time in queues, or 0 if nothing was sent lately. Called in shard 0's loop. */
+ * time in queues, or 0 if nothing was sent lately. Lasting packet loss raises the result. Called in
+ * shard 0's loop. */
 uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t node);
 
 /* Returns whether any node was reached through a relay at the last heartbeat. Any thread may call

@@ -100,6 +100,8 @@ struct eski_monitored_node {
     /* Heartbeats are padded until this many more were acknowledged on the direct route. */
     uint32_t padded_acks_left;
     uint32_t plain_beats_left; /* The heartbeats before the next padded one. */
+    uint32_t retransmissions;  /* The channel's count at its last ack. */
+    uint32_t loss_ms;          /* The delay that recent packet loss counts for; see links.c. */
     bool has_acked;            /* An ack has arrived on the current channel. */
     bool has_connected;        /* The address came from the node's own hello. */
 };
@@ -188,6 +190,9 @@ void eski_link_tests_begin(struct esk_cluster *cluster);
 void eski_link_test_begin(struct eski_monitored_node *monitored);
 /* Begins the tests if a data channel is stuck. Called in each heartbeat interval. */
 void eski_link_tests_beat(struct esk_cluster *cluster);
+/* Updates loss_ms. Called for each heartbeat ack, before has_acked is set. */
+void eski_link_measure_loss(const struct esk_cluster *cluster,
+                            struct eski_monitored_node *monitored);
 /* Sends a heartbeat on the node's heartbeat channel or probe. is_first: the channel is new. */
 void eski_link_heartbeat(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                          const struct eski_endpoint *endpoint, bool is_first);

@@ -6,7 +6,11 @@
  * than any MTU, and asks its peers to do the same. A link that drops large packets then passes no
  * heartbeats either, and is relayed or counts as dead like any broken link. The padding continues
  * until it gets through, so the link does not come and go. A link that was only busy passes the
- * test, and nothing changes. */
+ * test, and nothing changes.
+ *
+ * A link that loses packets answers most pings at once, and stalls only now and then under load. So
+ * retransmitted heartbeats count as a delay too. They show the loss on an idle link as well, and a
+ * lack of CPU does not cause them, because the kernel acknowledges packets for a busy process. */
 #include "transport/cluster_private.h"
 
 #include "base/mutation.h"
@@ -20,6 +24,12 @@
 #define PLAIN_BEATS 9
 #define TEST_BEATS 20
 #define RESPONDING_BEATS 3 /* A node responds if its last ack is at most this old. */
+/* Each ack that follows a retransmission adds LOSS_MS, and every ack takes away one part in
+ * LOSS_ACKS. The sum settles at 1 s if about one heartbeat in 20 is lost, and falls from its limit
+ * to 1 s within 13 s. One outage counts only once. */
+#define LOSS_MS 160
+#define LOSS_ACKS 128
+#define LOSS_MS_MAX 2800
 
 static bool is_enabled(const struct esk_cluster *cluster) {
     return atomic_load(cluster->options.feature_level) >= ESK_LEVEL_3;
@@ -67,10 +77,23 @@ static uint32_t delay_ms(const struct esk_cluster *cluster, size_t slot) {
     return (uint32_t)(longest_ns / ESK_NS_PER_MS);
 }
 
+void eski_link_measure_loss(const struct esk_cluster *cluster,
+                            struct eski_monitored_node *monitored) {
+    uint32_t count = cluster->options.network->ops->retransmissions(monitored->endpoint.channel);
+    uint32_t loss_ms = monitored->loss_ms * (LOSS_ACKS - 1) / LOSS_ACKS;
+    if (monitored->has_acked && count != monitored->retransmissions) {
+        loss_ms += LOSS_MS;
+    }
+    monitored->retransmissions = count;
+    monitored->loss_ms = loss_ms < LOSS_MS_MAX ? loss_ms : LOSS_MS_MAX;
+}
+
 uint32_t esk_cluster_data_delay_ms(const struct esk_cluster *cluster, uint32_t node) {
     for (size_t slot = 0; slot < ESKI_PEERS_MAX; slot++) {
         if (cluster->monitored[slot].peer_info.node == node) {
-            return delay_ms(cluster, slot);
+            uint32_t ping_ms = delay_ms(cluster, slot);
+            uint32_t loss_ms = cluster->monitored[slot].loss_ms;
+            return ping_ms > loss_ms ? ping_ms : loss_ms;
         }
     }
     return 0;

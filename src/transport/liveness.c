@@ -32,6 +32,8 @@
 #define GRACE_DECAY_MS 25
 #define ONE_WAY_BEATS (ESK_ONE_WAY_MS / ESK_HEARTBEAT_MS)
 #define ABSENT_BEATS (ESK_ABSENCE_MS / ESK_HEARTBEAT_MS)
+/* From this loss_ms on, a link loses small packets too, so its MTU does not explain a silence. */
+#define LOSSY_MS 500
 
 static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                        struct esk_node_status status, const char *why) {
@@ -68,12 +70,12 @@ static void set_status(struct esk_cluster *cluster, struct eski_monitored_node *
 static void declare_dead(struct esk_cluster *cluster, struct eski_monitored_node *monitored,
                          const char *why) {
     monitored->grace_ms = 0;
-    const struct esk_node_status dead = {.liveness = ESK_NODE_DEAD,
-                                         .start = monitored->peer_info.status.start,
-                                         .is_absent = monitored->absent_beats > ABSENT_BEATS,
-                                         .drops_large_packets =
-                                             monitored->padded_acks_left > 0 &&
-                                             monitored->silent_beats > SILENT_BEATS};
+    const struct esk_node_status dead = {
+        .liveness = ESK_NODE_DEAD,
+        .start = monitored->peer_info.status.start,
+        .is_absent = monitored->absent_beats > ABSENT_BEATS,
+        .drops_large_packets = monitored->padded_acks_left > 0 && monitored->loss_ms < LOSSY_MS &&
+                               monitored->silent_beats > SILENT_BEATS};
     if (dead.drops_large_packets && !monitored->peer_info.status.drops_large_packets) {
         eski_link_tests_begin(cluster); /* The fault may be at this node's end. */
     }
@@ -195,6 +197,7 @@ void eski_liveness_received(struct esk_cluster *cluster, struct eski_monitored_n
         monitored->padded_acks_left -=
             monitored->padded_acks_left > 0 && monitored->peer_info.route.relay == 0;
         monitored->stats = frame->ack.stats;
+        eski_link_measure_loss(cluster, monitored);
         if (monitored->has_acked) {
             note_delay(monitored, (uint64_t)monitored->silent_beats * ESK_HEARTBEAT_MS);
         }

@@ -17,6 +17,7 @@ struct fake_channel {
     struct eski_node_frame last; /* The last frame that node 1 sent. */
     size_t queued;
     size_t largest; /* The size of the largest frame. */
+    uint32_t retransmissions;
     bool is_closed;
 };
 
@@ -88,6 +89,10 @@ static void note_frame(struct esk_peer_channel *channel, const struct esk_frame 
 
 static size_t queued_on(const struct esk_peer_channel *channel) {
     return ((const struct fake_channel *)channel)->queued;
+}
+
+static uint32_t retransmissions_on(const struct esk_peer_channel *channel) {
+    return ((const struct fake_channel *)channel)->retransmissions;
 }
 
 static void hang_up(struct esk_peer_channel *channel) {
@@ -173,8 +178,9 @@ static void ignore_caller(void *shard, struct esk_uuid cluster, const char *call
 static int setup(void **state) {
     static const struct esk_executor_ops executor = {post_mail, is_current};
     static const struct esk_loop_ops timers = {frozen_time, ignore_start, ignore_timer};
-    static const struct esk_network_ops ops = {open_or_close, open_or_close, dial, note_frame,
-                                               queued_on,     hang_up,       NULL};
+    static const struct esk_network_ops ops = {open_or_close, open_or_close,     dial,
+                                               note_frame,    queued_on,         hang_up,
+                                               NULL,          retransmissions_on};
     static const struct esk_cluster_events events = {
         count_message,   ignore_node, count_disconnection, ignore_node,   no_stats,
         count_expulsion, never,       has_majority,        ignore_caller, count_expulsion};
@@ -436,6 +442,35 @@ static void a_busy_data_channel_is_measured_and_kept(void **state) {
     assert_int_equal(world.disconnections, 0);
 }
 
+/* Loses every nth heartbeat, or none if nth is 0, and returns the link's delay. */
+static uint32_t delay_ms_after_losses(unsigned beats, unsigned nth) {
+    for (unsigned beat = 1; beat <= beats; beat++) {
+        world.heartbeats->retransmissions += nth != 0 && beat % nth == 0;
+        after_beat(SIZE_MAX);
+    }
+    return esk_cluster_data_delay_ms(world.cluster, 2);
+}
+
+static void only_heavy_and_lasting_packet_loss_makes_a_link_slow(void **state) {
+    (void)state;
+    assert_in_range(delay_ms_after_losses(1000, 100), 1, 500);
+    world.heartbeats->retransmissions += 50; /* One outage. */
+    assert_in_range(delay_ms_after_losses(1, 0), 1, 500);
+    assert_int_equal(delay_ms_after_losses(1000, 0), 0);
+    assert_true(delay_ms_after_losses(50, 5) > 1000);
+    assert_true(delay_ms_after_losses(1000, 2) > 1000);
+    assert_true(delay_ms_after_losses(100, 0) > 1000);
+    assert_true(delay_ms_after_losses(30, 0) < 1000);
+}
+
+static void the_mtu_is_not_blamed_on_a_link_that_loses_small_packets(void **state) {
+    (void)state;
+    delay_ms_after_losses(100, 5);
+    send_unanswered_message(ESK_LEVEL_3, 9000);
+    assert_false(after_beat(9000).drops_large_packets);
+    assert_int_equal(verdict(), ESK_NODE_DEAD);
+}
+
 static void an_older_cluster_gets_no_pings(void **state) {
     (void)state;
     send_unanswered_message(ESK_LEVEL_REPAIR, SIZE_MAX);
@@ -449,6 +484,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_link_that_drops_large_packets_is_dead_until_they_pass,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_busy_data_channel_is_measured_and_kept, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_heavy_and_lasting_packet_loss_makes_a_link_slow, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(the_mtu_is_not_blamed_on_a_link_that_loses_small_packets,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(an_older_cluster_gets_no_pings, setup, teardown),
         cmocka_unit_test_setup_teardown(silence_takes_one_and_a_half_seconds, setup, teardown),
         cmocka_unit_test_setup_teardown(a_closed_channel_and_a_refusal_take_no_time, setup,

@@ -145,3 +145,16 @@ def test_a_node_behind_a_small_mtu_is_replaced(make_broker, data_root):
         for machine in network.machines:
             machine.heal()
         cluster.settle()
+
+
+@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+def test_an_idle_node_that_loses_packets_is_named_and_replaced(make_broker, data_root):
+    with contextlib.closing(namespaces.Network(3)) as network:
+        cluster = SpreadCluster(network, make_broker, data_root)
+        victim, others = leader_and_followers(cluster)
+        for other in others:
+            victim.machine.drop_from(other.machine, 0.2)
+        client = others[0].client()
+        until(lambda: reasons(client).get("link_slow", "").startswith(f"node {victim.node} "))
+        write_until_replaced(others[0], victim, "link_slow", 10)
+        victim.machine.heal()

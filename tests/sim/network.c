@@ -144,6 +144,11 @@ static void send_frame(struct esk_peer_channel *channel, const struct esk_frame 
     }
 }
 
+static uint32_t no_retransmissions(const struct esk_peer_channel *channel) {
+    (void)channel;
+    return 0;
+}
+
 static size_t queued_bytes(const struct esk_peer_channel *channel) {
     return ((const struct end *)channel)->other->bytes;
 }
@@ -272,8 +277,9 @@ static void close_port(struct esk_network *network, struct esk_port *port) {
 /* --- hosts --- */
 
 void sim_network_init(struct sim_network *network, uint64_t seed, bool trace) {
-    static const struct esk_network_ops ops = {open_port,    close_port,    connect_to, send_frame,
-                                               queued_bytes, close_channel, connect_for};
+    static const struct esk_network_ops ops = {open_port,   close_port,        connect_to,
+                                               send_frame,  queued_bytes,      close_channel,
+                                               connect_for, no_retransmissions};
     *network = (struct sim_network){.random = sim_random_seed(seed, 4)};
     for (int i = 0; i < SIM_HOSTS; i++) {
         struct sim_host *host = &network->hosts[i];

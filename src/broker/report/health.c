@@ -55,7 +55,7 @@ static const struct rule rules[] = {
     {"large_packets_lost", ESK_HEALTH_DEGRADED, .test = drops_large_packets,
      .text = "behind a link that drops large packets (check the MTU)"},
     {"link_slow", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_LINK_SLOW,
-     .text = "with far slower links than the other nodes"},
+     .text = "with far slower links than the other nodes (check for packet loss or congestion)"},
     {"disk_stalled", ESK_HEALTH_DEGRADED, .test = is_stalled, .text = "with a stalled disk"},
     {"disk_slow", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_DISK_SLOW,
      .text = "with a far slower disk than the other nodes"},

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "security/secret.h"
 
+#include <netinet/tcp.h>
 #include <stdlib.h>
 
 #define KEY_FILE_BYTES_MAX 65536
@@ -63,6 +64,14 @@ static size_t queued_bytes(const struct esk_peer_channel *channel) {
     return connection->cipher.piece_bytes + connection->cipher.sealed.size - connection->sent;
 }
 
+static uint32_t retransmissions(const struct esk_peer_channel *channel) {
+    const struct eski_peer_connection *connection = (const struct eski_peer_connection *)channel;
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    (void)getsockopt(connection->fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+    return info.tcpi_total_retrans;
+}
+
 static void close_channel(struct esk_peer_channel *channel) {
     eski_peer_connection_close((struct eski_peer_connection *)channel);
 }
@@ -73,6 +82,7 @@ static const struct esk_network_ops peers_ops = {
     .connect = connect_channel,
     .send = send_frame,
     .queued_bytes = queued_bytes,
+    .retransmissions = retransmissions,
     .close = close_channel,
     .connect_for = connect_channel_for,
 };

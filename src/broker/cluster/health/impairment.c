@@ -11,6 +11,7 @@
 #define LASTING_MS 3000        /* How long a disk or link must seem slow. */
 #define HUNG_MS 10000          /* No working disk takes this long for one operation. */
 #define FLUSHES_VALID_MS 10000 /* How long an idle disk is judged by its last flushes. */
+#define LINKS_VALID_MS 10000   /* How long links keep their verdict without two peers. */
 
 static uint32_t larger(uint32_t one, uint32_t other) {
     return one > other ? one : other;
@@ -47,6 +48,19 @@ static void judge_flushes(struct eski_impairment *impairment,
     }
 }
 
+static void judge_links(struct eski_impairment *impairment, const struct eski_node_delays *delays) {
+    impairment->few_peers_ms =
+        delays->peer_count > 1 ? 0 : impairment->few_peers_ms + delays->elapsed_ms;
+    if (delays->peer_count <= 1 && impairment->few_peers_ms < LINKS_VALID_MS) {
+        return; /* Bad links often make a node lose its peers for a moment, which is no recovery. */
+    }
+    /* With a single peer, nothing shows at which end of the link the fault is. */
+    bool is_link_slow =
+        delays->peer_count > 1 && is_far_slower(larger(delays->link_ms, delays->inbound_ms),
+                                                delays->peer_link_ms, SLOW_LINK_MS);
+    impairment->slow_link_ms = is_link_slow ? impairment->slow_link_ms + delays->elapsed_ms : 0;
+}
+
 static bool is_stalled(const struct eski_impairment *impairment,
                        const struct eski_node_delays *delays) {
     if (impairment->is_stalled || delays->wait_ms >= HUNG_MS) {
@@ -60,11 +74,7 @@ static bool is_stalled(const struct eski_impairment *impairment,
 uint32_t eski_impairment_update(struct eski_impairment *impairment,
                                 const struct eski_node_delays *delays) {
     judge_flushes(impairment, delays);
-    /* With a single peer, nothing shows at which end of the link the fault is. */
-    bool is_link_slow =
-        delays->peer_count > 1 && is_far_slower(larger(delays->link_ms, delays->inbound_ms),
-                                                delays->peer_link_ms, SLOW_LINK_MS);
-    impairment->slow_link_ms = is_link_slow ? impairment->slow_link_ms + delays->elapsed_ms : 0;
+    judge_links(impairment, delays);
     impairment->is_stalled = is_stalled(impairment, delays);
     if (impairment->is_stalled) {
         return ESK_CONDITION_DISK_STALLED;

@@ -33,7 +33,8 @@ struct eski_impairment {
     bool is_stalled;
     uint32_t disk_ms; /* As in struct esk_heartbeat_stats. */
     uint64_t flushes;
-    uint64_t idle_ms; /* The time since `flushes` last changed. */
+    uint64_t idle_ms;      /* The time since `flushes` last changed. */
+    uint64_t few_peers_ms; /* For how long fewer than two peers have responded. */
     /* For how long, and for how many flushes, the disk or the links have seemed slow. */
     uint64_t slow_disk_ms, slow_flushes, slow_link_ms;
 };

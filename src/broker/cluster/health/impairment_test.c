@@ -96,10 +96,15 @@ static void links_are_slow_only_for_long_and_beside_fast_links(void **state) {
     node.delays = (struct eski_node_delays){.link_ms = 2000, .peer_count = 2};
     assert_int_equal(after_ms(&node, 2000), 0);
     assert_int_equal(after_ms(&node, 2000), ESK_CONDITION_LINK_SLOW);
+    node.delays = (struct eski_node_delays){0};
+    assert_int_equal(after_ms(&node, 9000), ESK_CONDITION_LINK_SLOW);
+    assert_int_equal(after_ms(&node, 2000), 0);
+    node.delays = (struct eski_node_delays){.link_ms = 2000, .peer_count = 2};
+    assert_int_equal(after_ms(&node, 4000), ESK_CONDITION_LINK_SLOW);
     node.delays.peer_link_ms = 1000;
     assert_int_equal(after_ms(&node, 9000), 0);
     node.delays = (struct eski_node_delays){.link_ms = 2000, .peer_count = 1};
-    assert_int_equal(after_ms(&node, 9000), 0);
+    assert_int_equal(after_ms(&node, 20000), 0);
 }
 
 int main(void) {

@@ -123,7 +123,7 @@ static void log_change(const struct esk_broker *broker, const struct eski_stall_
     }
     ESK_LOG(broker->options.log, ESK_LOG_WARN, "node-impaired",
             is_link ? "this node gives up its leaderships because its messages are slow; check its "
-                      "network and CPU"
+                      "network for packet loss and congestion, and its CPU"
                     : "this node gives up its leaderships because its disk is slow or hangs; check "
                       "the disk",
             esk_field_u64("node", broker->node),
