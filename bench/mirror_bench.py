@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from statistics import median
 from typing import Any
 
@@ -143,22 +144,31 @@ def copy_backlog(run: Any, source: Side, target: Side, pids: list[int]) -> tuple
             sum(process.used_cpu_seconds() for process in processes) * 1e6 / count)
 
 
-def longest_lag_s(run: Any, source: Side, target: Side) -> float:
+def longest_lag_s(run: Any, source: Side, target: Side, name: str) -> float:
+    """The load has a thread of its own, so that a busy target cannot slow it down."""
     data, before = records(LAG_BATCH_RECORDS), target.ends("load")
     interval_s = LAG_BATCH_RECORDS * PARTITIONS / LAG_RATE
     requests = int(2 * run.seconds / interval_s)
     sent: list[float] = []
+    os.sync()  # Writing back the backlogs would delay Kafka's appends.
     copied, longest_s, began = 0, 0.0, time.monotonic()
-    while copied < requests and longest_s < PATIENCE_S:
-        if len(sent) < requests:
+
+    def load() -> None:
+        for number in range(requests):
+            time.sleep(max(0.0, began + number * interval_s - time.monotonic()))
             source.produce("load", data)
             sent.append(time.monotonic())
-        due = began + len(sent) * interval_s if len(sent) < requests else time.monotonic() + 0.01
-        time.sleep(max(0.0, due - time.monotonic()))
-        ends = target.ends("load")
-        longest_s = max(longest_s, time.monotonic() - sent[copied])
-        copied = min(map(int.__sub__, ends, before)) // LAG_BATCH_RECORDS
-    run.goal("rate of the load", requests * interval_s / (sent[-1] - began) * 100, 95,
+
+    with ThreadPoolExecutor() as pool:
+        loading = pool.submit(load)
+        while copied < (len(sent) if loading.done() else requests) and longest_s < PATIENCE_S:
+            time.sleep(interval_s / 2)
+            ends = target.ends("load")
+            if copied < len(sent):
+                longest_s = max(longest_s, time.monotonic() - sent[copied])
+            copied = min(map(int.__sub__, ends, before)) // LAG_BATCH_RECORDS
+        loading.result()
+    run.goal(f"rate of the load for {name}", requests * interval_s / (sent[-1] - began) * 100, 95,
              " % of 20,000 records/s", at_least=True)
     return longest_s
 
@@ -172,7 +182,8 @@ def measure(run: Any, source: Side, copier: Any) -> list[float]:
     with copier(run, source, broker) as pids:
         target.await_ends("load", [1] * PARTITIONS)
         rounds = [copy_backlog(run, source, target, pids) for _ in range(1 + run.rounds)][1:]
-        figures = [*map(median, zip(*rounds, strict=True)), longest_lag_s(run, source, target)]
+        figures = [*map(median, zip(*rounds, strict=True)),
+                   longest_lag_s(run, source, target, copier.__name__)]
     run.stop(broker)
     source.kafka.call("DeleteTopics", 5, TopicNames=["load"], TimeoutMs=60000)
     return figures
