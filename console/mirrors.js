@@ -23,7 +23,7 @@ function summaryOf({ name, bootstrap_servers, partitions, warnings }) {
     Mirror: name,
     Source: bootstrap_servers,
     Partitions: partitions.length > 0 ? states : 'none',
-    'Offsets not copied': count(partitions.reduce((sum, row) => sum + remaining(row), 0)),
+    'Records to copy': count(partitions.reduce((sum, row) => sum + remaining(row), 0)),
     Lag: duration(partitions.reduce((most, row) => Math.max(most, row.lag_ms), 0)),
   }), warnings.map(warning => h('p.notice.warn', warning)));
 }

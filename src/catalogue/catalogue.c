@@ -75,6 +75,7 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
         return eski_topics_apply(catalogue, change, cursor, error);
     case ESK_CATALOGUE_MIRROR_DEFINED:
     case ESK_CATALOGUE_MIRROR_TOPIC:
+    case ESK_CATALOGUE_MIRROR_TOPIC_RETIRED:
     case ESK_CATALOGUE_MIRROR_SWITCHED:
     case ESK_CATALOGUE_MIRROR_DELETED:
         return esk_mirrors_apply(catalogue, change, cursor, error);

@@ -139,15 +139,30 @@ static int compare_slices(const void *a, const void *b) {
     return esk_slice_compare(*(const struct esk_slice *)a, *(const struct esk_slice *)b);
 }
 
-/* The ACLs are sorted, so that equal catalogues have equal snapshots. */
-static void write_acls(const struct writer *writer, const struct esk_mirror *mirror) {
-    size_t count = 0;
-    struct esk_slice *sorted = esk_alloc((mirror->acls.count + 1) * sizeof *sorted);
+/* Returns the map's keys in order, so that equal catalogues have equal snapshots. */
+static struct esk_slice *sorted_keys(const struct esk_map *map) {
+    struct esk_slice *sorted = esk_alloc((map->count + 1) * sizeof *sorted);
     void *value;
-    for (size_t at = 0; esk_map_next(&mirror->acls, &at, &sorted[count], &value);) {
-        count++;
+    for (size_t at = 0, i = 0; esk_map_next(map, &at, &sorted[i], &value);) {
+        i++;
     }
-    qsort(sorted, count, sizeof *sorted, compare_slices);
+    qsort(sorted, map->count, sizeof *sorted, compare_slices);
+    return sorted;
+}
+
+static void write_retired(const struct writer *writer, const struct esk_mirror *mirror) {
+    struct esk_slice *names = sorted_keys(&mirror->retired);
+    for (size_t i = 0; i < mirror->retired.count; i++) {
+        write_change(writer, &(struct esk_catalogue_change){
+                                 .kind = ESK_CATALOGUE_MIRROR_TOPIC_RETIRED,
+                                 .mirror_topic_retired = {mirror->settings.id, names[i]}});
+    }
+    free(names);
+}
+
+static void write_acls(const struct writer *writer, const struct esk_mirror *mirror) {
+    size_t count = mirror->acls.count;
+    struct esk_slice *sorted = sorted_keys(&mirror->acls);
     struct esk_buffer list = {0};
     for (size_t i = 0; i < count; i++) {
         esk_buffer_append(&list, sorted[i].data, sorted[i].size);
@@ -169,6 +184,7 @@ void esk_mirror_copies_snapshot(const struct esk_catalogue *catalogue,
     const struct writer writer = {emit, context};
     for (size_t i = 0; i < catalogue->mirrors.count; i++) {
         write_acls(&writer, &catalogue->mirrors.all[i]);
+        write_retired(&writer, &catalogue->mirrors.all[i]);
     }
     const struct esk_link *versions = &catalogue->schemas.versions;
     for (struct esk_link *at = versions->next; at != versions; at = at->next) {

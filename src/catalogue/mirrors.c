@@ -12,6 +12,7 @@ void esk_mirrors_fini(struct esk_mirrors *mirrors) {
     while (mirrors->count > 0) {
         esk_block_release(mirrors->all[--mirrors->count].payload);
         esk_map_fini(&mirrors->all[mirrors->count].acls);
+        esk_map_fini(&mirrors->all[mirrors->count].retired);
     }
 }
 
@@ -38,13 +39,25 @@ static struct esk_mirror *find(struct esk_mirrors *mirrors, uint64_t id) {
     return (struct esk_mirror *)esk_mirrors_find_id(mirrors, id);
 }
 
-void eski_mirrors_count_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic,
-                              int change) {
+static void retire(struct esk_mirror *mirror, struct esk_slice name) {
+    static char present;
+    esk_map_put(&mirror->retired, name, &present);
+}
+
+static void count_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic, int change) {
     struct esk_mirror *mirror = find(mirrors, topic->mirror_id);
     if (mirror != NULL && esk_topic_is_following(topic)) {
         mirror->following_count += (size_t)change;
     } else if (mirror != NULL) {
         mirror->promoted_count += (size_t)change;
+    }
+}
+
+void eski_mirrors_remove_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic) {
+    struct esk_mirror *mirror = find(mirrors, topic->mirror_id);
+    count_topic(mirrors, topic, -1);
+    if (mirror != NULL && !esk_topic_is_following(topic)) {
+        retire(mirror, esk_slice(topic->name, topic->name_size));
     }
 }
 
@@ -95,6 +108,7 @@ static enum esk_err apply_deleted(struct esk_mirrors *mirrors, uint64_t id,
     }
     esk_block_release(mirror->payload);
     esk_map_fini(&mirror->acls);
+    esk_map_fini(&mirror->retired);
     for (mirrors->count--; mirror < mirrors->all + mirrors->count; mirror++) {
         mirror[0] = mirror[1];
     }
@@ -127,7 +141,18 @@ static enum esk_err apply_topic(struct esk_catalogue *catalogue,
     topic->mirror_id = entry->mirror;
     topic->source_uuid = esk_uuid(entry->source_uuid_high, entry->source_uuid_low);
     topic->config.mirror_phase = entry->phase;
-    eski_mirrors_count_topic(&catalogue->mirrors, topic, 1);
+    count_topic(&catalogue->mirrors, topic, 1);
+    return ESK_OK;
+}
+
+static enum esk_err apply_retired(struct esk_mirrors *mirrors,
+                                  const struct esk_catalogue_mirror_topic_retired *entry,
+                                  struct esk_error *error) {
+    struct esk_mirror *mirror = find(mirrors, entry->mirror);
+    if (mirror == NULL || entry->name.size == 0) {
+        return fail_inconsistent(error, "has a wrong id or topic name");
+    }
+    retire(mirror, entry->name);
     return ESK_OK;
 }
 
@@ -149,9 +174,9 @@ static enum esk_err apply_switched(struct esk_catalogue *catalogue,
     for (size_t at = 0; at < entry->topics.size; at += 8) {
         struct esk_topic *topic =
             esk_catalogue_topic(catalogue, esk_load_u64(entry->topics.data + at));
-        eski_mirrors_count_topic(&catalogue->mirrors, topic, -1);
+        count_topic(&catalogue->mirrors, topic, -1);
         topic->config.mirror_phase = entry->phase;
-        eski_mirrors_count_topic(&catalogue->mirrors, topic, 1);
+        count_topic(&catalogue->mirrors, topic, 1);
     }
     if (entry->is_whole) {
         mirror->settings.phase = entry->phase;
@@ -176,6 +201,8 @@ enum esk_err esk_mirrors_apply(struct esk_catalogue *catalogue,
         return apply_deleted(&catalogue->mirrors, change->mirror_deleted.id, error);
     case ESK_CATALOGUE_MIRROR_TOPIC:
         return apply_topic(catalogue, &change->mirror_topic, cursor, error);
+    case ESK_CATALOGUE_MIRROR_TOPIC_RETIRED:
+        return apply_retired(&catalogue->mirrors, &change->mirror_topic_retired, error);
     default:
         ESK_ASSERT(change->kind == ESK_CATALOGUE_MIRROR_SWITCHED);
         return apply_switched(catalogue, &change->mirror_switched, error);

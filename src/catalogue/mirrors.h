@@ -20,6 +20,7 @@ struct esk_mirror {
     struct esk_block *payload;
     size_t following_count, promoted_count; /* The mirror's live topics. */
     struct esk_map acls;                    /* Its keys are the copied ACLs in their stored form. */
+    struct esk_map retired; /* Its keys name the topics that were deleted after their promotion. */
 };
 
 /* A zeroed struct is valid and empty. */
@@ -36,7 +37,8 @@ const struct esk_mirror *esk_mirrors_find_id(const struct esk_mirrors *mirrors, 
 /* Returns whether all topics are promoted. Such a mirror copies no ACLs and no schemas. */
 static inline bool esk_mirror_is_switched(const struct esk_mirror *mirror) {
     return mirror->following_count == 0 &&
-           (mirror->promoted_count > 0 || mirror->settings.phase != ESK_MIRROR_FOLLOWING);
+           (mirror->promoted_count > 0 || mirror->retired.count > 0 ||
+            mirror->settings.phase != ESK_MIRROR_FOLLOWING);
 }
 
 /* Applies an entry of one of the kinds mirror_*. `cursor` is as for esk_catalogue_apply. */

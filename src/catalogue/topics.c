@@ -208,7 +208,7 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
     if (topic == NULL || topic->deleted) {
         return fail_inconsistent(error, "the topic to delete does not exist", id);
     }
-    eski_mirrors_count_topic(&catalogue->mirrors, topic, -1);
+    eski_mirrors_remove_topic(&catalogue->mirrors, topic);
     topic->deleted = true;
     catalogue->partition_count -= topic->groups.count;
     catalogue->serving_count -= topic->serving;

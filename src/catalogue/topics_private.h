@@ -19,8 +19,7 @@ struct esk_catalogue_change eski_topic_entry_upgrade(const struct esk_catalogue 
                                                      const struct esk_catalogue_change *old,
                                                      struct esk_buffer *settings);
 
-/* Adds `change`, which is 1 or -1, to the count of the live topic's mirror, if it has one. */
-void eski_mirrors_count_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic,
-                              int change);
+/* Tells the topic's mirror, if it has one, that the topic is being deleted. */
+void eski_mirrors_remove_topic(struct esk_mirrors *mirrors, const struct esk_topic *topic);
 
 #endif

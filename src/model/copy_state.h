@@ -46,7 +46,7 @@ struct esk_copy_state {
     bool has_started;       /* The source's log start has been seen. */
     uint64_t end_offset;    /* The end of the copy. It changes only in ESK_COPY_FOLLOWING. */
     uint64_t resume_offset; /* From ESK_COPY_ENDING on, the offset of the first local record. */
-    /* The copy has all that the source had at this time of the partition's clock. */
+    /* The copy has all that the source had at this time of esk_partition_copy_time_ms. */
     int64_t complete_ms;
     struct esk_copy_last_batch last;
     /* The offsets that the source last deleted before they were copied; 0 if it never did. */

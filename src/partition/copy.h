@@ -14,6 +14,10 @@ bool esk_partition_is_mirrored(const struct esk_partition *partition);
 /* Returns whether the leader must begin, fail or end the copy, which any write does first. */
 bool esk_partition_copy_is_due(const struct esk_partition *partition);
 
+/* Returns the time by which a copy's lag is measured. The partition's clock may omit the downtime
+ * of a reboot or a restore, and the wall clock may be set back, so this is the later of the two. */
+int64_t esk_partition_copy_time_ms(const struct esk_partition *partition);
+
 /* The result of one fetch. With only `done` set, a write does just what is due. */
 struct esk_copy_write {
     bool is_from_source; /* The members up to complete_ms are valid. */

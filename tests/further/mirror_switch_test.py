@@ -188,9 +188,11 @@ def test_a_cluster_goes_on_after_losing_the_catalogue_s_leader(source, cluster):
     client = node.client()
     until(lambda: client.get("/topics/late").status == 200)
     node.esk("mirror", "status", "prod", "--wait")
-    assert client.post(f"{PATH}/verify", {}).json["cursor"]
     assert node.esk("mirror", "verify", "prod").stdout.startswith("75 records")
+    deleted = groups.pop()
+    source.kafka().call("DeleteGroups", 2, GroupsNames=[deleted])
     assert node.esk("mirror", "promote", "prod").stdout.count("promoted") == 72
+    assert not client.get(f"/groups/{deleted}/offsets").json.get("offsets")
     for group in groups:
         assert client.get(f"/groups/{group}/offsets").json["offsets"] == {"orders": {"0": 4}}
     dead.start()

@@ -50,6 +50,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         .end_offset = end_offset, .fault_offsets = &fault_offset, .faults_max = 1};
     esk_mirror_compare(&batches, &batches, &comparison);
     ESK_ASSERT(comparison.fault_count == 0);
+    struct esk_mirror_keys keys = {.count_max = 2, .redo_offset = UINT64_MAX};
+    comparison.keys = &keys;
+    esk_mirror_compare(&batches, &(struct esk_mirror_batches){0}, &comparison);
+    esk_mirror_compare_end(&comparison);
+    ESK_ASSERT(keys.open.count <= keys.count_max);
+    esk_u64_map_fini(&keys.open);
     esk_mirror_batches_fini(&batches);
     esk_block_release(records);
     return 0;

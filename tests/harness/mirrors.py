@@ -34,6 +34,18 @@ def catch_up(broker):
     return until(current)
 
 
+def verify(client, path=PATH, cursor=None):
+    """Follows the cursor to its end. Returns the records, and each fault's topic and offset."""
+    records, faults = 0, []
+    while True:
+        answer = client.post(f"{path}/verify", {"cursor": cursor})
+        assert answer.status == 200, answer
+        records += answer.json["records"]
+        faults += [(fault["topic"], fault["offset"]) for fault in answer.json["faults"]]
+        if not (cursor := answer.json["cursor"]):
+            return records, sorted(faults)
+
+
 def states(status):
     return {(row["topic"], row["partition"]): row["state"] for row in status["partitions"]}
 
@@ -59,7 +71,9 @@ class Mirror:
 
     def refresh(self):
         """Runs a metadata round, and returns its warnings."""
-        return self.client.get(f"{self.path}?refresh=true").json["warnings"]
+        for _ in attempts("a metadata round within the request's deadline", self.timeout_s):
+            if (answer := self.client.get(f"{self.path}?refresh=true")).status != 503:
+                return answer.json["warnings"]
 
     def wait_until(self, holds):
         """Returns the first status for which holds(status) is true."""

@@ -15,7 +15,7 @@ from harness.waiting import attempts
 
 APIS = {1: ("Fetch", 13), 2: ("ListOffsets", 7), 3: ("Metadata", 12), 9: ("OffsetFetch", 7),
         16: ("ListGroups", 4), 18: ("ApiVersions", 3), 23: ("OffsetForLeaderEpoch", 4),
-        32: ("DescribeConfigs", 4)}
+        29: ("DescribeAcls", 3), 32: ("DescribeConfigs", 4)}
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 HUGE = b"a response with this value claims to have 1 GiB"
 DEFAULTS = {"retention.ms": "-1", "cleanup.policy": "delete"}
@@ -57,6 +57,7 @@ class Log:
         self.epoch, self.epoch_end, self.error = 0, None, Errors.NONE
         self.response_bytes = 1 << 20  # A response may end inside any batch but the first.
         self.local_start = 0  # Fetches below it stay empty, as with slow tiered storage.
+        self.config_error = Errors.NONE
         vars(self).update(members)
 
     @property
@@ -85,6 +86,8 @@ class ScriptedSource:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.connections = []
+        self.acls = []  # The resources of a DescribeAcls response.
+        self.groups, self.unlisted = {}, {}  # Each group's offset in t, or its error.
         self.throttled_fetches = 0  # That many responses name their partitions without records.
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -141,6 +144,9 @@ class ScriptedSource:
                     for topic in request["Topics"]]
 
         def offset(log, asked):
+            if asked["Timestamp"] == -3:
+                newest = max(log.batches, key=lambda data: data[35:43], default=None)
+                return {"Timestamp": 1, "Offset": end_of(newest) - 1} if newest else {}
             is_stable = request["IsolationLevel"] and log.stable is not None
             return {"ErrorCode": log.error, "Offset": log.start if asked["Timestamp"] == -2
                     else log.stable if is_stable else log.end}
@@ -158,6 +164,7 @@ class ScriptedSource:
                 return {"Results": [
                     resource | {"Configs": [{"Name": name, "Value": value} for name, value in
                                             (DEFAULTS | self.find(resource).config).items()]}
+                    | {"ErrorCode": self.find(resource).config_error}
                     for resource in request["Resources"]]}
             case "Fetch" if self.throttled_fetches:
                 self.throttled_fetches -= 1
@@ -166,6 +173,15 @@ class ScriptedSource:
             case "Fetch":
                 assert request["IsolationLevel"] == 1
                 return {"Responses": each(Log.fetch)}
+            case "DescribeAcls":
+                return {"Resources": self.acls}
+            case "ListGroups":
+                return {"Groups": [{"GroupId": name} for name in self.groups]}
+            case "OffsetFetch" if request["GroupId"] in self.groups:
+                return {"Topics": [{"Name": "t", "Partitions": [
+                    {"CommittedOffset": self.groups[request["GroupId"]]}]}]}
+            case "OffsetFetch":
+                return {"ErrorCode": self.unlisted.get(request["GroupId"], Errors.NONE)}
             case "ListOffsets":
                 return {"Topics": each(offset)}
             case "OffsetForLeaderEpoch":

@@ -25,7 +25,8 @@ def target(make_broker, tmp_path):
 
 
 def mirror_of(source, target, **settings):
-    return Mirror(target.http, source.broker.door("kafka"), credentials="reader", **settings)
+    return Mirror(target.http, source.broker.door("kafka"), credentials="reader", groups=[],
+                  **settings)
 
 
 def restart(target, *mirrors):

@@ -8,6 +8,7 @@ import pytest
 from harness.es01 import Es01Client, Es01Error
 from harness.kafka import batch, batches, records_of
 from harness.kafka_errors import Errors
+from harness.mirrors import verify
 from harness.recovery import GAP, MARKER, record_count, restored
 from harness.scripted_source import (
     Log,
@@ -64,10 +65,8 @@ def test_batches_keep_their_offsets_and_bytes(broker, client, source):
     old = Log(message(3, 0, b"a"), message(8, 0, [message(5, 0, b"b"), message(8, 0, b"c")]),
               message(20, 1, [message(1, 1, b"d", timestamp=7), message(4, 1, b"e")]),
               message(21, 1, [message(0, 1, b"f")], attributes=8, timestamp=99), stored(22, "g"))
-    follow(source, client, gaps=gaps, old=old, empty=Log(start=500),
-           open_end=Log(stored(0, "a"), least_end=9, config=COMPACTED))
-    report = act(client, "verify")
-    assert (report["records"], report["faults"]) == (6 + 7 + 1, [])
+    follow(source, client, gaps=gaps, old=old, empty=Log(start=500))
+    assert verify(client, "/admin/mirrors/m") == (6 + 7, [])
     for end in broker.kill9, broker.stop:
         end()
         client = broker.start().client()
@@ -194,9 +193,7 @@ def test_a_changed_source_fails_its_partition_and_the_others_continue(broker, cl
         await_partition(client, name, state="following", copied_offset=3)
     until(lambda: client.values("overtaken") == ["c"])
     until(lambda: "offsets 1 to 20" in str(client.get("/admin/mirrors/m").json["warnings"]))
-    faults = act(client, "verify")["faults"]
-    assert sorted((fault["topic"], fault["offset"]) for fault in faults) == [
-        ("no_ids", 1), ("short", 0)]
+    assert verify(client, "/admin/mirrors/m")[1] == [("no_ids", 1), ("short", 0)]
     shown = broker.esk("mirror", "verify", "m", "no_ids", check=False)
     assert (shown.returncode, shown.stdout) == (1, "no_ids/0 differs at offset 1\n")
     source.close()

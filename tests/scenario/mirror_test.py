@@ -86,7 +86,8 @@ def test_topics_follow_the_source_s_effective_settings_and_partitions(source, br
     assert list(states(status)) == [("orders", 0), ("orders.eu", 0)]
     assert sorted(status["warnings"]) == [
         "topic 'orders.eu' has settings that are not copied: min.insync.replicas=2",
-        "topic 'orders.taken' is not copied, because a local topic has that name"]
+        ("topic 'orders.taken' is not copied, because a local topic has that name; "
+         "delete that topic, or change the patterns")]
     assert gauge(broker, "warnings") == 2
     assert client.get("/topics/orders.eu/config").json.items() >= {
         "retention_ms": None, "cleanup_policy": "compact", "timestamp_type": "LogAppendTime",
@@ -132,7 +133,8 @@ def test_commits_are_copied_until_a_client_commits_here(source, broker):
     assert source.client().post("/groups/g-jobs/take", {"topic": "orders"}).status == 200
     broker.esk("mirror", "create", "prod", "--from", source.door("kafka"), "--group", "g.*")
     assert catch_up(broker)["warnings"] == [
-        "group 'g-jobs' is not copied, because it is a share group"]
+        ("group 'g-jobs' is not copied, because it is a share group; "
+         "set its start here before the switch")]
     copied = here.call("OffsetFetch", 7, GroupId="grüße", Topics=None)["Topics"][0]["Partitions"]
     assert [(row["CommittedOffset"], row["CommittedLeaderEpoch"], row["Metadata"])
             for row in copied] == [(4, -1, "note")]

@@ -69,6 +69,7 @@ struct esk_broker_shard {
     struct eski_rpc_state *rpcs;
     struct eski_mirror_records *mirror_records; /* NULL until the shard sees a mirror. */
     struct esk_counter mirror_copied_bytes;
+    uint64_t source_bytes, source_record_bytes;       /* See source/budget.h. */
     struct eski_coordinator_terms *coordinator_terms; /* A single allocation. */
     struct esk_mail mail; /* Runs the steps of a start or stop in this shard. */
 };

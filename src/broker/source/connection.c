@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One connection to a broker of the source. Every event (the stream, the timer, granted memory or a
+/* One connection to a broker of the source. Every event (the stream, the timer or a
  * worker) leads to `run`, which takes steps until it must wait or a call has finished. A call's
  * `done` is the last action of a run, because it may destroy the client. */
 #include "broker/source/source_private.h"
@@ -79,9 +79,11 @@ static void fail(struct eski_source_connection *connection, const struct esk_err
     bool has_hint = is_unreachable && connection->stream && connection->stream->is_connected;
     struct esk_error error = *cause;
     if (connection->stream != NULL) {
-        (void)esk_fail(&error, cause->code, "the source broker %s: %s%s", connection->address,
-                       cause->text,
-                       has_hint ? eski_source_handshake_hint(connection->handshake) : "");
+        (void)esk_fail(
+            &error, cause->code, "the source broker %s: %s%s", connection->address, cause->text,
+            has_hint         ? eski_source_handshake_hint(connection->handshake)
+            : is_unreachable ? "; check that it runs, and that every node reaches this address"
+                             : "");
     }
     disconnect(connection);
     if (connection->node == ESK_SOURCE_ANY) {
@@ -105,7 +107,8 @@ static enum esk_err begin(struct eski_source_connection *connection, struct esk_
     const char *address = eski_source_address(connection->source, connection->node);
     if (address == NULL || dialer_of(connection) == NULL) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
-                        "the source's metadata has no address for its broker %d",
+                        "the source's metadata has no address for its broker %d; check the "
+                        "source's advertised.listeners",
                         (int)connection->node);
     }
     uint64_t now_ns = esk_loop_now_ns(loop_of(connection));

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes one request and reads its response. The response's size and correlation id are checked
- * before any memory is taken. A large Fetch response then waits in the socket for a reservation,
- * like a client's request. Other responses are counted at once, because their callers keep several
+ * before any memory is taken. A large Fetch response then waits in the socket for room in the
+ * budget. Other responses are counted at once, because their callers keep several
  * and would wait for each other. */
 #include "broker/source/source_private.h"
 
 #include "base/time_units.h"
+#include "model/limits.h"
 #include "security/secret.h"
 #include "wire/kafka/codec.h"
 
 #define CLIENT_ID "esker-mirror"
 #define SMALL_BYTES (64u << 10)
-/* Kafka sends a partition's first batch whatever its size, and accepts up to 100 MiB by default. */
-#define FETCH_BYTES_MAX (128u << 20)
-/* Another response may take a shard's share of request memory, but at least this much. */
-#define METADATA_BYTES_MIN (16u << 20)
+/* Kafka sends the first batch whatever its size. This fits the largest that Esker can store. */
+#define FETCH_BYTES_MAX (ESK_ENTRY_BYTES_MAX + (2u << 20))
+#define METADATA_BYTES_MAX (128u << 20)
+#define RESPONSE_BYTES_MIN (2u << 20) /* Accepted however small --memory is. */
+#define RESPONSE_BUDGETS 3 /* A larger response may exceed the shard's budget by this factor. */
+#define MEMORY_POLL_NS (2 * ESK_NS_PER_MS)
 /* The loop serves others after reading this much. */
 #define TURN_BYTES (2u << 20)
 /* A longer throttle time is cut, so that one damaged number cannot stop a mirror for weeks. */
@@ -139,35 +142,50 @@ enum esk_err eski_source_write(struct eski_source_connection *connection,
 
 /* --- The response's memory --- */
 
-static uint64_t metadata_bytes_max(const struct esk_source_call *call) {
-    uint64_t share = call->internal.shard->broker->memory_share;
-    return share < METADATA_BYTES_MIN ? METADATA_BYTES_MIN
-           : share < FETCH_BYTES_MAX  ? share
-                                      : FETCH_BYTES_MAX;
+static uint64_t affordable_bytes(const struct esk_source_call *call) {
+    uint64_t bytes = RESPONSE_BUDGETS * esk_source_budget_bytes(call->internal.shard);
+    bytes = bytes > RESPONSE_BYTES_MIN ? bytes : RESPONSE_BYTES_MIN;
+    return bytes < METADATA_BYTES_MAX ? bytes : METADATA_BYTES_MAX;
+}
+
+static enum esk_err check_size(const struct esk_source_call *call, uint32_t size,
+                               struct esk_error *error) {
+    uint64_t size_max = METADATA_BYTES_MAX;
+    const char *remedy = "give the mirror a user that sees fewer topics and groups";
+    if (call->api == ESK_SOURCE_FETCH) {
+        size_max = FETCH_BYTES_MAX;
+        remedy = "Esker stores no batch above 16 MiB, so delete that batch on the source";
+    } else if (call->api >= ESK_SOURCE_API_VERSIONS) {
+        size_max = SMALL_BYTES;
+        remedy = "check the port and security.protocol";
+    }
+    if (size <= size_max) {
+        size_max = affordable_bytes(call);
+        remedy = "raise --memory";
+    }
+    return size <= size_max ? ESK_OK
+                            : esk_fail(error, ESK_ERR_TOO_LARGE,
+                                       "its response to %s has %u bytes, but the limit is %u; %s",
+                                       name_of(call), (unsigned)size, (unsigned)size_max, remedy);
 }
 
 static void count(struct esk_source_call *call, uint64_t bytes) {
-    esk_broker_memory_count(call->internal.shard, bytes);
+    call->internal.has_records = call->api == ESK_SOURCE_FETCH;
     call->internal.counted_bytes += bytes;
+    esk_source_budget_add(call->internal.shard, (int64_t)bytes, call->internal.has_records);
 }
 
-static void on_granted(struct esk_memory_reservation *reservation) {
-    eski_source_connection_wake(
-        ESK_CONTAINER(reservation, struct esk_source_call, internal.reservation)->internal.owner);
-}
-
-static bool take_memory(struct esk_source_call *call, uint32_t size) {
-    struct esk_memory_reservation *reservation = &call->internal.reservation;
-    if (call->api != ESK_SOURCE_FETCH || size <= SMALL_BYTES) {
-        count(call, size);
-        return true;
+/* Records count twice, because the caller copies their batches. */
+static bool take_memory(struct eski_source_connection *connection, uint32_t size) {
+    struct esk_broker_shard *shard = connection->source->shard;
+    bool has_records = connection->sent->api == ESK_SOURCE_FETCH;
+    if (has_records && size > SMALL_BYTES && !esk_source_budget_has_room(shard)) {
+        esk_timer_start(shard->loop, &connection->timer,
+                        esk_loop_now_ns(shard->loop) + MEMORY_POLL_NS);
+        return false;
     }
-    if (reservation->granted == NULL) {
-        *reservation = (struct esk_memory_reservation){
-            .kind = ESK_MEMORY_BODY, .bytes = size, .granted = on_granted};
-        (void)esk_broker_memory_reserve(call->internal.shard, reservation);
-    }
-    return reservation->is_granted;
+    count(connection->sent, has_records ? 2 * size : size);
+    return true;
 }
 
 void eski_source_free_response(struct esk_source_call *call) {
@@ -177,9 +195,8 @@ void eski_source_free_response(struct esk_source_call *call) {
     esk_block_release(call->block);
     esk_arena_fini(&call->internal.arena);
     esk_arena_init(&call->internal.arena, 0);
-    esk_broker_memory_unreserve(call->internal.shard, &call->internal.reservation);
-    esk_broker_memory_release(call->internal.shard, call->internal.counted_bytes);
-    call->internal.reservation = (struct esk_memory_reservation){0};
+    esk_source_budget_add(call->internal.shard, -(int64_t)call->internal.counted_bytes,
+                          call->internal.has_records);
     call->internal.counted_bytes = 0;
     call->internal.shard = NULL;
     call->block = NULL;
@@ -227,15 +244,10 @@ static enum esk_err read_head(struct eski_source_connection *connection, struct 
                             ? "it is not Kafka's protocol; check the port and security.protocol"
                             : "the size or the correlation id is wrong");
     }
-    uint64_t size_max = call->api == ESK_SOURCE_FETCH          ? FETCH_BYTES_MAX
-                        : call->api >= ESK_SOURCE_API_VERSIONS ? SMALL_BYTES
-                                                               : metadata_bytes_max(call);
-    if (size > size_max) {
-        return esk_fail(error, ESK_ERR_TOO_LARGE,
-                        "its response to %s has %u bytes, but the limit is %u", name_of(call),
-                        (unsigned)size, (unsigned)size_max);
+    if (check_size(call, size, error) != ESK_OK) {
+        return ESK_ERR_TOO_LARGE;
     }
-    if (!take_memory(call, size)) {
+    if (!take_memory(connection, size)) {
         return ESK_ERR_AGAIN;
     }
     call->block = esk_block_create(size);
@@ -273,7 +285,7 @@ static enum esk_err decode(struct esk_source_call *call, struct esk_error *error
     const struct esk_kafka_message *message = message_of(call, ESK_KAFKA_RESPONSE);
     struct esk_slice bytes = esk_slice(call->block->data, call->block->size);
     struct esk_arena *arena = &call->internal.arena;
-    esk_arena_init(arena, 2 * metadata_bytes_max(call));
+    esk_arena_init(arena, 2 * affordable_bytes(call));
     const void *header;
     int16_t header_version;
     size_t used;

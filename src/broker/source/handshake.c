@@ -239,7 +239,8 @@ const char *eski_source_handshake_hint(const struct eski_source_handshake *hands
     if (handshake->next == on_versions) {
         return handshake->credentials.has_tls
                    ? "; check that this port has TLS, and whether it needs a client certificate"
-                   : "; if this port has TLS, give the mirror credentials with that protocol";
+                   : "; check that this is a Kafka port, and if this port has TLS, give the mirror "
+                     "credentials with that protocol";
     }
     return handshake->credentials.has_sasl
                ? ""

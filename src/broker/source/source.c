@@ -17,6 +17,19 @@ const char *esk_source_error_name(int16_t code) {
     return known != NULL ? known->name : "an unknown error code";
 }
 
+struct esk_source_refusal esk_source_refusal(int16_t code) {
+    const char *remedy = "check the source's brokers if this lasts";
+    if (code == ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED) {
+        remedy = "allow the mirror's user Read and DescribeConfigs on the topic";
+    } else if (code == ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED) {
+        remedy = "allow the mirror's user Describe on the group";
+    }
+    struct esk_source_refusal refusal;
+    snprintf(refusal.text, sizeof refusal.text, "the source responds with %s; %s",
+             esk_source_error_name(code), remedy);
+    return refusal;
+}
+
 void esk_source_copy_text(struct esk_slice text, char *copy, size_t copy_bytes) {
     size_t size = text.size < copy_bytes ? text.size : copy_bytes - 1;
     for (size_t i = 0; i < size; i++) {

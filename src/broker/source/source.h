@@ -10,8 +10,9 @@
 #ifndef ESK_BROKER_SOURCE_SOURCE_H
 #define ESK_BROKER_SOURCE_SOURCE_H
 
+#include "base/list.h"
 #include "base/memory.h"
-#include "broker/core/memory.h"
+#include "broker/source/budget.h"
 #include "wire/kafka/codes.h"
 #include "wire/kafka/messages.h"
 
@@ -68,8 +69,8 @@ struct esk_source_call {
         struct eski_source_connection *owner; /* NULL unless `done` is still to run. */
         struct esk_link link;
         struct esk_arena arena;
-        struct esk_memory_reservation reservation;
         uint64_t counted_bytes;
+        bool has_records;
     } internal;
 };
 
@@ -94,6 +95,11 @@ enum esk_err esk_source_check_credentials(const struct esk_broker_shard *shard, 
 
 /* Returns the name of a Kafka error, such as "TOPIC_AUTHORIZATION_FAILED". */
 const char *esk_source_error_name(int16_t code);
+/* Explains an error code of the source in a sentence, with its remedy. */
+struct esk_source_refusal {
+    char text[200];
+};
+struct esk_source_refusal esk_source_refusal(int16_t code);
 /* Copies untrusted text for a message. Cuts it to fit, and replaces all but printable ASCII. */
 void esk_source_copy_text(struct esk_slice text, char *copy, size_t copy_bytes);
 

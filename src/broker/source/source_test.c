@@ -175,9 +175,9 @@ static void a_large_response_waits_for_memory(void **state) {
     fetch();
     pass(30000);
     assert_int_equal(ends, 1);
-    assert_in_range(atomic_load(&source.shard.memory_used), 400000, 500000);
+    assert_int_equal(atomic_load(&source.shard.memory_used), source.broker.memory_share / 3);
     esk_source_release(&first);
-    pass(1);
+    pass(3);
     assert_non_null(call.response);
     end();
 }

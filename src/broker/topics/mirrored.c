@@ -80,7 +80,8 @@ enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&catalogue->mirrors, operation->mirror_id);
     if (topic != NULL || mirror == NULL || mirror->settings.phase != ESK_MIRROR_FOLLOWING ||
-        mirror->settings.topics.size == 0) {
+        mirror->settings.topics.size == 0 ||
+        esk_map_get(&mirror->retired, operation->name) != NULL) {
         return esk_fail(error, ESK_ERR_CONFLICT, "the mirror no longer follows the topic");
     }
     creation->size = 0;

@@ -70,9 +70,9 @@ int esk_mirror_create(struct esk_session *session) {
         return esk_print_error(ESK_EXIT_USAGE, "name the source with --from HOST:PORT");
     }
     struct esk_buffer body = settings_body(session->arguments, true);
-    int code =
-        esk_listing_do(session, "POST", "/admin/mirrors", esk_buffer_slice(&body),
-                       "%s created; see its progress with: esk mirror status %s", name, name);
+    int code = esk_listing_do(session, "POST", "/admin/mirrors", esk_buffer_slice(&body),
+                              "%s created; see its progress with: esk mirror status %s --wait",
+                              name, name);
     esk_buffer_fini(&body);
     return code;
 }

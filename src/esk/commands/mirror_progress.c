@@ -63,8 +63,9 @@ static int print_status(struct esk_session *session, const struct esk_json_value
     int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
     return code != ESK_EXIT_DONE || failed == 0
                ? code
-               : esk_print_error(ESK_EXIT_FAILED, "%" PRIu64 " partition%s failed", failed,
-                                 failed == 1 ? " has" : "s have");
+               : esk_print_error(ESK_EXIT_FAILED,
+                                 "%" PRIu64 " partition%s failed; the column ERROR says why",
+                                 failed, failed == 1 ? " has" : "s have");
 }
 
 /* Waits until the copy is current both before and after a metadata round, which finds new topics
@@ -114,7 +115,7 @@ int esk_mirror_status(struct esk_session *session) {
     return code ? code : print_status(session, &root);
 }
 
-/* Posts the command's topics and, unless it is empty, `text` as `field`. `retry` may be NULL. */
+/* Posts the command's topics and, unless it is empty, `text` as `field`. */
 static int post_action(struct esk_session *session, struct esk_retry *retry, const char *action,
                        const char *field, struct esk_slice text, struct esk_json_value *root) {
     const struct esk_arguments *arguments = session->arguments;
@@ -135,12 +136,21 @@ static int post_action(struct esk_session *session, struct esk_retry *retry, con
     }
     esk_json_close_object(&writer);
     char *path = esk_path("/admin/mirrors/", arguments->arguments[0], action);
-    int code = retry != NULL
-                   ? esk_retry_call(retry, "POST", path, esk_buffer_slice(&body), root)
-                   : esk_session_call(session, "POST", path, esk_buffer_slice(&body), root);
+    int code = esk_retry_call(retry, "POST", path, esk_buffer_slice(&body), root);
     free(path);
     esk_buffer_fini(&body);
     return code;
+}
+
+/* A script must not take a mirror without topics for a finished copy. */
+static int require_topics(const struct esk_session *session, const struct esk_json_value *status) {
+    struct esk_json_value partitions;
+    return esk_json_find(status, "partitions", &partitions) && esk_json_count(&partitions) > 0
+               ? ESK_EXIT_DONE
+               : esk_print_error(
+                     ESK_EXIT_FAILED,
+                     "mirror '%s' has no topics; see its warnings with esk mirror status",
+                     session->arguments->arguments[0]);
 }
 
 static int print_faults(struct esk_session *session, const struct esk_json_value *root,
@@ -157,6 +167,34 @@ static int print_faults(struct esk_session *session, const struct esk_json_value
     }
     esk_progress_clear();
     return session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+}
+
+/* Names what a verification has not covered, because it is not copied. */
+static int print_omissions(struct esk_session *session) {
+    struct esk_json_value status;
+    char *path = esk_path("/admin/mirrors/", session->arguments->arguments[0], "");
+    int code = esk_session_get(session, path, &status);
+    free(path);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    struct esk_json_iterator warnings = esk_json_field_elements(&status, "warnings");
+    for (struct esk_json_value warning;
+         esk_json_next_element(&warnings, &warning) && warning.type == ESK_JSON_STRING;) {
+        struct esk_buffer text = {0};
+        esk_sanitize_append(&text, warning.string, ESK_SANITIZE_LINE);
+        esk_buffer_u8(&text, 0);
+        (void)esk_print_error(0, "warning: %s", (const char *)text.data);
+        esk_buffer_fini(&text);
+    }
+    const struct summary summary = summarize(&status, CURRENT_MS);
+    if (summary.lagging + summary.failed > 0) {
+        (void)esk_print_error(0,
+                              "warning: the copy is incomplete in %" PRIu64
+                              " of the mirror's partitions; see esk mirror status",
+                              summary.lagging + summary.failed);
+    }
+    return require_topics(session, &status);
 }
 
 int esk_mirror_verify(struct esk_session *session) {
@@ -176,8 +214,11 @@ int esk_mirror_verify(struct esk_session *session) {
         }
     } while (code == ESK_EXIT_DONE && cursor.size > 0);
     esk_progress_clear();
+    code = code ? code : print_omissions(session);
     if (code != ESK_EXIT_DONE || faults > 0) {
-        return code ? code : esk_print_error(ESK_EXIT_FAILED, "the copy differs from the source");
+        return code ? code
+                    : esk_print_error(ESK_EXIT_FAILED, "the copy differs from the source; delete "
+                                                       "the named topics here to copy them again");
     }
     if (!session->is_json) {
         esk_buffer_format(&session->out, "%" PRIu64 " record%s equal on both sides\n", records,
@@ -186,20 +227,23 @@ int esk_mirror_verify(struct esk_session *session) {
     return esk_session_flush(session);
 }
 
+static int switch_topics(struct esk_session *session, const char *action, const char *offsets) {
+    struct esk_retry retry = esk_retry_of(session);
+    struct esk_json_value root;
+    int code = post_action(session, &retry, action, "offsets", esk_slice_text(offsets), &root);
+    code = code ? code : print_status(session, &root);
+    return code ? code : require_topics(session, &root);
+}
+
 int esk_mirror_promote(struct esk_session *session) {
     const char *offsets = esk_arguments_text(session->arguments, "offsets");
-    struct esk_json_value root;
-    int code = post_action(session, NULL, "/promote", "offsets",
-                           esk_slice_text(strcmp(offsets, "refuse") != 0 ? offsets : ""), &root);
-    return code ? code : print_status(session, &root);
+    return switch_topics(session, "/promote", strcmp(offsets, "refuse") != 0 ? offsets : "");
 }
 
 int esk_mirror_failover(struct esk_session *session) {
     const char *action =
         esk_arguments_given(session->arguments, "no-gap") ? "/failover?no_gap=true" : "/failover";
-    struct esk_json_value root;
     int code = esk_confirm(session, "Records that are not copied yet will be missing here. "
                                     "Make the topics writable without asking the source?");
-    code = code ? code : post_action(session, NULL, action, NULL, esk_slice(NULL, 0), &root);
-    return code ? code : print_status(session, &root);
+    return code ? code : switch_topics(session, action, "");
 }

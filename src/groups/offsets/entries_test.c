@@ -276,6 +276,7 @@ static void the_entries_of_mirrors_round_trip(void **state) {
     check("catalogue.mirror_defined");
     check("catalogue.mirror_topic");
     check("catalogue.mirror_switched");
+    check("catalogue.mirror_topic_retired");
     check("catalogue.mirror_deleted");
     check("offsets.offsets_copied");
 }

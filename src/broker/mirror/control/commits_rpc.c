@@ -104,6 +104,9 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
     }
     group->outcome = ESK_COPIED_GROUP_EQUAL;
     comparison->changes.size = 0;
+    group->has_members =
+        count > 0 && ((state != NULL && state->membership.member_count > 0) ||
+                      eski_has_classic_members(eski_consumer_group_find(rpc->server, group->name)));
     for (size_t l = 0, s = 0; l < local.count || s < count;) {
         int order = l == local.count ? 1
                     : s == count     ? -1
@@ -159,6 +162,7 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
 static void serde_outcomes(struct esk_serde *serde, struct esk_rpc *rpc) {
     for (size_t i = 0; i < call_of(rpc)->group_count; i++) {
         ESK_SERDE(serde, call_of(rpc)->groups[i].outcome);
+        ESK_SERDE(serde, call_of(rpc)->groups[i].has_members);
     }
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The RPC that gives a coordinator the source's committed offsets of some of its groups. */
+/* The RPCs with which a mirror writes committed offsets at a coordinator, and finds them again. */
 #ifndef ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
 #define ESK_BROKER_MIRROR_CONTROL_COMMITS_RPC_H
 
@@ -19,6 +19,7 @@ struct esk_copied_group {
     struct esk_slice commits;
     uint32_t offset_partition;             /* Not sent. */
     enum esk_copied_group_outcome outcome; /* Output. */
+    bool has_members; /* Output: it has commits on the source, and members here. */
 };
 
 struct esk_mirror_commits_call {
@@ -33,5 +34,14 @@ struct esk_mirror_commits_call {
     enum esk_err err;
 };
 extern const struct esk_rpc_kind esk_mirror_commits_rpc;
+
+/* Lists the groups that have copied commits on a mirror's unpromoted topics. It needs an arena. */
+struct esk_mirror_groups_call {
+    struct esk_rpc rpc;
+    uint64_t mirror_id;
+    struct esk_slice names; /* Output. Each follows its size as a u32. */
+    struct esk_arena arena; /* For the caller's use. */
+};
+extern const struct esk_rpc_kind esk_mirror_groups_rpc;
 
 #endif

@@ -96,7 +96,10 @@ static enum esk_err decide_creation(struct esk_change *change,
                                                           .topics = esk_slice_text(".*\n"),
                                                           .groups = esk_slice_text(".*\n")};
     if (esk_mirrors_find(&catalogue->mirrors, defaults.name) != NULL) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "mirror '%.*s' exists", ESKI_NAME(defaults.name));
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "mirror '%.*s' exists; choose another name, or change it with esk mirror config",
+            ESKI_NAME(defaults.name));
     }
     if (catalogue->mirrors.count == ESK_MIRRORS_MAX) {
         return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d mirrors; delete one",

@@ -81,7 +81,8 @@ static void leader_responded(struct esk_rpc *rpc, enum esk_err err) {
         return;
     }
     if (err != ESK_OK) {
-        add_warning(job, "no metadata is copied, because the catalogue has no reachable leader");
+        add_warning(job, "no metadata is copied, because the catalogue has no reachable leader; "
+                         "see esk cluster nodes");
     } else {
         esk_buffer_append(&job->operation->warnings, job->call.warnings.data,
                           job->call.warnings.size);

@@ -11,9 +11,11 @@
 
 #define TICK_MS 200
 #define ROUND_PERIOD_MS 5000
-/* New partitions limit the copied commits to offset 0, so the next round comes sooner. */
+/* The next round comes sooner after a promotion, and after new partitions, which limit the copied
+ * commits to offset 0. */
 #define FOLLOW_UP_MS 500
 #define RETRY_PERIOD_MS 2000 /* How long a promotion is repeated after transient errors. */
+#define SWITCH_WAIT_MS 3000  /* Further time for a promotion whose entry is being written. */
 #define LAG_WAIT_MS 10000    /* How long a promotion waits for the remaining records. */
 
 static uint64_t now_ns(const struct eski_mirror_worker *worker) {
@@ -45,7 +47,7 @@ static void abandon(struct eski_mirror_worker *worker, struct esk_mirror_control
     if (worker->served == call && worker->round.step.is_final) {
         eski_round_cancel(&worker->round);
         if (worker->round.promotion.table != NULL) {
-            err = ESK_ERR_OUTCOME_UNKNOWN;
+            err = err == ESK_ERR_NOT_LEADER ? ESK_ERR_OUTCOME_UNKNOWN : err;
             text = "the promotion may have taken effect; repeat the request";
         }
     }
@@ -60,8 +62,10 @@ static void round_ended(struct eski_round *round) {
     if (!round->is_cancelled) {
         eski_mirror_report_update(worker);
     }
+    /* Elections on either side take longer, and among many partitions there is often one. */
+    bool is_electing = round->metadata != NULL && round->error.code == ESK_ERR_UNAVAILABLE;
     if (call != NULL && round->step.is_final && round->is_transient &&
-        !has_waited(worker, call, RETRY_PERIOD_MS)) {
+        !has_waited(worker, call, is_electing ? LAG_WAIT_MS : RETRY_PERIOD_MS)) {
         worker->retry_ns = now_ns(worker) + TICK_MS * ESK_NS_PER_MS;
     } else if (call != NULL) {
         call->rpc.error = round->error;
@@ -69,9 +73,7 @@ static void round_ended(struct eski_round *round) {
                 round->step.is_final || !round->metadata ? round->error.code : ESK_OK);
     }
     uint64_t follow_up_ns = now_ns(worker) + FOLLOW_UP_MS * ESK_NS_PER_MS;
-    if (round->step.is_final) {
-        worker->due_ns = 0;
-    } else if (round->has_new_partitions && follow_up_ns < worker->due_ns) {
+    if ((round->step.is_final || round->has_new_partitions) && follow_up_ns < worker->due_ns) {
         worker->due_ns = follow_up_ns;
     }
     eski_round_fini(round);
@@ -154,9 +156,11 @@ static void take_settings(struct eski_mirror_worker *worker, const struct esk_mi
 static void advance(struct eski_mirror_worker *worker) {
     struct esk_mirror_control_call *call;
     while ((call = first_call(worker)) != NULL) {
+        bool is_switching = call == worker->served && worker->round.promotion.table != NULL;
         if (call != worker->served && !needs_round(worker, call)) {
             respond(worker, call, ESK_OK);
-        } else if (has_waited(worker, call, ESK_MIRROR_CONTROL_WAIT_MS)) {
+        } else if (has_waited(worker, call,
+                              ESK_MIRROR_CONTROL_WAIT_MS + (is_switching ? SWITCH_WAIT_MS : 0))) {
             abandon(worker, call, ESK_ERR_UNAVAILABLE,
                     worker->report.error.code == ESK_ERR_UNAVAILABLE
                         ? worker->report.error.text
@@ -164,6 +168,10 @@ static void advance(struct eski_mirror_worker *worker) {
         } else {
             break;
         }
+    }
+    if (worker->is_running && worker->served == NULL && call != NULL &&
+        call->request == ESK_MIRROR_REQUEST_PROMOTION) {
+        eski_round_cancel(&worker->round); /* The promotion repeats all its steps. */
     }
     if (!worker->is_running && reads_source(&worker->mirror) &&
         now_ns(worker) >= (call != NULL ? worker->retry_ns : worker->due_ns)) {
@@ -174,7 +182,8 @@ static void advance(struct eski_mirror_worker *worker) {
 /* Frees the worker, unless its round must end first. */
 static void retire(struct eski_mirror_worker *worker) {
     for (struct esk_mirror_control_call *call; (call = first_call(worker)) != NULL;) {
-        abandon(worker, call, ESK_ERR_NOT_LEADER, "the catalogue's leader has changed");
+        abandon(worker, call, ESK_ERR_NOT_LEADER,
+                "the catalogue's leader has changed; repeat the request");
     }
     if (worker->is_running) {
         eski_round_cancel(&worker->round);

@@ -33,20 +33,23 @@ void eski_mirror_report_update(struct eski_mirror_worker *worker) {
     if (round->ends != NULL && !(round->step.is_final && has_error)) {
         take_ends(report, round);
     }
+    if (!round->step.is_final || !has_error) {
+        report->warnings.size = 0;
+        esk_buffer_append(&report->warnings, round->warnings.data, round->warnings.size);
+    }
     if (round->step.is_final) {
         return;
     }
     if (has_error && report->error.code == ESK_OK) {
         ESK_LOG(
             worker->shard->broker->options.log, ESK_LOG_WARN, "mirror-metadata-failed",
-            "the mirror cannot copy all metadata",
+            "the mirror cannot copy all metadata; esk mirror status shows what is missing",
             esk_field_text("mirror", esk_arena_text(&round->arena, round->mirror.settings.name)),
             esk_field_text("error", round->error.text));
     }
     report->error = round->error;
     report->complete_ns = has_error ? report->complete_ns : esk_loop_now_ns(worker->shard->loop);
-    report->warnings.size = report->lag_ms = report->failed_count = 0;
-    esk_buffer_append(&report->warnings, round->warnings.data, round->warnings.size);
+    report->lag_ms = report->failed_count = 0;
     report->warning_count = round->warning_count;
     for (size_t i = 0; i < round->table.count; i++) {
         const struct esk_mirror_partition *row = &round->table.rows[i];

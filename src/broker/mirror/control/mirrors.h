@@ -33,15 +33,28 @@ struct esk_mirror_partition {
     /* The leader's status; see struct esk_mirror_status_call. */
     bool is_known;
     enum esk_mirror_partition_state state;
-    uint64_t copied_offset, lag_ms, complete_age_ms;
+    uint64_t copied_offset, lag_ms;
+    bool is_confirmed; /* A fetch that was sent during the promotion has found the copy complete. */
     int64_t source_end_offset, source_stable_offset;
     const char *error, *warning;
 };
 
 struct esk_mirror_position {
-    const char *topic; /* NULL if there is no position. */
+    const char *topic;
     uint32_t partition;
     uint64_t offset;
+};
+
+#define ESK_MIRROR_CURSOR_PARTITIONS 64
+#define ESK_MIRROR_CURSOR_DONE INT64_MAX
+
+/* The first partition that is not verified yet, and the next offsets of it and its successors. */
+struct esk_mirror_cursor {
+    const char *topic; /* NULL before the first partition, and after the last. */
+    uint32_t partition;
+    uint64_t offsets[ESK_MIRROR_CURSOR_PARTITIONS];
+    size_t count;
+    uint32_t checksum; /* Identifies those `count` partitions. */
 };
 
 /* The caller zeroes it, and calls esk_mirror_operation_fini after `done`. */
@@ -55,8 +68,8 @@ struct esk_mirror_operation {
     struct esk_slice topics;
     enum esk_mirror_offsets offsets;
     bool has_no_gap, deletes_topics;
-    bool refreshes;                    /* For describe: a metadata round runs first. */
-    struct esk_mirror_position cursor; /* Input and output of verify. */
+    bool refreshes;                  /* For describe: a metadata round runs first. */
+    struct esk_mirror_cursor cursor; /* Input and output of verify. */
     void (*done)(struct esk_mirror_operation *operation, enum esk_err err);
 
     /* The outputs of describe, promote and fail-over: */

@@ -14,7 +14,8 @@ enum esk_err esk_mirror_patterns_init(struct esk_mirror_patterns *patterns, stru
     patterns->count = 0;
     for (struct esk_slice text; esk_mirror_list_next(&list, &text); patterns->count++) {
         if (patterns->count == ESK_MIRROR_PATTERNS_MAX) {
-            return esk_fail(error, ESK_ERR_INVALID, "there are more than %d patterns",
+            return esk_fail(error, ESK_ERR_INVALID,
+                            "there are more than %d patterns; join some with |",
                             ESK_MIRROR_PATTERNS_MAX);
         }
         if (esk_regex_compile(text, &patterns->all[patterns->count], error) != ESK_OK) {

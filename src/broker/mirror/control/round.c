@@ -18,10 +18,10 @@ static void query_partitions(struct eski_round *round) {
     struct esk_error error;
     if (eski_mirror_table_list(&round->table, round->step.mirror_id, round->chosen, &error)) {
         eski_round_fail(round, error.code, "%s", error.text);
-        return;
+    } else if (!round->step.is_final) { /* A promotion asks while it waits for the copy. */
+        round->holds++;
+        eski_mirror_table_query(&round->table, table_queried);
     }
-    round->holds++;
-    eski_mirror_table_query(&round->table, table_queried);
 }
 
 enum condition { ALWAYS, WITH_METADATA, IN_PROMOTION };
@@ -37,7 +37,9 @@ static const struct {
     {ALWAYS, .run = query_partitions},
     {WITH_METADATA, .run = eski_round_read_ends},
     {IN_PROMOTION, .run = eski_round_await_copy},
+    {WITH_METADATA, .run = eski_round_find_copied_groups},
     {WITH_METADATA, .run = eski_round_read_groups},
+    {WITH_METADATA, .run = eski_round_read_unlisted_groups},
     {WITH_METADATA, .run = eski_round_copy_commits},
     {WITH_METADATA, .copy = esk_mirror_copy_acls},
     {WITH_METADATA, .copy = esk_mirror_copy_schemas},
@@ -52,6 +54,11 @@ static const struct {
 /* --- Warnings and errors --- */
 
 static void add_warning(struct eski_round *round, const char *text) {
+    /* A promotion takes some steps twice. */
+    if (round->step.is_final && round->warnings.size > 0 &&
+        memmem(round->warnings.data, round->warnings.size, text, strlen(text) + 1) != NULL) {
+        return;
+    }
     if (round->step_warning_count++ < ESKI_MIRROR_WARNINGS_MAX) {
         esk_buffer_append(&round->warnings, text, strlen(text) + 1);
     }
@@ -92,7 +99,8 @@ static void call_ended(struct esk_source_call *ended) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s", ended->error.text);
     } else if (strcmp(ended->cluster_id, round->metadata_call.cluster_id) != 0) {
         eski_round_fail(round, ESK_ERR_CONFLICT,
-                        "a broker of the source belongs to the other cluster %s",
+                        "a broker of the source belongs to the other cluster %s; correct "
+                        "bootstrap_servers or the source's advertised.listeners",
                         ended->cluster_id);
     } else {
         call->respond(call);
@@ -221,6 +229,7 @@ void eski_round_cancel(struct eski_round *round) {
 void eski_round_fini(struct eski_round *round) {
     esk_source_release(&round->metadata_call);
     esk_map_fini(&round->source_topics);
+    esk_map_fini(&round->unlisted_groups);
     esk_mirror_patterns_fini(&round->topic_patterns);
     esk_mirror_patterns_fini(&round->group_patterns);
     esk_block_release(round->mirror.payload);

@@ -60,11 +60,21 @@ static void report_outcomes(struct esk_rpc_round *calls) {
     bool has_more = false;
     for (size_t i = 0; i < calls->count; i++) {
         const struct esk_copied_group *group = &delivery->groups[i];
+        if (group->has_members && round->offsets == ESK_MIRROR_OFFSETS_SOURCE) {
+            eski_round_fail(round, ESK_ERR_CONFLICT,
+                            "group '%.*s' has members here, which would overwrite the source's "
+                            "offsets; stop its consumers first",
+                            ESKI_NAME(group->name));
+        }
+        if (group->outcome == ESK_COPIED_GROUP_DIFFERS &&
+            round->offsets != ESK_MIRROR_OFFSETS_REFUSE) {
+            continue;
+        }
         if (group->outcome == ESK_COPIED_GROUP_DIFFERS) {
-            round->step.warn(
-                &round->step,
-                "group '%.*s' has committed offsets here that differ from the source's",
-                ESKI_NAME(group->name));
+            round->step.warn(&round->step,
+                             "group '%.*s' has committed offsets here that differ from the "
+                             "source's; choose a side with --offsets when you promote",
+                             ESKI_NAME(group->name));
             has_more |= names.size + group->name.size > NAMES_BYTES_MAX;
             if (!has_more) {
                 esk_buffer_format(&names, "%s'%.*s'", names.size ? ", " : "",
@@ -79,7 +89,7 @@ static void report_outcomes(struct esk_rpc_round *calls) {
                                 : "the memory for groups is full; raise --memory");
         }
     }
-    if (names.size > 0 && round->step.is_final && round->offsets == ESK_MIRROR_OFFSETS_REFUSE) {
+    if (names.size > 0 && round->step.is_final) {
         eski_round_fail(
             round, ESK_ERR_CONFLICT,
             "these groups have committed offsets here that differ from the source's: "

@@ -51,14 +51,16 @@ static void ends_listed(struct eski_round_call *call) {
                 take_end(round, (size_t)(row - round->table.rows), listed->offset);
             } else {
                 eski_round_fail(round, ESK_ERR_UNAVAILABLE,
-                                "the source did not give the end of %s/%u: %s", row->topic,
-                                row->partition, esk_source_error_name(listed->error_code));
+                                "the end of %s/%u is unknown, because %s", row->topic,
+                                row->partition, esk_source_refusal(listed->error_code).text);
             }
         }
     }
     if (query->awaited_count > 0) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE,
-                        "the source's broker %d omitted the ends of partitions", call->call.node);
+                        "the source's broker %d omitted the ends of partitions; check the source's "
+                        "brokers if this lasts",
+                        call->call.node);
     }
 }
 
@@ -110,8 +112,10 @@ static void find_leaders(struct eski_round *round, const struct esk_mirror_parti
                             "copy, or keep the copy with a fail-over",
                             first->topic);
         } else if (leaders[p] < 0) {
-            eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s/%u has no leader on the source",
-                            first->topic, p);
+            eski_round_fail(
+                round, ESK_ERR_UNAVAILABLE,
+                "%s/%u has no leader on the source; check the source's brokers if this lasts",
+                first->topic, p);
         }
     }
 }

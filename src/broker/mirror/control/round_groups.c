@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the source's committed offsets, and limits each to the end of the copy. Every broker is
  * asked for the groups that it coordinates, because FindCoordinator can create a topic on the
- * source. A group that no broker lists keeps its copied commits. */
+ * source. A copied group that no broker lists may be deleted, hidden or moving. All brokers are
+ * then asked for its offsets, and only its coordinator's response removes the copied commits. */
 #include "broker/mirror/control/commits_rpc.h"
 #include "broker/mirror/control/round_private.h"
 
@@ -19,6 +20,7 @@ struct coordinator {
     /* The groups that are still to be fetched. */
     struct esk_kafka_offset_fetch_request_offset_fetch_request_group *groups;
     int32_t group_count;
+    bool is_guess; /* The broker has not listed these groups. */
 };
 
 /* The commits of one group while a response is read. */
@@ -44,12 +46,15 @@ static void add_commit(struct reading *reading, struct esk_slice topic, int32_t 
     struct esk_committed commit = {
         .topic = row->topic_id, .partition = row->partition, .offset = ESK_NO_COMMIT};
     if (error_code == ESK_KAFKA_ERR_UNSTABLE_OFFSET_COMMIT) {
-        fail_group(reading, ESK_ERR_CONFLICT, "they are part of an open transaction on the source");
+        fail_group(reading, ESK_ERR_CONFLICT,
+                   "they are part of an open transaction on the source; wait until it ends");
         round->is_transient = true;
     } else if (error_code != 0) {
-        fail_group(reading, ESK_ERR_UNAVAILABLE, esk_source_error_name(error_code));
+        fail_group(reading, ESK_ERR_UNAVAILABLE, esk_source_refusal(error_code).text);
     } else if (metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
-        fail_group(reading, ESK_ERR_CONFLICT, "a commit has more than 4 KiB of metadata");
+        fail_group(reading, ESK_ERR_CONFLICT,
+                   "a commit has more than 4 KiB of metadata; exclude the group from the mirror's "
+                   "patterns");
     } else if (row->is_known) {
         commit.offset =
             (uint64_t)offset < row->copied_offset ? (uint64_t)offset : row->copied_offset;
@@ -89,16 +94,21 @@ static void keep_group(struct reading *reading) {
     }
     for (size_t i = 1; i < count; i++) {
         if (esk_committed_compare(&commits[i - 1], &commits[i]) == 0) {
-            fail_group(reading, ESK_ERR_UNAVAILABLE, "the source lists a partition twice");
+            fail_group(
+                reading, ESK_ERR_UNAVAILABLE,
+                "the source lists a partition twice; check the source's brokers if this lasts");
             return;
         }
     }
     struct esk_buffer encoded = {0};
     esk_commits_encode(commits, count, &encoded);
     if (encoded.size > GROUP_BYTES_MAX) {
-        fail_group(reading, ESK_ERR_CONFLICT, "they take more than 4 MiB");
+        fail_group(reading, ESK_ERR_CONFLICT,
+                   "they take more than 4 MiB; exclude the group from the mirror's patterns");
     } else if (round->arena.bytes > options->memory_bytes / MEMORY_PART) {
-        fail_group(reading, ESK_ERR_CONFLICT, "the source has too many groups for --memory");
+        fail_group(reading, ESK_ERR_CONFLICT,
+                   "the source has too many groups for --memory; raise it, or narrow the mirror's "
+                   "group patterns");
     } else {
         const struct esk_copied_group group = {
             .name = esk_arena_copy(&round->arena, reading->group),
@@ -144,10 +154,20 @@ static void offsets_fetched(struct eski_round_call *call) {
     for (int32_t i = 0; i < count; i++) {
         struct reading reading = {.round = call->round, .group = coordinator->groups[i].group_id};
         int16_t error_code = read_group(&reading, &call->call);
-        if (error_code == 0) {
+        if (coordinator->is_guess) {
+            if ((error_code == 0 || error_code == ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND) &&
+                esk_map_remove(&call->round->unlisted_groups, reading.group) != NULL) {
+                keep_group(&reading);
+            } else if (error_code == ESK_KAFKA_ERR_GROUP_AUTHORIZATION_FAILED &&
+                       esk_map_remove(&call->round->unlisted_groups, reading.group) != NULL) {
+                fail_group(&reading, ESK_ERR_CONFLICT,
+                           "the source hides the group now; allow the mirror's user Describe on "
+                           "it, or change the mirror's group patterns");
+            }
+        } else if (error_code == 0) {
             keep_group(&reading);
         } else if (error_code != ESK_KAFKA_ERR_GROUP_ID_NOT_FOUND) {
-            fail_group(&reading, ESK_ERR_UNAVAILABLE, esk_source_error_name(error_code));
+            fail_group(&reading, ESK_ERR_UNAVAILABLE, esk_source_refusal(error_code).text);
         }
         esk_buffer_fini(&reading.commits);
     }
@@ -160,21 +180,24 @@ static void groups_listed(struct eski_round_call *call) {
     struct coordinator *coordinator = ESK_CONTAINER(call, struct coordinator, listing);
     struct eski_round *round = call->round;
     const struct esk_kafka_list_groups_response *response = call->call.response;
+    round->sees_no_group &= response->groups.count == 0;
     if (response->error_code != 0) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE,
                         "the source's broker %d did not list its groups: %s", call->call.node,
-                        esk_source_error_name(response->error_code));
+                        esk_source_refusal(response->error_code).text);
     }
     coordinator->groups =
         eski_round_allocate(round, (size_t)response->groups.count, sizeof(*coordinator->groups));
     for (int32_t i = 0; i < response->groups.count; i++) {
         const __auto_type group = &response->groups.items[i];
+        esk_map_remove(&round->unlisted_groups, group->group_id);
         if (!esk_mirror_patterns_match(&round->group_patterns, group->group_id)) {
             continue;
         }
         if (esk_slice_equal(group->protocol_type, esk_slice_text("share"))) {
             round->step.warn(&round->step,
-                             "group '%.*s' is not copied, because it is a share group",
+                             "group '%.*s' is not copied, because it is a share group; set its "
+                             "start here before the switch",
                              ESKI_NAME(group->group_id));
         } else {
             coordinator->groups[coordinator->group_count].group_id = group->group_id;
@@ -191,10 +214,19 @@ static void check_coordinators(struct eski_round *round) {
     for (int32_t p = 0; topic != NULL && p < topic->partitions.count; p++) {
         if (topic->partitions.items[p].leader_id < 0) {
             eski_round_fail(round, ESK_ERR_UNAVAILABLE,
-                            "some groups have no coordinator on the source");
+                            "some groups have no coordinator on the source; check the source's "
+                            "brokers if this lasts");
             return;
         }
     }
+}
+
+static struct coordinator *create_coordinator(struct eski_round *round, int32_t node) {
+    struct coordinator *coordinator = eski_round_allocate(round, 1, sizeof(*coordinator));
+    coordinator->fetch = (struct eski_round_call){
+        .call = {.api = ESK_SOURCE_OFFSET_FETCH, .node = node, .request = &coordinator->request},
+        .respond = offsets_fetched};
+    return coordinator;
 }
 
 void eski_round_read_groups(struct eski_round *round) {
@@ -204,16 +236,38 @@ void eski_round_read_groups(struct eski_round *round) {
         return;
     }
     check_coordinators(round);
+    round->sees_no_group = true;
     for (int32_t i = 0; i < round->metadata->brokers.count; i++) {
         int32_t node = round->metadata->brokers.items[i].node_id;
-        struct coordinator *coordinator = eski_round_allocate(round, 1, sizeof(*coordinator));
+        struct coordinator *coordinator = create_coordinator(round, node);
         coordinator->listing = (struct eski_round_call){
             .call = {.api = ESK_SOURCE_LIST_GROUPS, .node = node, .request = &all_groups},
             .respond = groups_listed};
-        coordinator->fetch = (struct eski_round_call){.call = {.api = ESK_SOURCE_OFFSET_FETCH,
-                                                               .node = node,
-                                                               .request = &coordinator->request},
-                                                      .respond = offsets_fetched};
         eski_round_send(round, &coordinator->listing);
+    }
+}
+
+void eski_round_read_unlisted_groups(struct eski_round *round) {
+    struct esk_kafka_offset_fetch_request_offset_fetch_request_group *groups =
+        eski_round_allocate(round, round->unlisted_groups.count, sizeof(*groups));
+    struct esk_slice name;
+    void *value;
+    int32_t count = 0;
+    if (round->sees_no_group && round->mirror.settings.credentials.size > 0) {
+        round->step.warn(&round->step,
+                         "the source shows no group, so no committed offsets are copied; if it has "
+                         "groups, allow the mirror's user Describe on them");
+    }
+    for (size_t at = 0; esk_map_next(&round->unlisted_groups, &at, &name, &value); count++) {
+        groups[count].group_id = esk_arena_copy(&round->arena, name);
+        groups[count].topics.count = -1;
+    }
+    for (int32_t i = 0; count > 0 && i < round->metadata->brokers.count; i++) {
+        struct coordinator *coordinator =
+            create_coordinator(round, round->metadata->brokers.items[i].node_id);
+        coordinator->groups = groups;
+        coordinator->group_count = count;
+        coordinator->is_guess = true;
+        fetch_next(round, coordinator);
     }
 }

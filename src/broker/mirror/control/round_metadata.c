@@ -74,7 +74,8 @@ static void metadata_read(struct esk_source_call *call) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "the source's metadata cannot be read: %s",
                         call->error.text);
     } else if (response->brokers.count < 1 || response->brokers.count > BROKERS_MAX) {
-        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "the source's metadata lists %d brokers",
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE,
+                        "the source's metadata lists %d brokers; check bootstrap_servers",
                         response->brokers.count);
     } else {
         struct identification *identification =

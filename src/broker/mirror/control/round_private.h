@@ -9,6 +9,10 @@
 #include "broker/mirror/step.h"
 #include "broker/source/source.h"
 
+#define ESKI_NO_TOPIC                                                                              \
+    "the source shows no topic that matches the mirror's patterns; check them, and that the "      \
+    "mirror's user may describe the topics"
+
 typedef struct esk_kafka_metadata_response_metadata_response_topic eski_source_topic;
 
 /* A call of the current step, in the round's arena. It is released when the step ends. */
@@ -31,6 +35,7 @@ struct eski_round {
     struct esk_error error; /* The first error of any step. */
     bool is_transient;      /* Repeating the round at once may avoid that error. */
     bool has_new_partitions;
+    bool sees_no_group;         /* The source was asked, and has listed none. */
     struct esk_buffer warnings; /* Each is followed by a NUL. */
     size_t warning_count;
 
@@ -49,6 +54,8 @@ struct eski_round {
     struct eski_mirror_table table;
     int64_t *ends;    /* The source's end for each of the table's rows; -1 if it was not read. */
     uint64_t ends_ns; /* When they were asked for. */
+    /* Its keys name the groups with copied commits of which the source has said nothing yet. */
+    struct esk_map unlisted_groups;
     struct esk_buffer groups;            /* An array of struct esk_copied_group. */
     struct eski_mirror_switch promotion; /* Has been submitted if its table is not NULL. */
 };
@@ -75,7 +82,9 @@ void eski_round_read_metadata(struct eski_round *round);
 void eski_round_copy_topics(struct eski_round *round);
 void eski_round_read_ends(struct eski_round *round);
 void eski_round_await_copy(struct eski_round *round);
+void eski_round_find_copied_groups(struct eski_round *round);
 void eski_round_read_groups(struct eski_round *round);
+void eski_round_read_unlisted_groups(struct eski_round *round);
 void eski_round_copy_commits(struct eski_round *round);
 void eski_round_overwrite_commits(struct eski_round *round);
 void eski_round_promote(struct eski_round *round);

@@ -51,8 +51,7 @@ static bool check_partition(struct eski_round *round, const struct esk_mirror_pa
                         row->topic, row->partition, row->source_stable_offset);
         round->is_transient = true; /* A marker is written after its producer has finished. */
     }
-    return row->copied_offset == (uint64_t)end_offset &&
-           row->complete_age_ms < (round->table.queried_ns - round->ends_ns) / ESK_NS_PER_MS;
+    return row->copied_offset == (uint64_t)end_offset && row->is_confirmed;
 }
 
 static void check_copy(struct eski_mirror_table *table) {
@@ -85,6 +84,13 @@ static void query_leaders(struct esk_timer *timer) {
 }
 
 void eski_round_await_copy(struct eski_round *round) {
+    const struct esk_catalogue_mirror_defined *settings = &round->mirror.settings;
+    if (round->table.count == 0 && !esk_mirror_is_switched(&round->mirror) && !settings->acls &&
+        settings->schema_registry.size == 0) {
+        eski_round_fail(round, ESK_ERR_CONFLICT, ESKI_NO_TOPIC);
+        return;
+    }
+    round->table.awaited_ns = round->ends_ns;
     round->holds++;
     round->timer.run = query_leaders;
     query_leaders(&round->timer);

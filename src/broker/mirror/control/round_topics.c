@@ -40,14 +40,24 @@ static bool is_copied(struct eski_round *round, const eski_source_topic *origina
         !esk_mirror_patterns_match(&round->topic_patterns, name)) {
         return false;
     }
-    if (topic != NULL || round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&round->step.shard->catalogue.mirrors, round->step.mirror_id);
+    const char *reason = NULL;
+    if (mirror != NULL && esk_map_get(&mirror->retired, name) != NULL) {
+        reason = "it was promoted and then deleted here; create another mirror to copy it again";
+    } else if (topic != NULL) {
+        reason = "a local topic has that name; delete that topic, or change the patterns";
+    } else if (round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+        reason = "the mirror has been promoted; change its patterns to copy further topics";
+    }
+    if (reason != NULL) {
         round->step.warn(&round->step, "topic '%.*s' is not copied, because %s", ESKI_NAME(name),
-                         topic ? "a local topic has that name" : "the mirror has been promoted");
+                         reason);
         return false;
     }
     if (original->error_code != 0) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "topic '%.*s' is not copied: %s",
-                        ESKI_NAME(name), esk_source_error_name(original->error_code));
+                        ESKI_NAME(name), esk_source_refusal(original->error_code).text);
     }
     return original->error_code == 0;
 }
@@ -146,18 +156,20 @@ static void copy_topic(struct page *page, const description *described, int part
                       .done = topic_changed},
         .page = page};
     if (described->error_code == ESK_KAFKA_ERR_TOPIC_AUTHORIZATION_FAILED) {
-        round->step.warn(&round->step,
-                         "the settings of topic '%.*s' are not copied: the mirror's user needs "
-                         "DescribeConfigs on it",
-                         ESKI_NAME(original->name));
+        eski_round_fail(round, ESK_ERR_CONFLICT,
+                        "the settings of topic '%.*s' are not copied: the mirror's user needs "
+                        "DescribeConfigs on it",
+                        ESKI_NAME(original->name));
     } else if (described->error_code != 0) {
         eski_round_fail(round, ESK_ERR_UNAVAILABLE, "the settings of topic '%.*s' are unknown: %s",
-                        ESKI_NAME(original->name), esk_source_error_name(described->error_code));
+                        ESKI_NAME(original->name), esk_source_refusal(described->error_code).text);
         return;
     }
     if (topic == NULL && partitioner < 0) {
-        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "topic '%.*s' is not copied yet",
-                        ESKI_NAME(original->name));
+        eski_round_fail(
+            round, ESK_ERR_UNAVAILABLE,
+            "topic '%.*s' is not copied yet, because it is new on the source; wait a few seconds",
+            ESKI_NAME(original->name));
         return;
     }
     eski_round_translate_settings(round, described, &change.config);
@@ -194,7 +206,9 @@ static void page_described(struct eski_round_call *call) {
             copy_topic(page, &response->results.items[at], page->partitioners[i]);
         } else {
             eski_round_fail(call->round, ESK_ERR_UNAVAILABLE,
-                            "the source did not describe topic '%.*s'", ESKI_NAME(name));
+                            "the source did not describe topic '%.*s'; check the source's brokers "
+                            "if this lasts",
+                            ESKI_NAME(name));
         }
     }
     if (has_partitioners) {
@@ -206,6 +220,10 @@ static void page_described(struct eski_round_call *call) {
 
 void eski_round_copy_topics(struct eski_round *round) {
     struct page *page = eski_round_allocate(round, 1, sizeof(*page));
+    if (strcmp(round->metadata_call.cluster_id, esk_broker_cluster_id(round->step.shard)) == 0) {
+        round->step.warn(&round->step, "the source has this cluster's own id; check that "
+                                       "bootstrap_servers names another cluster");
+    }
     page->names = round->chosen;
     page->partitioner_key = esk_slice_text(ESK_PARTITIONER_CONFIG);
     page->call = (struct eski_round_call){.call = {.api = ESK_SOURCE_DESCRIBE_CONFIGS,
@@ -215,6 +233,6 @@ void eski_round_copy_topics(struct eski_round *round) {
     describe_next_page(round, page);
     if (page->request.resources.count == 0 && round->step_warning_count == 0 &&
         round->mirror.following_count + round->mirror.promoted_count == 0) {
-        round->step.warn(&round->step, "the source shows no topic that matches the patterns");
+        round->step.warn(&round->step, ESKI_NO_TOPIC);
     }
 }

@@ -3,6 +3,8 @@
  * gets an error text, and does not fail the query. */
 #include "broker/mirror/control/table_private.h"
 
+#include "base/time_units.h"
+
 #include <stdlib.h>
 
 enum esk_err eski_mirror_deleted(struct esk_error *error) {
@@ -35,7 +37,8 @@ enum esk_err eski_mirror_table_list(struct eski_mirror_table *table, uint64_t mi
         struct esk_topic *topic = eski_serving_topic(table->shard, name);
         if (topic == NULL || topic->mirror_id != mirror_id) {
             esk_u64_map_fini(&ids);
-            return esk_fail(error, ESK_ERR_NOT_FOUND, "the mirror has no topic '%.*s'",
+            return esk_fail(error, ESK_ERR_NOT_FOUND,
+                            "the mirror has no topic '%.*s'; esk mirror status lists its topics",
                             ESKI_NAME(name));
         }
         esk_u64_map_put(&ids, topic->first_group, topic);
@@ -76,6 +79,9 @@ struct esk_mirror_partition *eski_mirror_table_find(const struct eski_mirror_tab
 static bool prepare_query(struct esk_rpc_round *round, size_t index, struct esk_rpc *rpc) {
     const struct eski_mirror_table *table = ESK_CONTAINER(round, struct eski_mirror_table, round);
     rpc->group_id = table->rows[index].group_id;
+    struct esk_mirror_status_call *call = ESK_CONTAINER(rpc, struct esk_mirror_status_call, rpc);
+    call->is_awaited = table->awaited_ns != 0;
+    call->awaited_ms = (esk_loop_now_ns(table->shard->loop) - table->awaited_ns) / ESK_NS_PER_MS;
     return !table->rows[index].is_settled;
 }
 
@@ -93,13 +99,13 @@ static void collect_status(struct esk_rpc_round *round, size_t index, struct esk
     struct esk_mirror_partition *row = &table->rows[index];
     row->is_known = err == ESK_OK && call->state <= ESK_MIRROR_PARTITION_PROMOTED;
     if (!row->is_known) {
-        row->error = "the partition has no reachable leader in this cluster";
+        row->error = "the partition has no reachable leader in this cluster; see esk cluster nodes";
         return;
     }
     row->state = call->state;
     row->copied_offset = call->copied_offset;
     row->lag_ms = call->lag_ms;
-    row->complete_age_ms = call->complete_age_ms;
+    row->is_confirmed = call->complete_age_ms < call->awaited_ms;
     row->source_end_offset = call->source_end_offset;
     row->source_stable_offset = call->source_stable_offset;
     keep_text(table, call->error, &row->error);
@@ -114,7 +120,6 @@ static void end_query(struct esk_rpc_round *round) {
 void eski_mirror_table_query(struct eski_mirror_table *table,
                              void (*done)(struct eski_mirror_table *table)) {
     table->done = done;
-    table->queried_ns = esk_loop_now_ns(table->shard->loop);
     table->round = (struct esk_rpc_round){.kind = &esk_mirror_status_rpc,
                                           .count = table->count,
                                           .prepare = prepare_query,

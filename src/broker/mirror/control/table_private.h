@@ -18,7 +18,7 @@ struct eski_mirror_table {
     struct esk_arena *arena;           /* Holds the rows and their texts. */
     struct esk_mirror_partition *rows; /* Sorted by topic name and partition. */
     size_t count;
-    uint64_t queried_ns; /* When the last query began. */
+    uint64_t awaited_ns; /* Since when a promotion waits for the copy; or 0. */
     void (*done)(struct eski_mirror_table *table);
     struct esk_rpc_round round;
 };

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copies the source's ACLs. The step reads them all, and then writes the differences, one catalogue
  * entry after another. Changes that take rights away come first, so that no user has a right in
- * between that neither the old nor the new ACLs give. A failed read changes nothing. */
+ * between that neither the old nor the new ACLs give. A failed read changes nothing. If a
+ * DENY cannot be copied, neither is any ALLOW that it might restrict. */
 #include "broker/mirror/copies/copies.h"
 
 #include "broker/core/broker_private.h"
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 
 #define NAMED_USERS_MAX 20
+#define LOST_DENIALS_MAX 64 /* Beyond this number, no ALLOW is copied. */
 
 struct copy {
     struct esk_mirror_step *step;
@@ -21,6 +23,9 @@ struct copy {
     struct esk_change change;
     struct esk_buffer list;
     bool is_cancelled;
+    struct esk_acl lost_denials[LOST_DENIALS_MAX]; /* They point into the response. */
+    size_t lost_count;
+    struct esk_error refusal; /* Set if an ALLOW is withheld. */
 };
 
 /* Returns NULL if the mirror no longer copies ACLs. */
@@ -91,7 +96,9 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         if (!order[i].removes &&
             esk_acl_table_count(catalogue->acls.table) + count > ESK_ACLS_MAX) {
             esk_limit_refuse(ESK_LIMIT_ACLS);
-            return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d ACLs", ESK_ACLS_MAX);
+            return esk_fail(error, ESK_ERR_CONFLICT,
+                            "a cluster has at most %d ACLs; remove some, or set acls to false",
+                            ESK_ACLS_MAX);
         }
         entry->kind = ESK_CATALOGUE_MIRROR_ACLS;
         entry->mirror_acls =
@@ -108,8 +115,8 @@ static void write_next(struct copy *copy);
 static void on_written(struct esk_change *change, enum esk_err err) {
     struct copy *copy = ESK_CONTAINER(change, struct copy, change);
     if (err != ESK_OK || copy->list.size == 0) {
-        copy->step->error = change->error;
-        finish(copy, err);
+        copy->step->error = err != ESK_OK ? change->error : copy->refusal;
+        finish(copy, err != ESK_OK ? err : copy->refusal.code);
     } else {
         write_next(copy);
     }
@@ -117,7 +124,8 @@ static void on_written(struct esk_change *change, enum esk_err err) {
 
 static void write_next(struct copy *copy) {
     if (copy->is_cancelled) {
-        finish(copy, esk_fail(&copy->step->error, ESK_ERR_UNAVAILABLE, "the step was cancelled"));
+        finish(copy, esk_fail(&copy->step->error, ESK_ERR_UNAVAILABLE,
+                              "the copying was interrupted; try again"));
         return;
     }
     copy->change = (struct esk_change){.decide = decide, .done = on_written};
@@ -126,17 +134,70 @@ static void write_next(struct copy *copy) {
 
 /* --- Reading the source's ACLs --- */
 
+static bool begins_with(struct esk_slice text, struct esk_slice prefix) {
+    return text.size >= prefix.size && esk_slice_equal(esk_slice(text.data, prefix.size), prefix);
+}
+
+static bool has_type(const struct esk_acl *acl, const char *type) {
+    return begins_with(acl->principal, esk_slice_text(type));
+}
+
+static bool names_one_user(const struct esk_acl *acl) {
+    return has_type(acl, ESK_USER_PREFIX) &&
+           !esk_slice_equal(acl->principal, esk_slice_text(ESK_USER_PREFIX "*"));
+}
+
+static bool may_cover(const struct esk_acl *acl, struct esk_slice name) {
+    if (acl->pattern == ESK_PATTERN_LITERAL) {
+        return esk_acl_is_wildcard(acl) || esk_slice_equal(acl->name, name);
+    }
+    return acl->pattern != ESK_PATTERN_PREFIXED || begins_with(name, acl->name);
+}
+
+static bool may_restrict(const struct esk_acl *denial, const struct esk_acl *acl) {
+    return (denial->resource == acl->resource || denial->resource <= ESK_ACL_ANY) &&
+           (!names_one_user(denial) || !names_one_user(acl) ||
+            esk_slice_equal(denial->principal, acl->principal)) &&
+           (may_cover(denial, acl->name) || may_cover(acl, denial->name));
+}
+
+static void withhold_allows(struct copy *copy) {
+    struct esk_slice stored;
+    void *value;
+    for (size_t at = 0;
+         copy->lost_count > 0 && esk_map_next(&copy->wanted, &at, &stored, &value);) {
+        struct esk_reader reader = esk_reader(stored);
+        struct esk_acl acl;
+        if (!esk_acl_decode(&reader, &acl) || acl.permission != ESK_ACL_ALLOW) {
+            continue;
+        }
+        bool is_restricted = copy->lost_count > LOST_DENIALS_MAX;
+        for (size_t i = 0; !is_restricted && i < copy->lost_count; i++) {
+            is_restricted = may_restrict(&copy->lost_denials[i], &acl);
+        }
+        if (is_restricted) {
+            char text[ESK_ACL_FORMATTED_BYTES];
+            esk_acl_format(&acl, text);
+            (void)esk_fail(
+                &copy->refusal, ESK_ERR_CONFLICT,
+                "some, such as '%.200s', would allow too much without a DENY that the mirror's "
+                "warnings name; replace that DENY on the source, or set acls to false",
+                text);
+            esk_map_remove(&copy->wanted, stored);
+        }
+    }
+}
+
 /* Adds the ACL's user to `strangers`, unless the user has an API key here. */
 static void check_user(struct esk_mirror_step *step, const struct esk_acl *acl,
                        struct esk_map *strangers) {
     const size_t skip = strlen(ESK_USER_PREFIX);
-    if (acl->permission != ESK_ACL_ALLOW || acl->principal.size <= skip ||
-        memcmp(acl->principal.data, ESK_USER_PREFIX, skip) != 0) {
+    if (acl->permission != ESK_ACL_ALLOW || !names_one_user(acl)) {
         return;
     }
     struct esk_slice user = esk_slice(acl->principal.data + skip, acl->principal.size - skip);
     struct esk_key *key;
-    if (!esk_slice_equal(user, esk_slice_text("*")) &&
+    if (user.size > 0 &&
         esk_keys_find_user(&step->shard->catalogue.keys, user, &key, NULL) == ESK_ERR_NOT_FOUND &&
         esk_map_put(strangers, user, strangers) == NULL && strangers->count <= NAMED_USERS_MAX) {
         char name[200];
@@ -148,15 +209,33 @@ static void check_user(struct esk_mirror_step *step, const struct esk_acl *acl,
     }
 }
 
+static enum esk_err check_acl(const struct esk_acl *acl, struct esk_error *error) {
+    if (acl->resource == ESK_RESOURCE_SUBJECT) {
+        return esk_fail(error, ESK_ERR_INVALID, "its resource type is unknown");
+    }
+    /* A DENY for a role, for example, could be stored, but would apply to nobody. */
+    if (acl->permission == ESK_ACL_DENY && !has_type(acl, ESK_USER_PREFIX) &&
+        !has_type(acl, ESK_USER_GROUP_PREFIX)) {
+        return esk_fail(error, ESK_ERR_INVALID, "its principal is neither a User nor a Group");
+    }
+    return esk_acl_check(acl, error);
+}
+
 static bool want(struct copy *copy, const struct esk_acl *acl) {
-    struct esk_error error = {.text = "its resource type is unknown"};
-    if (acl->resource == ESK_RESOURCE_SUBJECT || esk_acl_check(acl, &error) != ESK_OK) {
+    struct esk_error error;
+    if (check_acl(acl, &error) != ESK_OK) {
+        bool allows = acl->permission == ESK_ACL_ALLOW;
+        if (!allows && copy->lost_count++ < LOST_DENIALS_MAX) {
+            copy->lost_denials[copy->lost_count - 1] = *acl;
+        }
         char principal[100], name[100], reason[200];
         esk_source_copy_text(acl->principal, principal, sizeof principal);
         esk_source_copy_text(acl->name, name, sizeof name);
         esk_source_copy_text(esk_slice_text(error.text), reason, sizeof reason);
-        copy->step->warn(copy->step, "an ACL of '%s' on '%s' is not copied: %s", principal, name,
-                         reason);
+        copy->step->warn(
+            copy->step,
+            "the %s ACL of '%s' on '%s' is not copied, because %s; replace it on the source",
+            allows ? "ALLOW" : "DENY", principal, name, reason);
         return false;
     }
     copy->list.size = 0;
@@ -205,7 +284,8 @@ static enum esk_err check_response(const struct copy *copy, struct esk_error *er
     }
     if (mirror != NULL && !esk_slice_equal(mirror->settings.source_cluster_id,
                                            esk_slice_text(copy->call.cluster_id))) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "another cluster has responded");
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "another cluster has responded; correct bootstrap_servers");
     }
     switch (response->error_code) {
     case ESK_KAFKA_ERR_NONE:
@@ -218,8 +298,8 @@ static enum esk_err check_response(const struct copy *copy, struct esk_error *er
                         "the source responded with CLUSTER_AUTHORIZATION_FAILED; "
                         "allow the mirror's user Describe on the cluster");
     default:
-        return esk_fail(error, ESK_ERR_UNAVAILABLE, "the source responded with %s",
-                        esk_source_error_name(response->error_code));
+        return esk_fail(error, ESK_ERR_UNAVAILABLE, "%s",
+                        esk_source_refusal(response->error_code).text);
     }
 }
 
@@ -230,12 +310,14 @@ static void on_described(struct esk_source_call *call) {
         read_acls(copy, call->response);
     }
     if (copy->wanted.count > ESK_ACLS_MAX) {
-        err = esk_fail(&copy->step->error, ESK_ERR_CONFLICT, "the source has over %d ACLs",
+        err = esk_fail(&copy->step->error, ESK_ERR_CONFLICT,
+                       "the source has over %d ACLs; remove some, or set acls to false",
                        ESK_ACLS_MAX);
     }
     if (err != ESK_OK) {
         finish(copy, err);
     } else {
+        withhold_allows(copy);
         write_next(copy);
     }
 }

@@ -62,20 +62,28 @@ static enum esk_err check_creation(const struct esk_schemas *schemas,
                                    struct esk_error *error) {
     size_t size = version->text.size + version->links.size;
     if (version->text.size == 0) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "the source lists it, but gives no text");
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "the source lists it, but gives no text; delete that version on the "
+                        "source, or remove schema_registry from the mirror");
     }
     if (version->type == 0) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "its type is not Avro, JSON Schema or Protobuf");
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "its type is not Avro, JSON Schema or Protobuf; delete that version on the "
+                        "source, or remove schema_registry from the mirror");
     }
     if (size > ESK_SCHEMA_BYTES_MAX || size > ESK_SCHEMAS_BYTES_MAX - schemas->bytes) {
-        return esk_fail(error, ESK_ERR_CONFLICT, "it is over %u MiB, or the registry is full",
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "it is over %u MiB, or the registry is full; delete that version on the "
+                        "source, or remove schema_registry from the mirror",
                         ESK_SCHEMA_BYTES_MAX >> 20);
     }
     struct esk_slice links = version->links;
     for (struct esk_schema_link link; esk_schema_link_next(&links, &link);) {
         if (link.version == 0 ||
             !esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true)) {
-            return esk_fail(error, ESK_ERR_CONFLICT, "it refers to a version that is not copied");
+            return esk_fail(
+                error, ESK_ERR_CONFLICT,
+                "it refers to a version that is not copied; see the warning about that version");
         }
     }
     return ESK_OK;
@@ -89,11 +97,11 @@ static enum esk_err check_removal(const struct esk_schemas *schemas, const struc
                         "check schema_registry, or delete the version here");
     }
     const struct esk_schema *referrer = esk_schemas_referrer(schemas, local, true, NULL);
-    return referrer == NULL
-               ? ESK_OK
-               : esk_fail(error, ESK_ERR_CONFLICT,
-                          "the source has removed it, but subject '%.100s' refers to it here",
-                          referrer->subject->name);
+    return referrer == NULL ? ESK_OK
+                            : esk_fail(error, ESK_ERR_CONFLICT,
+                                       "the source has removed it, but subject '%.100s' refers to "
+                                       "it here; delete that subject",
+                                       referrer->subject->name);
 }
 
 enum esk_err eski_schema_plan_version(const struct esk_catalogue *catalogue, uint64_t mirror_id,

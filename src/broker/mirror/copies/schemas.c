@@ -131,7 +131,8 @@ static void on_written(struct esk_change *change, enum esk_err err) {
 
 static void write_next(struct copy *copy) {
     if (atomic_load(&copy->is_cancelled)) {
-        finish(copy, esk_fail(&copy->error, ESK_ERR_UNAVAILABLE, "the step was cancelled"));
+        finish(copy, esk_fail(&copy->error, ESK_ERR_UNAVAILABLE,
+                              "the copying was interrupted; try again"));
         return;
     }
     for (; current(copy) != NULL || copy->has_written; copy->position++) {

@@ -4,6 +4,7 @@
 #ifndef ESK_BROKER_MIRROR_RECORDS_BATCHES_H
 #define ESK_BROKER_MIRROR_RECORDS_BATCHES_H
 
+#include "base/map.h"
 #include "model/copy_state.h"
 #include "model/record_batch.h"
 #include "wire/kafka/messages.h"
@@ -30,10 +31,23 @@ enum esk_err esk_mirror_batches_read(const struct esk_kafka_fetch_response_parti
                                      uint64_t from_offset, struct esk_mirror_batches *batches,
                                      struct esk_error *error);
 
+/* Compaction explains a record that one side lacks only if a later record has its key. These are
+ * the keys that still wait for such a record. */
+struct esk_mirror_keys {
+    struct esk_u64_map open; /* By the key's hash. */
+    size_t count_max;
+    /* The copy lacks a tombstone, so the keys that both sides hold are needed too. */
+    bool has_all;
+    uint64_t redo_offset; /* No keys were added from here on; UINT64_MAX if all were. */
+    /* That side has records behind the copied ones, which may explain what it lacks. */
+    bool is_source_longer, is_copy_longer;
+};
+
 struct esk_mirror_comparison {
     uint64_t from_offset, end_offset;
-    uint64_t stable_offset; /* The copy knows the outcomes of transactions only below it. */
-    bool is_compacted;      /* Either side may lack a record. */
+    uint64_t counted_offset;      /* Records below it have been compared, and only change `keys`. */
+    uint64_t stable_offset;       /* The copy knows the outcomes of transactions only below it. */
+    struct esk_mirror_keys *keys; /* NULL unless the topic is compacted. */
     uint64_t *fault_offsets;
     uint32_t faults_max;
     uint32_t fault_count; /* Output. */
@@ -43,5 +57,7 @@ struct esk_mirror_comparison {
 void esk_mirror_compare(const struct esk_mirror_batches *source,
                         const struct esk_mirror_batches *copy,
                         struct esk_mirror_comparison *comparison);
+/* Adds the faults of the keys that are still open at the end of the copy. */
+void esk_mirror_compare_end(struct esk_mirror_comparison *comparison);
 
 #endif

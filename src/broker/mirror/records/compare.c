@@ -2,6 +2,8 @@
 /* Compares two logs record by record, because each side compacts its batches independently. */
 #include "broker/mirror/records/batches.h"
 
+#include "base/hash.h"
+
 struct side {
     const struct esk_mirror_batches *batches;
     size_t next_batch;
@@ -54,6 +56,67 @@ static bool have_equal_records(const struct side *a, const struct side *b) {
            esk_slice_equal(headers_of(&a->record), headers_of(&b->record));
 }
 
+static void add_fault(struct esk_mirror_comparison *comparison, uint64_t offset) {
+    if (comparison->fault_count < comparison->faults_max) {
+        comparison->fault_offsets[comparison->fault_count++] = offset;
+    }
+}
+
+/* --- Compacted logs --- */
+
+/* An open key's value is the offset of its last record, followed by two bits for its holders. */
+enum holders { SOURCE = 1, COPY, BOTH };
+#define HOLDER_BITS 2
+
+static void follow_key(struct esk_mirror_keys *keys, const struct side *side,
+                       enum holders holders) {
+    uint64_t hash = esk_hash64(side->record.key.data, side->record.key.size);
+    uintptr_t before = (uintptr_t)esk_u64_map_remove(&keys->open, hash);
+    bool is_open = holders != BOTH || keys->has_all;
+    if (side->record.value.data == NULL) {
+        /* A tombstone may expire, but only after the records that it deletes. */
+        is_open = holders == SOURCE && (before & COPY);
+        if (holders == SOURCE && !keys->has_all) {
+            keys->has_all = true;
+            keys->redo_offset = 0;
+        }
+    }
+    if (is_open && before == 0 && keys->open.count >= keys->count_max &&
+        side->offset < keys->redo_offset) {
+        keys->redo_offset = side->offset;
+    }
+    if (is_open && (before != 0 || side->offset < keys->redo_offset)) {
+        esk_u64_map_put(&keys->open, hash,
+                        (void *)(uintptr_t)(side->offset << HOLDER_BITS | holders));
+    }
+}
+
+/* Returns false if no later record can explain why one side lacks this record. */
+static bool follow_record(const struct esk_mirror_comparison *comparison, const struct side *side,
+                          enum holders holders) {
+    if (side->is_aborted || (side->header.attributes & ESK_BATCH_CONTROL)) {
+        return true;
+    }
+    if (side->record.key.data == NULL) {
+        return holders != SOURCE; /* Only Kafka's compaction removes records without a key. */
+    }
+    bool may_be_aborted = holders == COPY && side->offset >= comparison->stable_offset;
+    follow_key(comparison->keys, side, may_be_aborted ? BOTH : holders);
+    return true;
+}
+
+void esk_mirror_compare_end(struct esk_mirror_comparison *comparison) {
+    const struct esk_mirror_keys *keys = comparison->keys;
+    void *value;
+    for (size_t position = 0; esk_u64_map_next(&keys->open, &position, NULL, &value);) {
+        uintptr_t holders = (uintptr_t)value & BOTH;
+        if ((holders == SOURCE && !keys->is_copy_longer) ||
+            (holders == COPY && !keys->is_source_longer)) {
+            add_fault(comparison, (uintptr_t)value >> HOLDER_BITS);
+        }
+    }
+}
+
 void esk_mirror_compare(const struct esk_mirror_batches *source,
                         const struct esk_mirror_batches *copy,
                         struct esk_mirror_comparison *comparison) {
@@ -62,14 +125,19 @@ void esk_mirror_compare(const struct esk_mirror_batches *source,
     advance_to(&ours, comparison->from_offset);
     for (uint64_t offset; (offset = theirs.offset < ours.offset ? theirs.offset : ours.offset) <
                           comparison->end_offset;) {
-        bool is_fault = !comparison->is_compacted;
-        if (theirs.offset == ours.offset) {
+        enum holders holders = ours.offset != offset     ? SOURCE
+                               : theirs.offset != offset ? COPY
+                                                         : BOTH;
+        bool is_new = offset >= comparison->counted_offset;
+        bool is_fault = comparison->keys == NULL ||
+                        !follow_record(comparison, holders == COPY ? &ours : &theirs, holders);
+        if (holders == BOTH && is_new) {
             comparison->records += !(ours.header.attributes & ESK_BATCH_CONTROL);
             is_fault = !have_equal_records(&theirs, &ours) ||
                        (offset < comparison->stable_offset && theirs.is_aborted != ours.is_aborted);
         }
-        if (is_fault && comparison->fault_count < comparison->faults_max) {
-            comparison->fault_offsets[comparison->fault_count++] = offset;
+        if (is_fault && is_new) {
+            add_fault(comparison, offset);
         }
         if (theirs.offset == offset) {
             advance_to(&theirs, offset + 1);

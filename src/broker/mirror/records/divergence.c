@@ -11,8 +11,8 @@
 
 /* How long a broker's metadata may lack a partition or its newest epoch, because it is stale. */
 #define STALE_NS_MAX (5 * ESK_NS_PER_S)
-/* The time beyond delete.retention.ms that the first copy of a compacted log may take. Without it,
- * a topic that keeps no tombstones could never be copied. */
+/* The first copy of a compacted log may take this long even if delete.retention.ms is shorter.
+ * Otherwise a topic that keeps no tombstones could never be copied. */
 #define FIRST_COPY_MS 5000
 
 bool eski_feed_check_call(struct eski_feed *feed, const struct esk_source_call *call) {
@@ -70,7 +70,8 @@ void eski_feed_on_metadata(
         eski_feed_refused(feed, ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE);
     } else if (partition->leader_epoch >= 0 &&
                partition->leader_epoch < view->state->last.source_epoch && may_be_stale(feed)) {
-        eski_feed_retry(feed, "the source's leader epoch is older than that of the copied records");
+        eski_feed_retry(feed, "the source's leader epoch is older than that of the copied records; "
+                              "check the source's brokers if this lasts");
     } else {
         feed->was_out_of_range &=
             feed->node == partition->leader_id && feed->leader_epoch == partition->leader_epoch;
@@ -90,11 +91,13 @@ void eski_feed_on_log_start(const struct eski_feed_view *view, int64_t offset) {
     struct eski_feed *feed = view->feed;
     const struct esk_copy_last_batch *last = &view->state->last;
     if (offset < 0 || offset > ESK_COPIED_OFFSET_MAX) {
-        eski_feed_retry(feed, "the source reports an impossible log start offset");
+        eski_feed_retry(feed, "the source reports an impossible log start offset; check the "
+                              "source's brokers if this lasts");
         return;
     }
     feed->start_offset = (uint64_t)offset;
     feed->empty_count = 0;
+    feed->gap_end_offset = 0;
     if (last->end_offset > 0 && last->source_epoch >= 0) {
         feed->step = ESKI_FEED_EPOCH;
     } else {
@@ -114,6 +117,16 @@ void eski_feed_on_epoch_end(const struct eski_feed_view *view, int64_t offset) {
     }
 }
 
+void eski_feed_on_newest(const struct eski_feed_view *view, int64_t offset) {
+    struct eski_feed *feed = view->feed;
+    if (offset >= (int64_t)feed->fetch_offset && offset < feed->lag.stable_offset) {
+        eski_feed_retry(feed, ESKI_NO_BATCH);
+    } else {
+        feed->gap_end_offset = (uint64_t)feed->lag.stable_offset;
+        begin_fetching(view);
+    }
+}
+
 /* One refusal may mean that the log start has moved. The feed asks for it before the second. */
 void eski_feed_on_out_of_range(const struct eski_feed_view *view) {
     struct eski_feed *feed = view->feed;
@@ -126,8 +139,9 @@ void eski_feed_on_out_of_range(const struct eski_feed_view *view) {
     }
     feed->was_out_of_range = true;
     feed->refused_offset = feed->fetch_offset;
-    eski_feed_retry(feed,
-                    feed->pause_ns > 0 ? "the source responds with OFFSET_OUT_OF_RANGE" : NULL);
+    eski_feed_retry(feed, feed->pause_ns > 0 ? "the source responds with OFFSET_OUT_OF_RANGE; "
+                                               "check the source's brokers if this lasts"
+                                             : NULL);
 }
 
 /* --- Checking fetched batches against the copy --- */
@@ -180,14 +194,15 @@ static bool may_lack_tombstones(const struct eski_feed_view *view,
                                 const struct esk_mirror_batches *batches) {
     struct eski_feed_lag *lag = &view->feed->lag;
     uint64_t offset = view->state->end_offset;
-    int64_t now_ms = esk_partition_time_ms(view->partition);
+    int64_t now_ms = esk_partition_copy_time_ms(view->partition);
     int64_t retention_ms = view->topic->config.tombstone_retention_ms;
     if (view->feed->start_offset >= offset ||
         esk_partition_start_offset(view->partition) == offset) {
-        lag->empty_ms = now_ms;
+        lag->empty_ms = lag->asked_ms;
+        return false;
     }
     if (!is_compacted(view) || now_ms - lag->complete_ms <= retention_ms ||
-        now_ms - lag->empty_ms - FIRST_COPY_MS <= retention_ms) {
+        now_ms - lag->empty_ms <= (retention_ms > FIRST_COPY_MS ? retention_ms : FIRST_COPY_MS)) {
         return false;
     }
     for (size_t i = 0; i < batches->count; i++) {

@@ -67,7 +67,7 @@ static void report(const struct eski_feed *feed, const char *event, const char *
     uint32_t number;
     if (topic != NULL && esk_group_partition(&topic->groups, feed->group_id, &number)) {
         ESK_LOG(shard->broker->options.log, ESK_LOG_WARN, event,
-                "a mirror cannot continue to copy a partition",
+                "a mirror cannot continue to copy a partition; esk mirror status shows the remedy",
                 esk_field_text("topic", topic->name), esk_field_u64("partition", number),
                 esk_field_text("detail", text));
     }
@@ -99,9 +99,7 @@ void eski_feed_block(struct eski_feed *feed, const char *error) {
 }
 
 void eski_feed_refused(struct eski_feed *feed, int16_t kafka_code) {
-    char text[ESK_COPY_FAILURE_BYTES];
-    snprintf(text, sizeof(text), "the source responds with %s", esk_source_error_name(kafka_code));
-    eski_feed_retry(feed, text);
+    eski_feed_retry(feed, esk_source_refusal(kafka_code).text);
 }
 
 void eski_feed_recover(struct eski_feed *feed) {
@@ -122,8 +120,7 @@ static void on_written(struct esk_copy_write *write, enum esk_err err) {
     struct esk_broker_shard *shard = feed->records->shard;
     const struct esk_partition *partition = esk_shard_find(shard->log, feed->group_id);
     const struct esk_copy_state *state = partition ? esk_partition_copy_state(partition) : NULL;
-    feed->records->writing_bytes -= memory_of(&feed->written);
-    esk_broker_memory_release(shard, memory_of(&feed->written));
+    esk_source_budget_add(shard, -(int64_t)memory_of(&feed->written), true);
     if (err != ESK_OK) {
         struct esk_error error;
         (void)eski_explain(err, &error);
@@ -157,8 +154,7 @@ void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, co
     feed->write.batch_count = feed->written.count;
     feed->write.failure = feed->written_failure = failure != NULL ? esk_text_copy(failure) : NULL;
     feed->write.done = on_written;
-    feed->records->writing_bytes += memory_of(&feed->written);
-    esk_broker_memory_count(feed->records->shard, memory_of(&feed->written));
+    esk_source_budget_add(feed->records->shard, (int64_t)memory_of(&feed->written), true);
     eski_operation_begin(feed->records->shard);
     esk_partition_copy(partition, &feed->write);
 }

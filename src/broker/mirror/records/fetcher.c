@@ -10,18 +10,17 @@
 #include <stdlib.h>
 
 #define RESPONSE_BYTES_MAX (8u << 20)
-#define RESPONSE_SHARE 16 /* A response takes at most this fraction of the request memory. */
-#define WRITING_SHARE 4   /* No fetch begins while writes hold this fraction of it. */
+#define RESPONSE_SHARE 4 /* A fetch asks for at most this fraction of the shard's budget. */
 #define WRITE_WAIT_MS 50
+#define LIST_OFFSETS_VERSION_NEWEST 7 /* The first with MAX_TIMESTAMP. */
 /* The time from one fetch to the next, unless records are waiting. A fetch costs both sides CPU
  * time for each partition, and each of its writes costs a commit. */
 #define INTERVAL_NS (50 * ESK_NS_PER_MS)
 #define PARTITION_INTERVAL_NS UINT64_C(50000)
 /* Without topic ids, a topic may be re-created and refilled unnoticed during a longer pause. */
 #define UNCHECKED_NS_MAX (5 * ESK_NS_PER_S)
-#define THROTTLE_ID                                                                                \
-    UINT64_C(0x6d6972726f720000) /* Plus the mirror's id, among the quotas' ids.                   \
-                                  */
+/* Plus the mirror's id, among the quotas' ids. */
+#define THROTTLE_ID UINT64_C(0x6d6972726f720000)
 
 struct eski_fetcher {
     struct eski_upstream *upstream; /* NULL if the fetcher was destroyed during a validation. */
@@ -39,6 +38,8 @@ struct eski_fetcher {
     struct esk_source_call call;
     uint64_t request_number;
     size_t asked_count;
+    enum eski_feed_step asked_step;
+    uint64_t leading_group; /* The first of the request. */
     struct esk_arena arena;
     struct esk_map topic_ids; /* From the source's topic id to the local topic's id. */
     struct eski_fetched *fetched;
@@ -125,7 +126,7 @@ static const struct esk_topic *find_topic(const struct eski_fetcher *fetcher,
     return esk_catalogue_find(&fetcher->records->shard->catalogue, name);
 }
 
-static void take_log_starts(struct eski_fetcher *fetcher) {
+static void take_offsets(struct eski_fetcher *fetcher) {
     const struct esk_kafka_list_offsets_response *response = fetcher->call.response;
     struct eski_feed_view view;
     for (int32_t t = 0; t < response->topics.count; t++) {
@@ -133,7 +134,16 @@ static void take_log_starts(struct eski_fetcher *fetcher) {
         for (int32_t p = 0; p < response->topics.items[t].partitions.count; p++) {
             const struct esk_kafka_list_offsets_response_list_offsets_partition_response *item =
                 &response->topics.items[t].partitions.items[p];
-            if (claim(fetcher, topic, item->partition_index, item->error_code, &view)) {
+            bool is_newest = fetcher->asked_step == ESKI_FEED_NEWEST;
+            /* An older source may refuse to look for its newest record. */
+            bool is_optional = is_newest && fetcher->call.version < LIST_OFFSETS_VERSION_NEWEST;
+            if (!claim(fetcher, topic, item->partition_index,
+                       (int16_t)(is_optional ? 0 : item->error_code), &view)) {
+                continue;
+            }
+            if (is_newest) {
+                eski_feed_on_newest(&view, item->timestamp >= 0 ? item->offset : -1);
+            } else {
                 eski_feed_on_log_start(&view, item->offset);
             }
         }
@@ -190,10 +200,18 @@ static void read_batches(struct eski_fetcher *fetcher) {
     }
 }
 
+/* Returns whether the source had to send a batch if it has one. Its size limits apply to all but
+ * the first batch of a response (KIP-74). */
+static bool is_batch_due(const struct eski_fetcher *fetcher, const struct eski_fetched *fetched) {
+    const struct esk_kafka_fetch_request *request = fetcher->call.request;
+    const struct esk_kafka_fetch_response *response = fetcher->call.response;
+    return response->throttle_time_ms <= 0 && request->max_wait_ms > 0 &&
+           (fetched->group_id == fetcher->leading_group ||
+            fetched->data->records.size == fetcher->response_bytes);
+}
+
 static void deliver_batches(struct esk_mail *mail) {
     struct eski_fetcher *fetcher = ESK_CONTAINER(mail, struct eski_fetcher, mail);
-    const struct esk_kafka_fetch_response *response = fetcher->call.response;
-    uint64_t bytes = response->throttle_time_ms > 0 ? UINT64_MAX : fetcher->response_bytes;
     uint64_t starved_distance = UINT64_MAX;
     fetcher->writing_count = 0;
     for (size_t i = 0; i < fetcher->fetched_count; i++) {
@@ -209,7 +227,7 @@ static void deliver_batches(struct esk_mail *mail) {
             } else if (has_more && distance < starved_distance) {
                 starved_distance = distance;
             }
-            eski_feed_on_fetched(&view, fetched, fetcher->sent_ns, bytes);
+            eski_feed_on_fetched(&view, fetched, fetcher->sent_ns, is_batch_due(fetcher, fetched));
             fetcher->writing_count += view.feed->is_writing;
         }
         esk_mirror_batches_fini(&fetched->batches);
@@ -217,7 +235,6 @@ static void deliver_batches(struct esk_mail *mail) {
     }
     fetcher->first_group += starved_distance + 1; /* The next feed in the ring that got nothing. */
     esk_source_release(&fetcher->call);
-    esk_broker_memory_release(fetcher->records->shard, fetcher->response_bytes);
     eski_operation_end(fetcher->records->shard);
     if (fetcher->upstream == NULL) {
         free_fetcher(fetcher);
@@ -244,7 +261,6 @@ static void take_fetch(struct eski_fetcher *fetcher) {
         take_fetched_topic(fetcher, &response->responses.items[i]);
     }
     (void)charge_throttle(fetcher, fetcher->response_bytes);
-    esk_broker_memory_count(shard, fetcher->response_bytes); /* For the copies of the batches. */
     eski_operation_begin(shard);
     fetcher->phase = VALIDATING;
     fetcher->mail.run = read_on_helper;
@@ -287,7 +303,7 @@ static void retry_unanswered(struct eski_fetcher *fetcher) {
         if (fetch != NULL && fetch->error_code != ESK_KAFKA_ERR_NONE) {
             eski_feed_refused(feed, fetch->error_code);
         } else {
-            eski_feed_retry(feed, "the source's response omits the partition");
+            eski_feed_retry(feed, ESKI_OMITTED);
         }
     }
 }
@@ -304,7 +320,7 @@ static void on_response(struct esk_source_call *call) {
         if (call->api == ESK_SOURCE_FETCH) {
             take_fetch(fetcher);
         } else if (call->api == ESK_SOURCE_LIST_OFFSETS) {
-            take_log_starts(fetcher);
+            take_offsets(fetcher);
         } else {
             take_epoch_ends(fetcher);
         }
@@ -337,8 +353,13 @@ static struct plan make_plan(struct eski_fetcher *fetcher) {
         }
         const struct eski_feed *feed = plan.views[plan.count].feed;
         fetcher->groups[kept++] = feed->group_id;
-        if (feed->is_writing || feed->lag.heard_ns == 0) {
-            plan.wait_ms = feed->is_writing ? WRITE_WAIT_MS / 5 : 0;
+        /* A promotion waits for the response that confirms the end of a complete copy. */
+        bool is_urgent = feed->is_awaited &&
+                         (int64_t)plan.views[plan.count].state->end_offset == feed->lag.end_offset;
+        if (feed->is_writing && plan.wait_ms > 0) {
+            plan.wait_ms = WRITE_WAIT_MS / 5;
+        } else if (feed->lag.heard_ns == 0 || is_urgent) {
+            plan.wait_ms = 0;
         }
         if (!feed->is_writing) {
             plan.count++;
@@ -374,6 +395,8 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
     if (is_unchecked && view->state->last.end_offset > feed->start_offset) {
         feed->step = ESKI_FEED_LAST_BATCH;
     }
+    feed->stores_gap = feed->is_awaited;
+    feed->is_awaited = false;
     uint64_t offset = feed->step == ESKI_FEED_LAST_BATCH ? view->state->last.end_offset - 1
                                                          : view->state->end_offset;
     feed->fetch_offset = offset > feed->start_offset ? offset : feed->start_offset;
@@ -382,7 +405,8 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
 
 static int32_t response_bytes_max(const struct eski_fetcher *fetcher) {
     const struct esk_broker *broker = fetcher->records->shard->broker;
-    uint64_t bytes = broker->memory_share / RESPONSE_SHARE, rate = rate_of(fetcher);
+    uint64_t bytes = esk_source_budget_bytes(fetcher->records->shard) / RESPONSE_SHARE;
+    uint64_t rate = rate_of(fetcher);
     uint64_t throttled = rate / 4 / broker->journal_count + 1;
     bytes = rate > 0 && throttled < bytes ? throttled : bytes;
     return (int32_t)(bytes < RESPONSE_BYTES_MAX ? bytes : RESPONSE_BYTES_MAX);
@@ -400,6 +424,8 @@ static void send_request(struct eski_fetcher *fetcher, const struct plan *plan) 
     /* The following number marks the feeds whose batches are being validated. */
     fetcher->request_number = (fetcher->records->request_count += 2) - 1;
     fetcher->asked_count = 0;
+    fetcher->asked_step = plan->step;
+    fetcher->leading_group = plan->views[plan->first % plan->count].feed->group_id;
     call->version_max = 0;
     esk_map_fini(&fetcher->topic_ids);
     esk_map_init(&fetcher->topic_ids);
@@ -411,7 +437,9 @@ static void send_request(struct eski_fetcher *fetcher, const struct plan *plan) 
             partitions[fetcher->asked_count++] = (struct eski_source_partition){
                 view->topic, view->number, view->feed->leader_epoch,
                 is_fetch ? (int64_t)prepare_fetch(fetcher, view, is_unchecked)
-                         : view->state->last.source_epoch};
+                : plan->step == ESKI_FEED_EPOCH  ? view->state->last.source_epoch
+                : plan->step == ESKI_FEED_NEWEST ? ESKI_MAX_TIMESTAMP
+                                                 : ESKI_EARLIEST_TIMESTAMP};
         }
     }
     call->api = is_fetch                        ? ESK_SOURCE_FETCH
@@ -424,7 +452,7 @@ static void send_request(struct eski_fetcher *fetcher, const struct plan *plan) 
     fetcher->sent_ns = now_ns;
     if (is_fetch) {
         fetcher->next_fetch_ns =
-            plan->wait_ms > 0 ? now_ns + INTERVAL_NS + plan->count * PARTITION_INTERVAL_NS : 0;
+            now_ns + (plan->wait_ms > 0 ? INTERVAL_NS : 0) + plan->count * PARTITION_INTERVAL_NS;
     }
     esk_source_send(fetcher->upstream->source, call);
 }
@@ -439,8 +467,7 @@ static void resume(struct esk_timer *timer) {
     }
     if (plan.step >= ESKI_FEED_LAST_BATCH) {
         uint64_t wait_ns = charge_throttle(fetcher, 0);
-        if (plan.count == 0 ||
-            records->writing_bytes > records->shard->broker->memory_share / WRITING_SHARE) {
+        if (plan.count == 0 || !esk_source_budget_has_room(records->shard)) {
             wait_ns += WRITE_WAIT_MS * ESK_NS_PER_MS / 5;
         }
         if (wait_ns > 0) {

@@ -8,62 +8,63 @@
 
 /* After this many fetches without the batches that are due, they are not expected any more. */
 #define FUTILE_FETCHES_MAX 6
-#define NO_BATCH "the source returns no complete batch, although its log is longer"
+#define CLOCK_SKEW_MS_MAX 10000
 /* The bounds on how often an idle partition stores that its copy is complete. */
 #define RENEWAL_MS_MIN 10000
 #define RENEWAL_MS_MAX 3600000
 
 /* Empty responses may also mean that older records are in slow tiered storage. So the last fetch
- * before offsets are skipped asks for the newest of them. */
+ * before a gap is presumed asks for its last offset. */
 bool eski_feed_is_probing(const struct eski_feed *feed) {
     return feed->empty_count == FUTILE_FETCHES_MAX - 1 &&
            (int64_t)feed->fetch_offset < feed->lag.stable_offset - 1;
 }
 
 /* Counts the fetches that bring nothing although the source's log is longer. Returns false if the
- * feed has given up. */
-static bool watch_progress(const struct eski_feed_view *view, struct eski_fetched *fetched,
-                           uint64_t response_bytes) {
+ * feed must ask something else first. */
+static bool watch_progress(const struct eski_feed_view *view, const struct eski_fetched *fetched,
+                           bool is_batch_due) {
     struct eski_feed *feed = view->feed;
-    uint64_t stable_offset = (uint64_t)fetched->data->last_stable_offset;
-    if (fetched->batches.end_offset > feed->fetch_offset || feed->fetch_offset >= stable_offset) {
+    int64_t stable_offset = fetched->data->last_stable_offset;
+    if (fetched->batches.end_offset > view->state->end_offset && fetched->data->records.size > 0) {
+        feed->gap_end_offset = 0;
+    }
+    if (fetched->batches.end_offset > feed->fetch_offset ||
+        (int64_t)feed->fetch_offset >= stable_offset) {
         feed->futile_count = feed->empty_count = 0;
         return true;
     }
-    feed->futile_count += response_bytes == fetched->data->records.size;
-    feed->empty_count =
-        fetched->data->records.size > 0 ? 0 : feed->empty_count + (response_bytes == 0);
-    /* Older Kafka releases compact away the last batches of a log. Other topics may be tiered, and
-     * their responses are then empty for a while although records exist. */
-    if (view->topic->config.cleanup_policy & ESK_CLEANUP_COMPACT && feed->empty_count > 0) {
+    feed->futile_count += is_batch_due;
+    /* Older Kafka releases compact away the last batches of a log. */
+    if (view->topic->config.cleanup_policy & ESK_CLEANUP_COMPACT &&
+        fetched->data->records.size == 0) {
         feed->empty_count =
-            feed->lag.stable_offset == (int64_t)stable_offset ? feed->empty_count : 1;
-        if (feed->empty_count >= FUTILE_FETCHES_MAX) {
-            fetched->batches.end_offset = stable_offset;
-            feed->empty_count = 0;
+            feed->lag.stable_offset == stable_offset ? feed->empty_count + is_batch_due : 0;
+        if (feed->empty_count < FUTILE_FETCHES_MAX) {
+            return true;
         }
+        feed->futile_count = 0;
+        feed->step = ESKI_FEED_NEWEST;
     } else if (feed->futile_count >= FUTILE_FETCHES_MAX) {
-        eski_feed_retry(feed, NO_BATCH);
-        return false;
+        eski_feed_retry(feed, ESKI_NO_BATCH);
     }
-    return true;
+    feed->empty_count = 0;
+    return feed->step >= ESKI_FEED_LAST_BATCH;
 }
 
 /* Returns the time at which the source had no more than the offsets below end_offset. */
 static int64_t find_complete_ms(const struct eski_feed_view *view, uint64_t end_offset,
                                 uint64_t sent_ns) {
     struct eski_feed_lag *lag = &view->feed->lag;
-    int64_t late_ms = (int64_t)((lag->heard_ns - sent_ns) / ESK_NS_PER_MS) - ESKI_FETCH_WAIT_MS;
-    int64_t read_ms = esk_partition_time_ms(view->partition) - (late_ms > 0 ? late_ms : 0);
-    int64_t complete_ms = view->state->has_started ? lag->complete_ms : read_ms;
+    int64_t complete_ms = view->state->has_started ? lag->complete_ms : lag->asked_ms;
     if (end_offset >= lag->target_offset) {
         complete_ms = lag->target_ms > complete_ms ? lag->target_ms : complete_ms;
         lag->target_offset = (uint64_t)lag->end_offset;
-        lag->target_ms = read_ms;
+        lag->target_ms = lag->asked_ms;
     }
     if (end_offset == (uint64_t)lag->end_offset) {
         lag->complete_sent_ns = sent_ns;
-        return read_ms;
+        return lag->asked_ms;
     }
     return complete_ms;
 }
@@ -71,7 +72,7 @@ static int64_t find_complete_ms(const struct eski_feed_view *view, uint64_t end_
 /* A new leader measures the lag from the stored time, and compares it with delete.retention.ms. */
 static bool needs_renewal(const struct eski_feed_view *view, int64_t complete_ms) {
     const struct esk_topic_config *config = &view->topic->config;
-    int64_t age_ms = complete_ms - view->state->complete_ms;
+    int64_t age_ms = llabs(complete_ms - view->state->complete_ms);
     return age_ms > RENEWAL_MS_MAX ||
            ((config->cleanup_policy & ESK_CLEANUP_COMPACT) && age_ms > RENEWAL_MS_MIN &&
             age_ms > config->tombstone_retention_ms / 4);
@@ -85,6 +86,11 @@ static void store(const struct eski_feed_view *view, struct eski_fetched *fetche
     bool is_known = end_offset > feed->fetch_offset || (int64_t)end_offset == feed->lag.end_offset;
     end_offset = is_known && end_offset > copied ? end_offset : copied;
     int64_t complete_ms = find_complete_ms(view, end_offset, sent_ns);
+    /* Empty responses prove no gap. So the feed keeps asking for those offsets until a promotion.
+     */
+    if (is_known && fetched->data->records.size == 0 && !feed->stores_gap) {
+        end_offset = feed->fetch_offset > copied ? feed->fetch_offset : copied;
+    }
     uint64_t start_offset = feed->start_offset < end_offset ? feed->start_offset : end_offset;
     const char *failure = fetched->err == ESK_ERR_TOO_LARGE ? fetched->error : NULL;
     if (end_offset == copied && start_offset <= esk_partition_start_offset(view->partition) &&
@@ -117,30 +123,56 @@ static void record_offsets(struct eski_feed *feed,
     }
 }
 
+static void record_times(const struct eski_feed_view *view, uint64_t sent_ns) {
+    struct eski_feed_lag *lag = &view->feed->lag;
+    int64_t now_ms = esk_partition_copy_time_ms(view->partition);
+    lag->asked_ms = now_ms - (int64_t)((lag->heard_ns - sent_ns) / ESK_NS_PER_MS);
+    /* A time in the future is from a wrong clock, and would hide any lag. */
+    if (lag->complete_ms > now_ms + CLOCK_SKEW_MS_MAX) {
+        lag->complete_ms = lag->target_ms = lag->empty_ms = 0;
+    }
+    if (lag->complete_ms < view->state->complete_ms &&
+        view->state->complete_ms <= now_ms + CLOCK_SKEW_MS_MAX) {
+        lag->complete_ms = view->state->complete_ms;
+    }
+}
+
+static void block_malformed(struct eski_feed *feed, const char *cause) {
+    struct esk_error error;
+    (void)esk_fail(&error, ESK_ERR_CORRUPT, "%s; move the source's leader to an intact replica",
+                   cause);
+    eski_feed_block(feed, error.text);
+}
+
 void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
-                          uint64_t sent_ns, uint64_t response_bytes) {
+                          uint64_t sent_ns, bool is_batch_due) {
     struct eski_feed *feed = view->feed;
     bool is_malformed = fetched->err != ESK_OK && fetched->err != ESK_ERR_TOO_LARGE;
     if (eski_feed_is_probing(feed) && fetched->data->records.size > 0) {
-        eski_feed_retry(feed, NO_BATCH);
+        eski_feed_retry(feed, ESKI_NO_BATCH);
         return;
     }
     if (fetched->err != ESK_OK && fetched->batches.count == 0) {
         if (is_malformed) {
-            eski_feed_block(feed, fetched->error); /* Another attempt or replica may succeed. */
+            block_malformed(feed, fetched->error); /* Another attempt or replica may succeed. */
         } else {
             eski_feed_fail(view, "%s", fetched->error);
         }
         return;
     }
-    bool continues = watch_progress(view, fetched, response_bytes);
-    record_offsets(feed, fetched->data);
-    if (feed->lag.complete_ms < view->state->complete_ms) {
-        feed->lag.complete_ms = view->state->complete_ms;
+    if (is_batch_due && fetched->data->records.size == 0 &&
+        feed->gap_end_offset > feed->fetch_offset &&
+        (int64_t)feed->gap_end_offset == fetched->data->last_stable_offset) {
+        fetched->batches.end_offset = feed->gap_end_offset;
     }
+    bool continues = watch_progress(view, fetched, is_batch_due);
+    record_offsets(feed, fetched->data);
+    record_times(view, sent_ns);
     if (continues && (uint64_t)feed->lag.end_offset < view->state->last.end_offset) {
         /* A new leader's high watermark may be behind for a while. */
-        eski_feed_retry(feed, "the source's log ends before the copy does");
+        eski_feed_retry(
+            feed,
+            "the source's log ends before the copy does; check the source's brokers if this lasts");
         return;
     }
     bool has_news = fetched->batches.end_offset > feed->fetch_offset;
@@ -150,8 +182,9 @@ void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched
     }
     store(view, fetched, sent_ns);
     if (is_malformed) {
-        eski_feed_block(feed, fetched->error);
-    } else if (!feed->is_writing && (int64_t)view->state->end_offset >= feed->lag.stable_offset) {
+        block_malformed(feed, fetched->error);
+    } else if (!feed->is_writing && ((int64_t)view->state->end_offset >= feed->lag.stable_offset ||
+                                     (int64_t)feed->gap_end_offset == feed->lag.stable_offset)) {
         eski_feed_recover(feed);
     }
 }

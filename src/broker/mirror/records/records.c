@@ -104,6 +104,7 @@ struct eski_mirror_records *eski_records_of(struct esk_broker_shard *shard) {
             (struct eski_mirror_records){.shard = shard, .timer.run = scan, .due_ns = UINT64_MAX};
         esk_u64_map_init(&records->feeds);
         esk_u64_map_init(&records->upstreams);
+        esk_list_init(&records->scans);
         schedule(records, 0);
     }
     return shard->mirror_records;
@@ -122,7 +123,8 @@ void esk_mirror_records_start(struct esk_broker_shard *shard) {
 
 void esk_mirror_records_notify(struct esk_broker_shard *shard) {
     if (shard->catalogue.mirrors.count > 0 && !shard->broker->options.founds_new_cluster) {
-        schedule(eski_records_of(shard), SOON_NS);
+        struct eski_mirror_records *records = eski_records_of(shard);
+        schedule(records, SOON_NS + records->feeds.count * FEED_SCAN_NS / 4);
     }
 }
 
@@ -147,14 +149,14 @@ void esk_mirror_records_fini(struct esk_broker_shard *shard) {
 
 /* --- The status RPC --- */
 
-static void describe_lag(struct esk_mirror_status_call *call, const struct eski_feed *feed,
+static void describe_lag(struct esk_mirror_status_call *call, struct eski_feed *feed,
                          const struct esk_partition *partition) {
     uint64_t now_ns = esk_loop_now_ns(call->rpc.server->loop);
     int64_t complete_ms = esk_partition_copy_state(partition)->complete_ms;
     if (feed != NULL && feed->lag.complete_ms > complete_ms) {
         complete_ms = feed->lag.complete_ms;
     }
-    int64_t lag_ms = esk_partition_time_ms(partition) - complete_ms;
+    int64_t lag_ms = esk_partition_copy_time_ms(partition) - complete_ms;
     call->lag_ms = lag_ms > 0 ? (uint64_t)lag_ms : 1;
     if (feed == NULL) {
         return;
@@ -168,10 +170,13 @@ static void describe_lag(struct esk_mirror_status_call *call, const struct eski_
         uint64_t age_ns = now_ns - feed->lag.complete_sent_ns;
         bool is_fresh = now_ns - feed->lag.heard_ns < FRESH_NS;
         call->complete_age_ms = (age_ns + ESK_NS_PER_MS - 1) / ESK_NS_PER_MS;
-        if (is_fresh && (int64_t)call->copied_offset == feed->lag.end_offset) {
+        if (is_fresh && ((int64_t)call->copied_offset == feed->lag.end_offset ||
+                         (int64_t)feed->gap_end_offset == feed->lag.end_offset)) {
             call->lag_ms = 0;
         }
     }
+    feed->is_awaited |= call->is_awaited && (call->complete_age_ms >= call->awaited_ms ||
+                                             (int64_t)call->copied_offset != feed->lag.end_offset);
 }
 
 static void serve_status(struct esk_rpc *rpc, struct esk_partition *partition) {
@@ -192,7 +197,7 @@ static void serve_status(struct esk_rpc *rpc, struct esk_partition *partition) {
     if (state != NULL && state->stage == ESK_COPY_FAILED) {
         call->state = ESK_MIRROR_PARTITION_FAILED;
         snprintf(call->error, sizeof(call->error),
-                 "%.190s; delete the local topic to copy it again, or fail over", state->failure);
+                 "%s; delete the local topic to copy it again, or fail over", state->failure);
     }
     if (state != NULL && state->skipped_end_offset > 0) {
         snprintf(call->warning, sizeof(call->warning),
@@ -209,6 +214,11 @@ static void serde_message(struct esk_serde *serde, char *text, size_t capacity) 
     if (esk_serde_is_decoding(serde) && bytes.size > 0) {
         snprintf(text, capacity, "%.*s", (int)bytes.size, (const char *)bytes.data);
     }
+}
+
+static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
+    ESK_SERDE(serde, ESK_CONTAINER(rpc, struct esk_mirror_status_call, rpc)->is_awaited);
+    ESK_SERDE(serde, ESK_CONTAINER(rpc, struct esk_mirror_status_call, rpc)->awaited_ms);
 }
 
 static void serde_status(struct esk_serde *serde, struct esk_rpc *rpc) {
@@ -228,6 +238,7 @@ const struct esk_rpc_kind esk_mirror_status_rpc = {
     .number = ESK_RPC_MIRROR_STATUS,
     .size = sizeof(struct esk_mirror_status_call),
     .is_idempotent = true,
+    .request = serde_request,
     .answer = serde_status,
     .serve = serve_status,
 };

@@ -25,9 +25,11 @@ enum esk_mirror_partition_state {
     ESK_MIRROR_PARTITION_PROMOTED, /* The partition accepts writes. */
 };
 
-/* The request has no fields. */
 struct esk_mirror_status_call {
     struct esk_rpc rpc;
+    /* The request: whether a promotion waits for the copy, and how long it has waited. */
+    bool is_awaited;
+    uint64_t awaited_ms;
     enum esk_mirror_partition_state state;
     uint64_t copied_offset;
     /* The source's high watermark and last stable offset; -1 if this leader has not seen them. */
@@ -35,18 +37,18 @@ struct esk_mirror_status_call {
     uint64_t lag_ms; /* 0 only if the source has just confirmed that the copy is complete. */
     /* How long ago the last fetch was sent that found the copy complete; UINT64_MAX if none did. */
     uint64_t complete_age_ms;
-    char error[256];   /* Why the partition has failed or is not advancing; may be empty. */
+    char error[384];   /* Why the partition has failed or is not advancing; may be empty. */
     char warning[256]; /* May be empty. */
 };
 extern const struct esk_rpc_kind esk_mirror_status_rpc;
 
-/* Compares about 1 MiB of records with the source, also after a promotion. A shard serves one call
- * at a time, so set rpc.wait_ms to ESK_RPC_STORAGE_WAIT_MS and keep rounds narrow. Fails with
+/* Compares about 1 MiB of records with the source, also after a promotion. A shard serves a few
+ * calls at a time, so set rpc.wait_ms to ESK_RPC_STORAGE_WAIT_MS and keep rounds narrow. Fails with
  * ESK_ERR_UNAVAILABLE and a text if the source cannot be read. */
 struct esk_mirror_verify_call {
     struct esk_rpc rpc;
-    uint64_t from_offset; /* The request: 0, or an earlier call's next_offset. */
-    uint64_t records, next_offset;
+    uint64_t from_offset;          /* The request: 0, or an earlier call's next_offset. */
+    uint64_t records, next_offset; /* next_offset may stay while a compacted log is read again. */
     bool is_done;
     uint32_t fault_count;
     uint64_t fault_offsets[ESK_MIRROR_VERIFY_FAULTS_MAX]; /* The first differences of this call. */

@@ -16,6 +16,13 @@
 
 #define ESKI_FETCH_WAIT_MS 500
 #define ESKI_FETCH_VERSION_WITH_NAMES 12 /* Later versions name topics by their ids. */
+#define ESKI_EARLIEST_TIMESTAMP (-2)
+#define ESKI_MAX_TIMESTAMP (-3)
+#define ESKI_VERIFIERS_MAX 8
+
+#define ESKI_NO_BATCH                                                                              \
+    "the source returns no complete batch, although its log is longer; check its storage"
+#define ESKI_OMITTED "the source's response omits the partition; check the source's log"
 
 struct eski_mirror_records {
     struct esk_broker_shard *shard;
@@ -24,8 +31,8 @@ struct eski_mirror_records {
     struct esk_timer timer;
     uint64_t due_ns;
     uint64_t request_count;
-    uint64_t writing_bytes; /* The memory of the feeds' writes. */
-    struct eski_verifier *verifier;
+    struct eski_verifier *verifiers[ESKI_VERIFIERS_MAX];
+    struct esk_link scans; /* The unfinished comparisons of compacted logs, oldest first. */
 };
 
 /* What a feed asks the source next. Every error leads back to the first step. */
@@ -33,11 +40,12 @@ enum eski_feed_step {
     ESKI_FEED_METADATA,   /* Finds the leader, and compares the ids. */
     ESKI_FEED_LOG_START,  /* ListOffsets */
     ESKI_FEED_EPOCH,      /* OffsetForLeaderEpoch */
+    ESKI_FEED_NEWEST,     /* ListOffsets, only if the log seems to end in a gap. */
     ESKI_FEED_LAST_BATCH, /* A fetch that begins with the last copied batch. */
     ESKI_FEED_RECORDS,
 };
 
-/* How far the copy is behind. Times in milliseconds are by the partition's clock. */
+/* How far the copy is behind. Times in milliseconds are by esk_partition_copy_time_ms. */
 struct eski_feed_lag {
     int64_t end_offset, stable_offset; /* The source's; -1 if unknown. */
     uint64_t heard_ns;                 /* When they were received. */
@@ -45,6 +53,7 @@ struct eski_feed_lag {
     uint64_t complete_sent_ns;         /* When the last fetch was sent that reached the end. */
     uint64_t target_offset;            /* The source's end at target_ms. */
     int64_t target_ms;
+    int64_t asked_ms; /* When the last answered fetch was sent. */
     int64_t empty_ms; /* When the copy last held no records. */
 };
 
@@ -61,8 +70,12 @@ struct eski_feed {
     bool was_out_of_range; /* That leader has refused refused_offset. */
     uint8_t lone_fetches;  /* Fetches without other feeds, after a response was too large. */
     uint32_t futile_count; /* Consecutive fetches without a batch, although some are due. */
-    uint32_t empty_count;  /* How many of them had no bytes for any partition. */
-    uint64_t missing_ns;   /* Since when Metadata lacks the partition or its epoch; or 0. */
+    uint32_t empty_count;  /* How many of them had no bytes at all. */
+    /* The source's log seems to have no batch from the copy's end up to this offset; or 0. */
+    uint64_t gap_end_offset;
+    bool is_awaited;     /* A promotion has asked for the status since the last fetch was sent. */
+    bool stores_gap;     /* It did so before that fetch. */
+    uint64_t missing_ns; /* Since when Metadata lacks the partition or its epoch; or 0. */
     uint64_t retry_ns, pause_ns;
     char *error;     /* Why the feed is not advancing, or NULL. */
     bool is_blocked; /* That error shows as a failure, although the feed keeps trying. */
@@ -149,6 +162,8 @@ void eski_feed_on_metadata(
     const struct esk_kafka_metadata_response_metadata_response_partition *partition);
 void eski_feed_on_log_start(const struct eski_feed_view *view, int64_t offset);
 void eski_feed_on_epoch_end(const struct eski_feed_view *view, int64_t offset);
+/* Takes the offset of the record with the highest timestamp, or -1. */
+void eski_feed_on_newest(const struct eski_feed_view *view, int64_t offset);
 void eski_feed_on_out_of_range(const struct eski_feed_view *view);
 /* Removes the batches that the copy has. Returns false, and fails the partition, unless the
  * remaining batches continue the copy. */
@@ -158,10 +173,9 @@ bool eski_feed_check_batches(const struct eski_feed_view *view, struct esk_mirro
 
 /* Returns whether the feed fetches the source's last stable record, to see whether it exists. */
 bool eski_feed_is_probing(const struct eski_feed *feed);
-/* May take the batches. response_bytes counts the records of all partitions in the response. It is
- * UINT64_MAX if the source throttles, because an empty response then proves nothing. */
+/* May take the batches. Unless is_batch_due is set, an empty response means nothing. */
 void eski_feed_on_fetched(const struct eski_feed_view *view, struct eski_fetched *fetched,
-                          uint64_t sent_ns, uint64_t response_bytes);
+                          uint64_t sent_ns, bool is_batch_due);
 
 /* --- upstream.c --- */
 
@@ -191,17 +205,37 @@ struct eski_source_partition {
     const struct esk_topic *topic;
     uint32_t number;
     int32_t leader_epoch;
-    int64_t position; /* The offset to fetch, or the epoch whose end is wanted. */
+    int64_t position; /* The offset to fetch, the timestamp, or the epoch whose end is wanted. */
 };
-/* Returns the struct for a request of `api`, which is not ESK_SOURCE_METADATA. ListOffsets asks for
- * the log start. wait_ms and bytes_max apply to a Fetch. */
+/* Returns the struct for a request of `api`, which is not ESK_SOURCE_METADATA. wait_ms
+ * and bytes_max apply to a Fetch. */
 const void *eski_source_request(struct esk_arena *arena, enum esk_source_api api,
                                 const struct eski_source_partition *partitions, size_t count,
                                 int32_t wait_ms, int32_t bytes_max);
 
 /* --- verifier.c --- */
 
-/* Closes the verifier's connections if it has been idle. During a stop, also ends its calls. */
+/* Closes the connections of idle verifiers. During a stop, also ends their calls. */
 void eski_verifier_tidy(struct eski_mirror_records *records);
+
+/* --- scans.c: what the comparison of a compacted log keeps between calls --- */
+
+struct eski_scan {
+    struct esk_link link;
+    uint64_t group_id, used_ns;
+    uint64_t cursor; /* The from_offset of the next call. */
+    uint64_t offset; /* Where that call reads. It is below the cursor in a further pass. */
+    struct esk_mirror_keys keys;
+};
+/* Returns the owned scan that has reached the cursor, or else a new one that begins at offset 0. */
+struct eski_scan *eski_scan_take(struct eski_mirror_records *records, uint64_t group_id,
+                                 uint64_t cursor);
+void eski_scan_keep(struct eski_mirror_records *records, struct eski_scan *scan);
+void eski_scan_destroy(struct eski_scan *scan); /* Does nothing for NULL. */
+/* Moves the scan behind a comparison. Returns whether it is complete, and has then added its
+ * faults. */
+bool eski_scan_advance(struct eski_scan *scan, struct esk_mirror_comparison *comparison,
+                       uint64_t copied_offset);
+void eski_scans_expire(struct eski_mirror_records *records);
 
 #endif

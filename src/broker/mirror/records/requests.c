@@ -3,7 +3,6 @@
 #include "broker/mirror/records/records_private.h"
 
 #define READ_COMMITTED 1
-#define EARLIEST_TIMESTAMP (-2)
 #define CONSUMER (-1) /* As a replica id. */
 
 static void *allocate(struct esk_arena *arena, size_t count, size_t size) {
@@ -53,8 +52,8 @@ static const void *fetch_request(struct esk_arena *arena,
     return request;
 }
 
-static const void *log_start_request(struct esk_arena *arena,
-                                     const struct eski_source_partition *partitions, size_t count) {
+static const void *offsets_request(struct esk_arena *arena,
+                                   const struct eski_source_partition *partitions, size_t count) {
     struct esk_kafka_list_offsets_request *request = allocate(arena, 1, sizeof(*request));
     struct esk_kafka_list_offsets_request_list_offsets_topic *topics =
         allocate(arena, count, sizeof(*topics));
@@ -71,7 +70,7 @@ static const void *log_start_request(struct esk_arena *arena,
         }
         items[i].partition_index = (int32_t)partitions[i].number;
         items[i].current_leader_epoch = partitions[i].leader_epoch;
-        items[i].timestamp = EARLIEST_TIMESTAMP;
+        items[i].timestamp = partitions[i].position;
     }
     return request;
 }
@@ -106,6 +105,6 @@ const void *eski_source_request(struct esk_arena *arena, enum esk_source_api api
     if (api == ESK_SOURCE_FETCH) {
         return fetch_request(arena, partitions, count, wait_ms, bytes_max);
     }
-    return api == ESK_SOURCE_LIST_OFFSETS ? log_start_request(arena, partitions, count)
+    return api == ESK_SOURCE_LIST_OFFSETS ? offsets_request(arena, partitions, count)
                                           : epoch_request(arena, partitions, count);
 }

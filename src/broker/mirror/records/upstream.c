@@ -86,7 +86,8 @@ static void on_metadata(struct esk_source_call *call) {
          esk_u64_map_next(&upstream->records->feeds, &position, NULL, &value);) {
         struct eski_feed *feed = value;
         if (feed->request == upstream->request_number && eski_feed_check_call(feed, call)) {
-            eski_feed_retry(feed, "the source's Metadata response does not describe the topic");
+            eski_feed_retry(feed, "the source's Metadata response does not describe the topic; "
+                                  "check the source's brokers if this lasts");
         }
     }
     upstream->request_number = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Serves the RPCs that compare a copy with its source, one at a time. A call finds the source's
- * leader and log start, fetches once, reads the same offsets locally, and compares them on a helper
- * thread. The verifier has its own connections, so that it does not wait for long polls. */
+/* Serves the RPCs that compare a copy with its source. A call finds the source's leader and log
+ * start, fetches once, reads the same offsets locally, and compares them on a helper thread. A
+ * shard has several verifiers. Each serves one call at a time, on connections of its own. */
 #include "broker/mirror/records/records_private.h"
 
 #include "partition/read.h"
@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define STEP_BYTES ESK_MIB
+#define VERIFIER_BYTES (4 * STEP_BYTES) /* Both sides' batches, and a copy of each. */
 #define ATTEMPTS_MAX 4
 #define TIMEOUT_MS 5000
 #define IDLE_NS (5 * ESK_NS_PER_S)
@@ -18,6 +19,8 @@
 struct eski_verifier {
     struct eski_mirror_records *records;
     struct esk_link queue; /* The first call is being served. */
+    size_t queued_count;
+    struct eski_scan *scan; /* NULL unless the call's topic is compacted. */
     uint64_t used_ns;
     struct eski_upstream *upstream;
     struct esk_source_call metadata; /* Its response is kept for further partitions of topic_id. */
@@ -48,6 +51,19 @@ static void finish(struct eski_verifier *verifier, enum esk_err err, const char 
     }
     call->next_offset = verifier->comparison.end_offset;
     call->is_done = call->next_offset >= verifier->copied_offset;
+    if (verifier->scan != NULL && err == ESK_OK) {
+        call->is_done =
+            eski_scan_advance(verifier->scan, &verifier->comparison, verifier->copied_offset);
+        call->next_offset = verifier->scan->cursor;
+    }
+    if (verifier->scan != NULL && err == ESK_OK && !call->is_done &&
+        !verifier->records->shard->stopping) {
+        eski_scan_keep(verifier->records, verifier->scan);
+    } else {
+        eski_scan_destroy(verifier->scan);
+    }
+    verifier->scan = NULL;
+    verifier->queued_count--;
     call->records = verifier->comparison.records;
     call->fault_count = verifier->comparison.fault_count;
     esk_source_release(&verifier->call);
@@ -66,6 +82,7 @@ static void finish_missing(struct eski_verifier *verifier) {
     struct esk_mirror_comparison *comparison = &verifier->comparison;
     comparison->fault_offsets[comparison->fault_count++] = comparison->from_offset;
     comparison->end_offset = verifier->copied_offset;
+    comparison->keys = NULL;
     finish(verifier, ESK_OK, NULL);
 }
 
@@ -80,9 +97,7 @@ static void retry(struct eski_verifier *verifier, const char *text) {
 }
 
 static void retry_refused(struct eski_verifier *verifier, int16_t kafka_code) {
-    (void)esk_fail(&verifier->error, ESK_ERR_UNAVAILABLE, "the source responds with %s",
-                   esk_source_error_name(kafka_code));
-    retry(verifier, verifier->error.text);
+    retry(verifier, esk_source_refusal(kafka_code).text);
 }
 
 /* Finds the current call's partition. Returns false, and has ended the attempt, if the partition is
@@ -119,12 +134,8 @@ static void on_compared(struct esk_mail *mail) {
         retry(verifier, verifier->error.text);
     } else if (verifier->data->high_watermark <= (int64_t)comparison->from_offset) {
         finish_missing(verifier);
-    } else if (comparison->is_compacted && verifier->data->records.size == 0 &&
-               verifier->attempts == ATTEMPTS_MAX - 1) {
-        comparison->end_offset = verifier->copied_offset; /* The source's log ends in a gap. */
-        finish(verifier, ESK_OK, NULL);
     } else {
-        retry(verifier, "the source returns no complete batch, although its log is longer");
+        retry(verifier, ESKI_NO_BATCH);
     }
 }
 
@@ -134,6 +145,13 @@ static void compare_on_helper(struct esk_mail *mail) {
     struct esk_mirror_batches source = {0}, copy = {0};
     verifier->error.code =
         esk_mirror_batches_read(verifier->data, comparison->from_offset, &source, &verifier->error);
+    const struct esk_kafka_fetch_response *response = verifier->call.response;
+    /* The source's log may end in a gap. The copy's records there must then be obsolete. */
+    if (comparison->keys != NULL && verifier->error.code == ESK_OK &&
+        verifier->data->records.size == 0 && response->throttle_time_ms <= 0 &&
+        verifier->attempts == ATTEMPTS_MAX - 1) {
+        source.end_offset = (uint64_t)verifier->data->last_stable_offset;
+    }
     for (uint32_t i = 0; i < verifier->read.part_count; i++) {
         const struct esk_read_part *part = &verifier->read.parts[i];
         struct esk_batch_header header;
@@ -160,6 +178,12 @@ static void compare_on_helper(struct esk_mail *mail) {
 static void on_read(struct esk_read *read, enum esk_err err) {
     struct eski_verifier *verifier = ESK_CONTAINER(read, struct eski_verifier, read);
     if (err == ESK_OK && read->start_offset <= verifier->comparison.from_offset) {
+        if (verifier->scan != NULL) {
+            struct esk_mirror_keys *keys = verifier->comparison.keys = &verifier->scan->keys;
+            keys->is_source_longer =
+                verifier->data->high_watermark > (int64_t)verifier->copied_offset;
+            keys->is_copy_longer = read->high_watermark > verifier->copied_offset;
+        }
         verifier->mail.run = compare_on_helper;
         esk_post(verifier->records->shard->broker->helpers, &verifier->mail);
         return;
@@ -175,7 +199,9 @@ static void on_read(struct esk_read *read, enum esk_err err) {
 static void ask_leader(struct eski_verifier *verifier, const struct eski_feed_view *view,
                        enum esk_source_api api, void (*done)(struct esk_source_call *call)) {
     const struct eski_source_partition partition = {view->topic, view->number, -1,
-                                                    (int64_t)verifier->comparison.from_offset};
+                                                    api == ESK_SOURCE_FETCH
+                                                        ? (int64_t)verifier->comparison.from_offset
+                                                        : ESKI_EARLIEST_TIMESTAMP};
     esk_arena_reset(&verifier->upstream->arena);
     verifier->call.api = api;
     verifier->call.request = eski_source_request(&verifier->upstream->arena, api, &partition, 1,
@@ -193,7 +219,7 @@ static void on_log_start(struct esk_source_call *call) {
         return;
     }
     if (response->topics.count != 1 || response->topics.items->partitions.count != 1) {
-        retry(verifier, "the source's response omits the partition");
+        retry(verifier, ESKI_OMITTED);
     } else if (response->topics.items->partitions.items->error_code != ESK_KAFKA_ERR_NONE) {
         retry_refused(verifier, response->topics.items->partitions.items->error_code);
     } else if (response->topics.items->partitions.items->offset >
@@ -214,7 +240,7 @@ static void on_fetched(struct esk_source_call *call) {
         return;
     }
     if (response->responses.count != 1 || response->responses.items->partitions.count != 1) {
-        retry(verifier, "the source's response omits the partition");
+        retry(verifier, ESKI_OMITTED);
         return;
     }
     verifier->data = response->responses.items->partitions.items;
@@ -286,14 +312,23 @@ static void begin_attempt(struct esk_mail *mail) {
     const struct esk_copy_state *state = esk_partition_copy_state(view.partition);
     uint64_t start = esk_partition_start_offset(view.partition);
     verifier->copied_offset = state != NULL ? state->end_offset : 0;
-    verifier->comparison = (struct esk_mirror_comparison){
-        .from_offset = call->from_offset > start ? call->from_offset : start,
-        .end_offset = verifier->copied_offset,
-        .is_compacted = (view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) != 0,
-        .fault_offsets = call->fault_offsets,
-        .faults_max = ESK_MIRROR_VERIFY_FAULTS_MAX};
+    if (verifier->scan == NULL && view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) {
+        verifier->scan = eski_scan_take(verifier->records, call->rpc.group_id, call->from_offset);
+    }
+    uint64_t offset = verifier->scan != NULL ? verifier->scan->offset : call->from_offset;
+    verifier->comparison =
+        (struct esk_mirror_comparison){.from_offset = offset > start ? offset : start,
+                                       .end_offset = verifier->copied_offset,
+                                       .counted_offset = call->from_offset,
+                                       .fault_offsets = call->fault_offsets,
+                                       .faults_max = ESK_MIRROR_VERIFY_FAULTS_MAX};
     if (mirror == NULL || verifier->comparison.from_offset >= verifier->copied_offset) {
         finish(verifier, mirror == NULL ? ESK_ERR_NOT_FOUND : ESK_OK, NULL);
+        return;
+    }
+    if (verifier->scan != NULL && offset < start) {
+        verifier->comparison.end_offset = start; /* The scan must learn of the skipped offsets. */
+        finish(verifier, ESK_OK, NULL);
         return;
     }
     if (verifier->upstream == NULL || !eski_upstream_is_current(verifier->upstream, mirror)) {
@@ -309,8 +344,8 @@ static void begin_attempt(struct esk_mail *mail) {
     }
 }
 
-void eski_verifier_tidy(struct eski_mirror_records *records) {
-    struct eski_verifier *verifier = records->verifier;
+static void tidy(struct eski_mirror_records *records, size_t index) {
+    struct eski_verifier *verifier = records->verifiers[index];
     if (verifier != NULL && verifier->is_calling && records->shard->stopping) {
         disconnect(verifier);
         begin_attempt(&verifier->mail); /* It fails at once. */
@@ -319,28 +354,46 @@ void eski_verifier_tidy(struct eski_mirror_records *records) {
         (records->shard->stopping || eski_records_now_ns(records) - verifier->used_ns > IDLE_NS)) {
         disconnect(verifier);
         free(verifier);
-        records->verifier = NULL;
+        records->verifiers[index] = NULL;
     }
+}
+
+void eski_verifier_tidy(struct eski_mirror_records *records) {
+    for (size_t i = 0; i < ESKI_VERIFIERS_MAX; i++) {
+        tidy(records, i);
+    }
+    eski_scans_expire(records);
 }
 
 /* --- The RPC --- */
 
-static void serve_verify(struct esk_rpc *rpc, struct esk_partition *partition) {
-    struct eski_mirror_records *records = eski_records_of(rpc->server);
-    (void)partition;
-    if (records->verifier == NULL) {
-        records->verifier = esk_alloc(sizeof(*records->verifier));
+/* Returns the verifier with the fewest calls, among as many as the memory allows. */
+static struct eski_verifier *choose_verifier(struct eski_mirror_records *records) {
+    uint64_t count = esk_source_budget_bytes(records->shard) / VERIFIER_BYTES;
+    struct eski_verifier **best = &records->verifiers[0];
+    for (size_t i = 1; i < count && i < ESKI_VERIFIERS_MAX && *best != NULL; i++) {
+        struct eski_verifier **other = &records->verifiers[i];
+        best = (*other != NULL ? (*other)->queued_count : 0) < (*best)->queued_count ? other : best;
+    }
+    if (*best == NULL) {
+        *best = esk_alloc(sizeof(**best));
         /* Fetching by name also compares a topic that the source has re-created. */
-        *records->verifier = (struct eski_verifier){
+        **best = (struct eski_verifier){
             .records = records,
             .metadata = {.timeout_ms = TIMEOUT_MS, .done = on_metadata},
             .call = {.timeout_ms = TIMEOUT_MS, .version_max = ESKI_FETCH_VERSION_WITH_NAMES}};
-        esk_list_init(&records->verifier->queue);
+        esk_list_init(&(*best)->queue);
     }
-    if (esk_list_empty(&records->verifier->queue)) {
-        eski_post(rpc->server, &records->verifier->mail, begin_attempt);
+    return *best;
+}
+
+static void serve_verify(struct esk_rpc *rpc, struct esk_partition *partition) {
+    struct eski_verifier *verifier = choose_verifier(eski_records_of(rpc->server));
+    (void)partition;
+    if (verifier->queued_count++ == 0) {
+        eski_post(rpc->server, &verifier->mail, begin_attempt);
     }
-    esk_list_append(&records->verifier->queue,
+    esk_list_append(&verifier->queue,
                     &ESK_CONTAINER(rpc, struct esk_mirror_verify_call, rpc)->link);
     eski_operation_begin(rpc->server);
 }

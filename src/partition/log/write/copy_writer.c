@@ -47,6 +47,12 @@ bool esk_partition_is_mirrored(const struct esk_partition *partition) {
                          : partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING;
 }
 
+int64_t esk_partition_copy_time_ms(const struct esk_partition *partition) {
+    int64_t own_ms = esk_partition_time_ms(partition);
+    int64_t wall_ms = esk_wall_ms(partition->shard->platform);
+    return own_ms > wall_ms ? own_ms : wall_ms;
+}
+
 static bool must_end(const struct esk_partition *partition) {
     return partition->settings.mirror_phase != ESK_MIRROR_FOLLOWING ||
            partition->producers.copy->state.stage == ESK_COPY_ENDING;
@@ -258,7 +264,7 @@ static void step_follow(struct job *job) {
         submit_batches(job);
     } else if (start > job->partition->log_start) {
         eski_submit_log_start(job->partition, start, begin_entry(job));
-    } else if (write->complete_ms > state.complete_ms) {
+    } else if (write->complete_ms > 0 && write->complete_ms != state.complete_ms) {
         state.complete_ms = write->complete_ms;
         submit_state(job, &state);
     }
@@ -270,9 +276,9 @@ static void step(struct job *job) {
     ESK_ASSERT(partition->submit.offset == partition->next_offset);
     job->offset = partition->next_offset;
     if (state == NULL) {
-        submit_state(job,
-                     &(struct esk_copy_state){.stage = ESK_COPY_FOLLOWING,
-                                              .complete_ms = esk_partition_time_ms(partition)});
+        submit_state(
+            job, &(struct esk_copy_state){.stage = ESK_COPY_FOLLOWING,
+                                          .complete_ms = esk_partition_copy_time_ms(partition)});
     } else if (has_lost_position(partition)) {
         submit_failure(job, "a recovery has lost the position of the copy");
     } else if (must_end(partition)) {

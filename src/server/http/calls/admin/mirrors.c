@@ -84,7 +84,7 @@ static void write_status(struct esk_json_writer *writer,
 static void write_comparison(struct esk_json_writer *writer,
                              const struct esk_mirror_operation *operation) {
     const struct esk_mirror_position *faults = (const void *)operation->faults.data;
-    const struct esk_mirror_position *next = &operation->cursor;
+    const struct esk_mirror_cursor *next = &operation->cursor;
     eski_write_number(writer, "records", operation->records);
     esk_json_write_key(writer, "faults");
     esk_json_open_array(writer);
@@ -98,7 +98,10 @@ static void write_comparison(struct esk_json_writer *writer,
     esk_json_close_array(writer);
     struct esk_buffer cursor = {0};
     if (next->topic != NULL) {
-        esk_buffer_format(&cursor, "%s:%u:%" PRIu64, next->topic, next->partition, next->offset);
+        esk_buffer_format(&cursor, "%s:%u:%u", next->topic, next->partition, next->checksum);
+        for (size_t i = 0; i < next->count; i++) {
+            esk_buffer_format(&cursor, ":%" PRIu64, next->offsets[i]);
+        }
     }
     write_text_or_null(writer, "cursor", esk_buffer_slice(&cursor));
     esk_buffer_fini(&cursor);

@@ -174,25 +174,40 @@ static enum esk_err read_action(struct esk_request *request, const struct esk_js
     return err || field == NULL ? err : read_text(request, body, field, true, text, error);
 }
 
-/* A cursor is TOPIC:PARTITION:OFFSET. */
+static bool take_number(struct esk_slice *rest, int64_t high, uint64_t *number,
+                        struct esk_error *error) {
+    struct esk_query_parameter parameter = {.name = "cursor", .high = high};
+    struct esk_slice text;
+    bool is_valid = esk_setting_split(rest, ':', &text) && text.size > 0 &&
+                    esk_parameter_read(&parameter, text, error) == ESK_OK;
+    *number = (uint64_t)parameter.number;
+    return is_valid;
+}
+
+/* A cursor is TOPIC:PARTITION:CHECKSUM, and then :OFFSET for each partition that has begun. */
 enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct esk_json_value *body,
                                      struct esk_error *error) {
-    struct esk_query_parameter partition = {.name = "cursor", .high = INT32_MAX};
-    struct esk_query_parameter offset = {.name = "cursor", .high = INT64_MAX};
-    struct esk_slice rest = {0}, topic, number;
+    struct esk_slice rest = {0}, topic = {0};
     enum esk_err err = read_target(request, NULL, NULL, error);
     err = err ? err : read_action(request, body, "cursor", &rest, error);
     if (err != ESK_OK || rest.size == 0) {
         return err;
     }
-    if (!esk_setting_split(&rest, ':', &topic) || !esk_setting_split(&rest, ':', &number) ||
-        rest.size == 0 || esk_parameter_read(&partition, number, error) != ESK_OK ||
-        esk_parameter_read(&offset, rest, error) != ESK_OK) {
+    struct esk_mirror_cursor *cursor = &eski_mirror_operation(request)->cursor;
+    uint64_t partition = 0, checksum = 0;
+    bool is_valid = esk_setting_split(&rest, ':', &topic) &&
+                    take_number(&rest, INT32_MAX, &partition, error) &&
+                    take_number(&rest, UINT32_MAX, &checksum, error);
+    while (is_valid && rest.data != NULL) {
+        is_valid = cursor->count < ESK_MIRROR_CURSOR_PARTITIONS &&
+                   take_number(&rest, INT64_MAX, &cursor->offsets[cursor->count++], error);
+    }
+    if (!is_valid) {
         return esk_fail(error, ESK_ERR_INVALID, "cursor must come from an earlier response");
     }
-    struct esk_mirror_position *cursor = &eski_mirror_operation(request)->cursor;
-    *cursor = (struct esk_mirror_position){esk_arena_text(&request->arena, topic),
-                                           (uint32_t)partition.number, (uint64_t)offset.number};
+    cursor->topic = esk_arena_text(&request->arena, topic);
+    cursor->partition = (uint32_t)partition;
+    cursor->checksum = (uint32_t)checksum;
     return cursor->topic != NULL ? ESK_OK : esk_request_out_of_memory(error);
 }
 

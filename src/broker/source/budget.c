@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/source/budget.h"
+
+#include "broker/core/broker_private.h"
+#include "broker/core/memory.h"
+
+#define REQUEST_MEMORY_PART 3
+
+uint64_t esk_source_budget_bytes(const struct esk_broker_shard *shard) {
+    const struct esk_broker *broker = shard->broker;
+    return broker->memory_share * broker->shard_count / broker->journal_count / REQUEST_MEMORY_PART;
+}
+
+bool esk_source_budget_has_room(const struct esk_broker_shard *shard) {
+    return shard->source_record_bytes < esk_source_budget_bytes(shard);
+}
+
+static uint64_t charge_of_each(const struct esk_broker_shard *shard) {
+    uint64_t most = esk_source_budget_bytes(shard);
+    return (shard->source_bytes < most ? shard->source_bytes : most) / shard->broker->shard_count;
+}
+
+void esk_source_budget_add(struct esk_broker_shard *shard, int64_t bytes, bool are_records) {
+    uint64_t before = charge_of_each(shard);
+    shard->source_bytes += (uint64_t)bytes;
+    shard->source_record_bytes += are_records ? (uint64_t)bytes : 0;
+    uint64_t after = charge_of_each(shard);
+    for (uint32_t i = 0; i < shard->broker->shard_count; i++) {
+        if (after > before) {
+            esk_broker_memory_count(&shard->broker->shards[i], after - before);
+        } else if (after < before) {
+            esk_broker_memory_release(&shard->broker->shards[i], before - after);
+        }
+    }
+}
