@@ -4,40 +4,96 @@
 #include "base/list.h"
 #include "base/time_units.h"
 
-static void release(struct esk_timer *timer) {
-    struct esk_pacer *pacer = ESK_CONTAINER(timer, struct esk_pacer, timer);
-    esk_timer_stop(pacer->loop, timer);
-    pacer->released_ns = esk_loop_now_ns(pacer->loop);
-    pacer->bytes = 0;
-    while (pacer->first != NULL) {
-        struct esk_mail *mail = pacer->first;
-        pacer->first = mail->next;
+#define MAILS_AT_ONCE 256 /* About a millisecond of work. */
+
+static void run_released(struct esk_mail *own);
+
+static void post(struct esk_pacer *pacer, void (*run)(struct esk_mail *own)) {
+    pacer->mail.run = run;
+    esk_post(&pacer->loop->executor, &pacer->mail);
+}
+
+/* Releases the waiting mails, or starts the timer for them. They run in a further mail, so that
+ * they do not overtake what their senders had posted to the loop before. */
+static void examine(struct esk_mail *own) {
+    struct esk_pacer *pacer = ESK_CONTAINER(own, struct esk_pacer, mail);
+    uint64_t now_ns = esk_loop_now_ns(pacer->loop);
+    pthread_mutex_lock(&pacer->mutex);
+    bool has_work = pacer->first != NULL;
+    if (has_work && (pacer->is_urgent || now_ns >= pacer->due_ns)) {
+        pacer->released = pacer->first;
+        pacer->first = NULL;
+        pacer->bytes = 0;
+        pacer->is_urgent = false;
+    } else {
+        pacer->state = has_work ? ESK_PACER_TIMED : ESK_PACER_IDLE;
+    }
+    pthread_mutex_unlock(&pacer->mutex);
+    if (pacer->released != NULL) {
+        pacer->due_ns = (now_ns / pacer->interval_ns + 1) * pacer->interval_ns;
+        esk_timer_stop(pacer->loop, &pacer->timer);
+        post(pacer, run_released);
+    } else if (has_work) {
+        esk_timer_start(pacer->loop, &pacer->timer, pacer->due_ns);
+    }
+}
+
+static void run_released(struct esk_mail *own) {
+    struct esk_pacer *pacer = ESK_CONTAINER(own, struct esk_pacer, mail);
+    for (unsigned count = 0; pacer->released != NULL; count++) {
+        if (count == MAILS_AT_ONCE) {
+            post(pacer, run_released);
+            return;
+        }
+        struct esk_mail *mail = pacer->released;
+        pacer->released = mail->next;
         mail->run(mail);
+    }
+    examine(own);
+}
+
+static void on_timer(struct esk_timer *timer) {
+    struct esk_pacer *pacer = ESK_CONTAINER(timer, struct esk_pacer, timer);
+    pthread_mutex_lock(&pacer->mutex);
+    bool is_posted = pacer->state == ESK_PACER_ACTIVE;
+    pacer->state = ESK_PACER_ACTIVE;
+    pthread_mutex_unlock(&pacer->mutex);
+    if (!is_posted) {
+        examine(&pacer->mail);
     }
 }
 
 void esk_pacer_init(struct esk_pacer *pacer, struct esk_loop *loop, uint32_t interval_ms) {
-    *pacer = (struct esk_pacer){
-        .loop = loop, .interval_ns = interval_ms * ESK_NS_PER_MS, .timer.run = release};
+    *pacer = (struct esk_pacer){.loop = loop,
+                                .interval_ns = interval_ms * ESK_NS_PER_MS,
+                                .timer.run = on_timer,
+                                .mutex = PTHREAD_MUTEX_INITIALIZER};
 }
 
-/* Returns when the next work may run. Work of the same loop iteration still shares the write. */
-static uint64_t due_ns(const struct esk_pacer *pacer) {
-    if (pacer->interval_ns == 0 || pacer->released_ns == esk_loop_now_ns(pacer->loop)) {
-        return 0;
-    }
-    return (pacer->released_ns / pacer->interval_ns + 1) * pacer->interval_ns;
-}
-
-void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
+/* Adds a mail with the mutex held. Returns whether the loop must be told. */
+static bool add(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
     mail->next = NULL;
     *(pacer->first == NULL ? &pacer->first : &pacer->last->next) = mail;
     pacer->last = mail;
     pacer->bytes += bytes;
-    if (!may_wait || pacer->bytes >= ESK_PACER_BYTES_MAX ||
-        due_ns(pacer) <= esk_loop_now_ns(pacer->loop)) {
-        release(&pacer->timer);
-    } else if (pacer->first == mail) {
-        esk_timer_start(pacer->loop, &pacer->timer, due_ns(pacer));
+    pacer->is_urgent |= !may_wait || pacer->bytes >= ESK_PACER_BYTES_MAX;
+    if (pacer->state == ESK_PACER_IDLE || (pacer->state == ESK_PACER_TIMED && pacer->is_urgent)) {
+        pacer->state = ESK_PACER_ACTIVE;
+        return true;
+    }
+    return false;
+}
+
+void esk_pacer_run(struct esk_pacer *pacer, struct esk_mail *mail, uint64_t bytes, bool may_wait) {
+    pthread_mutex_lock(&pacer->mutex);
+    bool is_paced = pacer->state != ESK_PACER_IDLE || (may_wait && pacer->interval_ns > 0);
+    bool wakes = is_paced && add(pacer, mail, bytes, may_wait);
+    pthread_mutex_unlock(&pacer->mutex);
+    if (wakes) {
+        post(pacer, examine);
+    } else if (!is_paced && esk_executor_is_current(&pacer->loop->executor)) {
+        mail->run(mail);
+    } else if (!is_paced) {
+        esk_post(&pacer->loop->executor, mail);
     }
 }

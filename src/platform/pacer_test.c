@@ -10,8 +10,10 @@
 
 static uint64_t clock_ns, timer_ns;
 static struct esk_pacer pacer;
-static struct esk_mail mails[8];
-static size_t given, run;
+static struct esk_mail mails[600];
+static size_t given, run, posted;
+static struct esk_mail *mailbox;
+static bool is_local;
 
 static uint64_t now_ns(struct esk_loop *loop) {
     (void)loop;
@@ -28,38 +30,90 @@ static void timer_stop(struct esk_loop *loop, struct esk_timer *timer) {
     timer_start(loop, timer, 0);
 }
 
+static void post(struct esk_executor *to, struct esk_mail *mail) {
+    (void)to;
+    assert_null(mailbox);
+    mailbox = mail;
+    posted++;
+}
+
+static bool is_current(const struct esk_executor *executor) {
+    (void)executor;
+    return is_local;
+}
+
+/* Returns the number of mails that still wait. */
+static size_t deliver(void) {
+    for (struct esk_mail *mail; (mail = mailbox) != NULL;) {
+        mailbox = NULL;
+        mail->run(mail);
+    }
+    return given - run;
+}
+
 static void run_in_order(struct esk_mail *mail) {
     assert_ptr_equal(mail, &mails[run++]);
 }
 
 static void begin(uint32_t interval_ms) {
     static const struct esk_loop_ops ops = {now_ns, timer_start, timer_stop};
-    static struct esk_loop loop = {.ops = &ops};
-    given = run = 0;
+    static const struct esk_executor_ops executor_ops = {post, is_current};
+    static struct esk_loop loop = {{&executor_ops}, &ops};
+    given = run = posted = 0;
+    is_local = false;
     esk_pacer_init(&pacer, &loop, interval_ms);
 }
 
-/* Returns the number of mails that wait afterwards. */
-static size_t give(uint64_t time_us, uint64_t bytes, bool may_wait) {
-    clock_ns = time_us * 1000;
+static void add(uint64_t bytes, bool may_wait) {
     mails[given].run = run_in_order;
     esk_pacer_run(&pacer, &mails[given++], bytes, may_wait);
-    return given - run;
+}
+
+static size_t give(uint64_t time_us, uint64_t bytes, bool may_wait) {
+    clock_ns = time_us * 1000;
+    add(bytes, may_wait);
+    return deliver();
 }
 
 static void work_runs_once_in_each_interval(void **state) {
     (void)state;
     begin(2);
-    assert_int_equal(give(10500, 1, true), 0);
+    add(1, true);
     assert_int_equal(give(10500, 1, true), 0);
     assert_int_equal(give(10600, 1, true), 1);
     assert_int_equal(give(11900, 1, true), 2);
     assert_int_equal(timer_ns, 12000000);
     clock_ns = timer_ns;
     pacer.timer.run(&pacer.timer);
-    assert_int_equal(give(12100, 1, true), 1);
+    assert_int_equal(deliver(), 0);
     assert_int_equal(give(14000, 1, true), 0);
     assert_int_equal(timer_ns, 0);
+}
+
+static void work_that_joins_waiting_work_does_not_wake_the_loop(void **state) {
+    (void)state;
+    begin(2);
+    give(10000, 1, true);
+    give(10001, 1, true);
+    posted = 0;
+    for (size_t waiting = 2; waiting < 590; waiting++) {
+        assert_int_equal(give(10002, 1, true), waiting);
+    }
+    assert_int_equal(posted, 0);
+    add(1, false);
+    pacer.timer.run(&pacer.timer); /* The timer fires before the pacer's mail arrives. */
+    assert_int_equal(deliver(), 0);
+}
+
+static void urgent_work_bypasses_an_idle_pacer(void **state) {
+    (void)state;
+    begin(2);
+    add(1, false);
+    assert_ptr_equal(mailbox, &mails[0]);
+    deliver();
+    is_local = true;
+    add(1, false);
+    assert_int_equal(run, 2);
 }
 
 static void urgent_or_large_work_releases_what_waits(void **state) {
@@ -83,6 +137,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(work_runs_once_in_each_interval),
         cmocka_unit_test(urgent_or_large_work_releases_what_waits),
+        cmocka_unit_test(work_that_joins_waiting_work_does_not_wake_the_loop),
+        cmocka_unit_test(urgent_work_bypasses_an_idle_pacer),
         cmocka_unit_test(nothing_waits_without_an_interval),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -81,13 +81,6 @@ static void append_run(struct esk_mail *mail) {
     esk_partition_submit(partition, &append->submit);
 }
 
-static void pace(struct esk_mail *mail) {
-    struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
-    mail->run = append_run;
-    esk_pacer_run(&eski_owner(append->home->broker, append->group_id)->pacer, mail,
-                  append->batch->size, append->may_wait);
-}
-
 void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append) {
     ESK_ASSERT(append->batch->size <= ESK_APPEND_BYTES_MAX);
     ESK_ASSERT(append->batch->capacity - append->batch->size >= ESK_APPEND_SPARE_BYTES);
@@ -95,9 +88,6 @@ void esk_broker_append(struct esk_broker_shard *shard, struct esk_append *append
     append->home = shard;
     append->in_sync_failure = ESK_IN_SYNC_ENOUGH;
     eski_operation_begin(shard);
-    if (owner == shard) {
-        pace(&append->mail);
-    } else {
-        eski_post(owner, &append->mail, pace);
-    }
+    append->mail.run = append_run;
+    esk_pacer_run(&owner->pacer, &append->mail, append->batch->size, append->may_wait);
 }
