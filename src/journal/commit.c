@@ -11,11 +11,14 @@
 #include "base/assert.h"
 #include "base/checked.h"
 #include "base/mutation.h"
+#include "platform/huge_page.h"
 
 #include <stdlib.h>
 
 /* With this many bytes queued, a second write starts even while a first write is in flight. */
 #define SECOND_WRITE_BYTES (64u << 10)
+/* A larger frame is built in a huge page, which the kernel writes with less work. */
+#define SMALL_PAGES_BYTES_MAX (256u << 10)
 
 /* --- Writing a frame on a flusher thread --- */
 
@@ -153,16 +156,33 @@ static size_t collect_appends(const struct esk_journal *journal, size_t *count) 
     return bytes;
 }
 
-static void reserve(struct eski_write_slot *slot, size_t size) {
-    if (slot->capacity < size) {
-        size_t capacity = 4 * (size_t)ESKI_BLOCK_BYTES;
-        while (capacity < size) {
-            capacity *= 2;
-        }
+void eski_slot_drop_buffer(struct eski_write_slot *slot) {
+    if (slot->has_huge_page) {
+        esk_huge_page_destroy(slot->buffer);
+    } else {
         free(slot->buffer);
-        slot->buffer = eski_aligned_alloc(capacity);
-        slot->capacity = capacity;
     }
+    slot->buffer = NULL;
+    slot->capacity = 0;
+    slot->has_huge_page = false;
+}
+
+static void reserve(struct eski_write_slot *slot, size_t size) {
+    if (slot->capacity >= size) {
+        return;
+    }
+    eski_slot_drop_buffer(slot);
+    if (size > SMALL_PAGES_BYTES_MAX && size <= ESK_HUGE_PAGE_BYTES &&
+        (slot->buffer = esk_huge_page_create()) != NULL) {
+        slot->has_huge_page = true;
+        slot->capacity = ESK_HUGE_PAGE_BYTES;
+        return;
+    }
+    slot->capacity = 4 * (size_t)ESKI_BLOCK_BYTES;
+    while (slot->capacity < size) {
+        slot->capacity *= 2;
+    }
+    slot->buffer = eski_aligned_alloc(slot->capacity);
 }
 
 static uint8_t *put_entry(struct esk_journal *journal, struct eski_write_slot *slot, uint8_t *at,

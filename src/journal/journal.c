@@ -198,9 +198,7 @@ static void buffers_free(struct esk_journal *journal, size_t above) {
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
         struct eski_write_slot *slot = &journal->commit.slots[i];
         if (!slot->busy && !slot->stalled && slot->capacity > above) {
-            free(slot->buffer);
-            slot->buffer = NULL;
-            slot->capacity = 0;
+            eski_slot_drop_buffer(slot);
         }
     }
 }
@@ -319,7 +317,7 @@ static void finish(struct esk_journal *journal) {
     }
     for (unsigned i = 0; i < journal->options.writes_max; i++) {
         esk_worker_destroy(journal->options.platform, journal->commit.slots[i].worker);
-        free(journal->commit.slots[i].buffer);
+        eski_slot_drop_buffer(&journal->commit.slots[i]);
     }
     esk_worker_destroy(journal->options.platform, journal->helper);
     eski_evidence_fini(journal);

@@ -48,6 +48,7 @@ struct eski_write_slot {
     bool syncing; /* The operation is a sync, not a write. */
     uint8_t *buffer;
     size_t capacity;
+    bool has_huge_page;         /* The buffer is from platform/huge_page.h. */
     struct eski_file *files[2]; /* The file to write, or up to two files to sync; NULL if unused. */
     uint64_t position;
     uint32_t size;
@@ -197,6 +198,7 @@ static inline bool eski_is_resource_shortage(enum esk_err err) {
 /* --- commit.c: building and writing frames --- */
 void eski_build_schedule(struct esk_journal *journal);
 void eski_slot_post(struct eski_write_slot *slot);
+void eski_slot_drop_buffer(struct eski_write_slot *slot);
 struct eski_write_slot *eski_slot_free(struct esk_journal *journal);
 size_t eski_append_size(const struct esk_journal_append *append);
 

@@ -166,7 +166,7 @@ static void fixture_drop(struct fixture *f) {
         return;
     }
     for (unsigned i = 0; i < f->options.writes_max; i++) {
-        free(journal->commit.slots[i].buffer);
+        eski_slot_drop_buffer(&journal->commit.slots[i]);
     }
     if (journal->rotation.preparing) {
         eski_file_destroy(journal->rotation.prepare.file);
