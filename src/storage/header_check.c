@@ -133,6 +133,7 @@ enum esk_err esk_header_checksum_store(struct esk_segment *segment, uint64_t byt
     if (err == ESK_OK) {
         const struct esk_slice slice = esk_slice(mark, sizeof(mark));
         eski_segment_set_unsynced(segment, true);
+        segment->edge_end = 0;
         err = esk_file_write(file, &slice, 1, ESK_SEGMENT_HEADER_BYTES + bytes, error);
         eski_segment_unuse(segment);
     }

@@ -17,10 +17,10 @@ enum esk_err eski_segment_append(struct esk_segment *segment, uint64_t position,
 /* Syncs the file if an append left unsynced bytes. Does not trim a recycled file. */
 enum esk_err eski_segment_sync_appended(struct esk_segment *segment, struct esk_error *error);
 
-/* Writes the batches of a direct write with O_DIRECT and syncs them (range_uncached.c). After
+/* Writes batches with O_DIRECT, and syncs them if `sync` is set (range_uncached.c). After
  * ESK_ERR_AGAIN they count as unwritten, and the caller should retry with eski_segment_append. */
 enum esk_err eski_segment_write_range_uncached(struct esk_segment *segment, uint64_t position,
                                                const struct esk_slice *slices, size_t count,
-                                               uint8_t *stage, struct esk_error *error);
+                                               uint8_t *stage, bool sync, struct esk_error *error);
 
 #endif

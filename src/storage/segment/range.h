@@ -15,6 +15,12 @@ enum esk_err esk_segment_write_range(struct esk_segment *segment, uint64_t posit
                                      const struct esk_slice *slices, size_t count, uint8_t *stage,
                                      struct esk_error *error);
 
+/* Works like esk_segment_append, which needs a later sync, but bypasses the page cache where
+ * possible. `stage` is a buffer from platform/huge_page.h. */
+enum esk_err esk_segment_append_uncached(struct esk_segment *segment, uint64_t position,
+                                         const struct esk_slice *slices, size_t count,
+                                         uint8_t *stage, struct esk_error *error);
+
 /* Checks during recovery that the file has at least `bytes` batch bytes. Otherwise returns
  * ESK_ERR_CORRUPT with the file's name. Changes nothing. */
 enum esk_err esk_segment_check_range_end(struct esk_segment *segment, uint64_t bytes,

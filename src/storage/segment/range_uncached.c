@@ -78,9 +78,11 @@ static enum esk_err write_last(const struct staging *staging, struct esk_segment
 
 enum esk_err eski_segment_write_range_uncached(struct esk_segment *segment, uint64_t position,
                                                const struct esk_slice *slices, size_t count,
-                                               uint8_t *stage, struct esk_error *error) {
+                                               uint8_t *stage, bool sync, struct esk_error *error) {
     struct staging staging = {.bytes = stage};
-    enum esk_err err = eski_segment_sync_appended(segment, error);
+    bool follows_uncached = segment->edge_end != 0;
+    enum esk_err err =
+        follows_uncached && !sync ? ESK_OK : eski_segment_sync_appended(segment, error);
     if (err == ESK_OK) {
         err = stage_edge(&staging, segment, position, error);
     }
@@ -94,7 +96,7 @@ enum esk_err eski_segment_write_range_uncached(struct esk_segment *segment, uint
     if (err == ESK_OK) {
         err = write_last(&staging, segment, error);
     }
-    if (err == ESK_OK && !ESK_MUTATED(RANGE_UNSYNCED)) {
+    if (err == ESK_OK && sync && !ESK_MUTATED(RANGE_UNSYNCED)) {
         ESK_REACHED(RANGE_DIRECT);
         err = eski_file_sync(staging.file, segment->path, error);
     }

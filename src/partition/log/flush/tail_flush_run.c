@@ -35,8 +35,8 @@ static enum esk_err execute_run(struct eski_tail_flush *flush, struct eski_segme
     if (err == ESK_OK && run->slice_count > 0) {
         const struct esk_slice *slices = flush->slices + run->first_slice;
         err = flush->stage != NULL
-                  ? esk_segment_write_range(run->file, run->position, slices, run->slice_count,
-                                            flush->stage, &flush->error)
+                  ? esk_segment_append_uncached(run->file, run->position, slices, run->slice_count,
+                                                flush->stage, &flush->error)
                   : esk_segment_append(run->file, run->position, slices, run->slice_count,
                                        flush->pause_ns, &flush->error);
     }
