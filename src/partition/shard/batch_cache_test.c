@@ -75,6 +75,17 @@ static void a_consumer_near_the_end_needs_no_file_and_no_page_cache(void **state
     expect_numbers(world, 0, 0, 20);
 }
 
+static void a_batch_that_waited_long_for_its_direct_write_is_cached(void **state) {
+    struct world *world = *state;
+    struct write write;
+    assert_true(read_is_from_memory(world, 0));
+    write_begin(world, 0, &write, 0, VALUE_BYTES);
+    world->fake.now_ns += ESK_NS_PER_S;
+    run_all(world);
+    assert_int_equal(world->partitions[0]->flush.offset, 1);
+    assert_true(read_is_from_memory(world, 0));
+}
+
 static void a_partition_that_nobody_reads_caches_nothing(void **state) {
     struct world *world = *state;
     write_numbers(world, 20);
@@ -133,6 +144,8 @@ static void writes_use_the_page_cache_only_while_a_consumer_lags(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST_BOTH(a_consumer_near_the_end_needs_no_file_and_no_page_cache),
+        cmocka_unit_test_setup_teardown(a_batch_that_waited_long_for_its_direct_write_is_cached,
+                                        setup_direct, teardown),
         TEST_BOTH(a_partition_that_nobody_reads_caches_nothing),
         TEST_FLUSHED(tail_flushes_use_the_page_cache_until_a_consumer_starts),
         TEST_BOTH(cached_batches_expire_and_are_then_read_from_the_file),

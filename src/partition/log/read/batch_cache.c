@@ -4,7 +4,7 @@
 
 #include "base/time_units.h"
 
-/* A batch is cached for this long after it was produced. The timer may add the same time again. */
+/* A batch is cached for this long after it became readable. The timer may double the time. */
 #define KEEP_MS 500
 /* The most bytes in a shard's cache. */
 #define CACHE_BYTES_MAX (64u << 20)
@@ -118,16 +118,28 @@ void eski_batch_cache_init(struct eski_batch_cache *cache) {
     cache->timer.run = on_timer;
 }
 
+static bool is_written_directly(struct esk_partition *partition,
+                                const struct esk_tail_batch *batch) {
+    const struct eski_segment *segment = eski_active_segment(partition);
+    return batch->segment_offset == segment->base_offset &&
+           batch->segment_position < segment->direct_end;
+}
+
 static void cache_flushed(struct esk_partition *partition) {
     struct esk_shard *shard = partition->shard;
     size_t count = esk_tail_find(&partition->tail, partition->flush.offset);
     bool was_empty = shard->batch_cache.bytes == 0;
+    /* Consumers can read the batches of a direct write only now, however long the disk took. */
+    bool is_direct = count > 0 && is_written_directly(partition, esk_tail_at(&partition->tail, 0));
     for (size_t i = 0; i < count; i++) {
-        const struct esk_tail_batch *batch = esk_tail_at(&partition->tail, i);
-        if (partition->cached.batches.count > 0 || time_left_ms(partition, batch) > 0) {
-            esk_block_retain(batch->block);
-            esk_tail_append(&partition->cached.batches, batch);
-            shard->batch_cache.bytes += batch->block->size;
+        struct esk_tail_batch batch = *esk_tail_at(&partition->tail, i);
+        if (is_direct) {
+            batch.timestamp_ms = esk_partition_time_ms(partition);
+        }
+        if (partition->cached.batches.count > 0 || time_left_ms(partition, &batch) > 0) {
+            esk_block_retain(batch.block);
+            esk_tail_append(&partition->cached.batches, &batch);
+            shard->batch_cache.bytes += batch.block->size;
         }
     }
     esk_counter_set(&shard->metrics.cached_bytes, shard->batch_cache.bytes);
