@@ -47,7 +47,7 @@ struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     esk_list_init(&made->admission.waiting);
     eski_reads_init(&made->reads);
     eski_batch_cache_init(&made->batch_cache);
-    esk_list_init(&made->direct_writer.queue);
+    eski_direct_writer_init(&made->direct_writer, options->journal.frame_bytes_max);
     esk_list_init(&made->files.recent);
     eski_segment_writer_init(made);
     eski_replication_init(made);

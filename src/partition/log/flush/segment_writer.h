@@ -13,6 +13,8 @@ struct eski_segment_writer {
     struct esk_deadlines oldest;
     struct esk_link full; /* The partitions whose tails have reached tail_flush_bytes. */
     struct esk_link checkpoint_requests; /* The partitions whose checkpoints cleaning waits for. */
+    /* While several tails are full, the next is flushed when the shard has received this much. */
+    uint64_t next_received_bytes;
     bool flushing;
     bool stuck;             /* The disk is full, so only the timer starts another tail flush. */
     uint64_t logged_ns;     /* The earliest time for the next warning about a full disk. */

@@ -30,6 +30,20 @@
 /* Direct writes are used only if a segment can hold this many times range_bytes_min, because a
  * segment roll costs several syncs that producers wait for. */
 #define SEGMENT_RANGES_MIN 4
+/* Replaces RANGE_BATCHES_MAX while the journal is congested. */
+#define GATHERED_BATCHES_MAX 128
+/* A congested journal's window is the size of its largest frame divided by this value. */
+#define WINDOWS_PER_FRAME 8
+
+void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint32_t frame_bytes_max) {
+    esk_list_init(&direct_writer->queue);
+    esk_list_init(&direct_writer->gathering);
+    direct_writer->congestion.window_bytes = frame_bytes_max / WINDOWS_PER_FRAME;
+}
+
+static uint64_t now_ns(const struct esk_partition *partition) {
+    return esk_loop_now_ns(partition->shard->loop);
+}
 
 static struct eski_pending_entry *pending_at(const struct esk_partition *partition,
                                              struct esk_link *link) {
@@ -54,6 +68,8 @@ static void to_journal(struct eski_pending_entry *pending) {
         direct_write->held = next_pending(pending) == NULL ? NULL : pending->link.next;
     }
     direct_write->journal_bytes += pending->batch_bytes;
+    eski_congestion_append(&pending->partition->shard->direct_writer.congestion,
+                           pending->append.entry.payload.size, now_ns(pending->partition));
     /* The commit index ensures that recovery applies the segment's roll before a reference into
      * it. */
     if (pending->partition->replica != NULL) {
@@ -175,6 +191,7 @@ static void start_range(struct esk_partition *partition, const struct eski_pendi
             esk_worker_create(shard->platform, "direct writer", ESKI_RANGES_OUT_MAX);
     }
     partition->direct_write.out = true;
+    partition->direct_write.held_ns = now_ns(partition);
     shard->direct_writer.out++;
     struct eski_tail_flush *flush = eski_tail_flush_create_range(partition, last);
     flush->is_large = true;
@@ -212,9 +229,16 @@ static struct eski_pending_entry *select_range(const struct esk_partition *parti
     return last;
 }
 
+/* Returns whether the partition should gather a direct write while its batches would otherwise
+ * queue for the journal. */
+static bool should_gather(const struct esk_partition *partition) {
+    return now_ns(partition) < partition->direct_write.inflow.high_until_ns &&
+           eski_congestion_is_full(&partition->shard->direct_writer.congestion, now_ns(partition));
+}
+
 /* Starts a direct write of the held entries, or passes them to the journal. If entries stay held
- * without a direct write, the partition has other entries in the journal, and is queued again when
- * one of those is durable. */
+ * without a direct write, the journal is writing other entries, and the partition is queued again
+ * when one of those is durable. */
 static void write_held_entries(struct esk_partition *partition) {
     struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
@@ -227,6 +251,11 @@ static void write_held_entries(struct esk_partition *partition) {
         const struct eski_pending_entry *last = select_range(partition, &bytes);
         if (bytes < least && next_pending(last) == NULL && direct_write->journal_bytes >= least) {
             return; /* More batches are likely to arrive while the journal is writing. */
+        }
+        if (bytes < least && next_pending(last) == NULL && should_gather(partition) &&
+            now_ns(partition) < direct_write->held_ns + ESKI_GATHER_NS) {
+            esk_list_append(&partition->shard->direct_writer.gathering, &direct_write->queue_link);
+            return;
         }
         direct_write->streaming =
             bytes >= least && !partition->shard->segment_writer.stuck && !partition->is_repairing;
@@ -264,14 +293,18 @@ static bool may_begin_range(const struct eski_pending_entry *pending) {
     const struct eski_direct_write_state *direct_write = &partition->direct_write;
     uint64_t least = partition->shard->options.range_bytes_min;
     uint64_t bytes = pending->batch_bytes;
-    return least > 0 && eski_is_serving(partition) && bytes * RANGE_BATCHES_MAX >= least &&
-           (direct_write->streaming || direct_write->journal_bytes + bytes >= least) &&
+    bool is_large = bytes * RANGE_BATCHES_MAX >= least &&
+                    (direct_write->streaming || direct_write->journal_bytes + bytes >= least);
+    return least > 0 && eski_is_serving(partition) &&
+           (is_large || (bytes * GATHERED_BATCHES_MAX >= least && should_gather(partition))) &&
            eski_active_segment(partition)->limit_bytes >= SEGMENT_RANGES_MIN * least &&
            !partition->shard->stopping && !eski_is_removed(partition);
 }
 
 void eski_direct_writer_take(struct eski_pending_entry *pending) {
     struct eski_direct_write_state *direct_write = &pending->partition->direct_write;
+    eski_inflow_add(&direct_write->inflow, pending->batch_bytes,
+                    pending->partition->shard->options.range_bytes_min, now_ns(pending->partition));
     if (direct_write->held == NULL && !may_begin_range(pending)) {
         direct_write->streaming &= pending->batch_bytes == 0;
         to_journal(pending);
@@ -279,11 +312,19 @@ void eski_direct_writer_take(struct eski_pending_entry *pending) {
     }
     if (direct_write->held == NULL) {
         direct_write->held = &pending->link;
+        direct_write->held_ns = now_ns(pending->partition);
     }
     enqueue(pending->partition);
 }
 
 void eski_direct_writer_on_durable(struct eski_pending_entry *pending) {
+    struct eski_direct_writer *direct_writer = &pending->partition->shard->direct_writer;
+    eski_congestion_complete(&direct_writer->congestion, pending->append.entry.payload.size,
+                             now_ns(pending->partition));
+    for (struct esk_link *link; (link = esk_list_first(&direct_writer->gathering)) != NULL;) {
+        esk_list_remove(link);
+        esk_list_append(&direct_writer->queue, link);
+    }
     pending->partition->direct_write.journal_bytes -= pending->batch_bytes;
     if (pending->reference != NULL) {
         esk_block_release(pending->reference);

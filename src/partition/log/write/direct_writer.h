@@ -6,6 +6,7 @@
 #define ESK_PARTITION_LOG_WRITE_DIRECT_WRITER_H
 
 #include "base/list.h"
+#include "partition/log/write/congestion.h"
 #include "platform/executor.h"
 
 /* The most concurrent direct writes of a shard. Each has its own thread, so their syncs overlap. */
@@ -20,7 +21,9 @@ struct eski_pending_entry;
 /* The direct write state of a partition. */
 struct eski_direct_write_state {
     struct esk_link *held; /* The first pending entry not yet passed to the journal, or NULL. */
-    struct esk_link queue_link; /* The link in the direct writer's queue. */
+    struct esk_link queue_link; /* The link in the direct writer's `queue` or `gathering`. */
+    uint64_t held_ns; /* When the partition began to hold entries for its next direct write. */
+    struct eski_inflow inflow;
     /* The batch bytes of entries that the journal has but that are not yet durable. */
     uint64_t journal_bytes;
     /* The first index that the last Raft log truncation removed. No direct write begins until the
@@ -40,6 +43,10 @@ struct eski_direct_writer {
     /* The partitions with entries held back from the journal, in the order in which they are
      * served. */
     struct esk_link queue;
+    /* The partitions that hold too few bytes for a direct write, and wait for more because the
+     * journal is congested. They return to the queue when the journal has completed a write. */
+    struct esk_link gathering;
+    struct eski_congestion congestion;
     unsigned out;              /* The number of direct writes in progress. */
     unsigned out_removed;      /* How many of those belong to partitions that were removed since. */
     struct esk_mail *removals; /* File removals, posted to the loop when out_removed reaches 0. */
@@ -49,6 +56,7 @@ struct eski_direct_writer {
     bool posted;
 };
 
+void eski_direct_writer_init(struct eski_direct_writer *direct_writer, uint32_t frame_bytes_max);
 /* Passes the partition's newest entry to the journal, or holds it for a direct write. */
 void eski_direct_writer_take(struct eski_pending_entry *pending);
 /* Updates the state after an entry has become durable in the journal. */
