@@ -103,7 +103,8 @@ def test_perf_offsets_deletion_and_log_dirs(broker, client, data_root):
     assert "20000 records sent" in run(
         broker, "producer-perf-test --topic orders --num-records 20000 --record-size 500"
                 " --throughput -1")
-    assert ", 20000, " in run(broker, "consumer-perf-test --topic orders --num-records 20000")
+    assert ", 20000, " in run(broker, "consumer-perf-test --topic orders --num-records 20000"
+                                      " --timeout 60000")
     plan = data_root / "plan.json"
     plan.write_text(json.dumps({"partitions": [{"topic": "orders", "partition": 0, "offset": 7}]}))
     assert "low_watermark: 7" in run(broker, "delete-records --offset-json-file", plan)
