@@ -38,7 +38,7 @@ static void put_frame(struct job *job, enum esk_archive_kind kind, uint64_t numb
                       &job->backup.bytes);
 }
 
-/* Appends the frame of a folder or file. `name` is relative to the data folder. */
+/* Appends the frame of a folder or file. `name` is relative to the data directory. */
 static void put_name(struct job *job, enum esk_archive_kind kind, uint64_t number,
                      const char *name) {
     char *path = job->part_folder != NULL ? esk_text_format("%s/%s", job->part_folder, name)

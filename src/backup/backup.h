@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Online backups of a running broker.
  *
- * A backup is a crash-consistent image of the data folder at one instant. It contains every file
+ * A backup is a crash-consistent image of the data directory at one instant. It contains every file
  * change that had finished by then, none that began later, and any part of a write in progress.
  * Normal recovery turns the image into a consistent broker, so this code is independent of the file
  * formats.
@@ -21,7 +21,7 @@
 struct esk_backups;
 struct esk_backups *esk_backups_create(struct esk_platform *inner, const char *data_folder);
 void esk_backups_destroy(struct esk_backups *backups); /* NULL is allowed. */
-/* Returns the wrapper platform, which must be used for every change to the data folder. */
+/* Returns the wrapper platform, which must be used for every change to the data directory. */
 struct esk_platform *esk_backups_platform(struct esk_backups *backups);
 /* Removes the files of an interrupted backup in the background. Call it after locking the data
  * folder. */
@@ -40,10 +40,10 @@ struct esk_backup {
     void (*destroy)(struct esk_backup *backup);
 };
 
-/* Selects what a backup contains; a zeroed scope selects the whole data folder. esk_backup_create
- * copies the scope. */
+/* Selects what a backup contains; a zeroed scope selects the whole data directory.
+ * esk_backup_create copies the scope. */
 struct esk_backup_scope {
-    struct esk_slice missing; /* One line for each partition that this data folder lacks. */
+    struct esk_slice missing; /* One line for each partition that this data directory lacks. */
     /* If `node` is not 0, the backup is this node's part of a cluster backup (cluster.h), and has
      * only the Raft groups in group_ids, which must ascend. A part has no begin or end frame. Its
      * first read returns no bytes, and before each later read the caller sets `checksum` to the
@@ -59,7 +59,7 @@ struct esk_backup *esk_backup_create(struct esk_backups *backups,
                                      void (*done)(void *context), void *context);
 
 /* Starts reading the next MiB or so of the archive into `bytes`. The first read takes the
- * copy-on-write image of the data folder, which fixes the backup's instant. Do not access the
+ * copy-on-write image of the data directory, which fixes the backup's instant. Do not access the
  * backup until `done` runs. */
 static inline void esk_backup_read(struct esk_backup *backup) {
     backup->read(backup);

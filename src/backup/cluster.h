@@ -8,7 +8,7 @@
 #include "backup/backup.h"
 #include "wire/backup/archive.h"
 
-/* The folder in the data folder that holds the parts until a restore has merged them. It has a
+/* The folder in the data directory that holds the parts until a restore has merged them. It has a
  * subfolder for each node id, and for each offset partition a file named by the prefix and the Raft
  * group id. */
 #define ESK_BACKUP_PARTS_FOLDER ESK_ARCHIVE_PARTS_FOLDER

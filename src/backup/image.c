@@ -23,7 +23,7 @@ struct walk {
     struct eski_image *image;
     const char *data_folder;
     const struct esk_backup_scope *scope;
-    const char *below; /* The current folder relative to the data folder, or "". */
+    const char *below; /* The current folder relative to the data directory, or "". */
     struct esk_error *error;
 };
 

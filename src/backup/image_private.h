@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An image is a copy-on-write view of the data folder at one instant, which is read once and in
+/* An image is a copy-on-write view of the data directory at one instant, which is read once and in
  * order. For entry N, backup.tmp/N is a hard link to the live file, and backup.tmp/N.old holds the
  * preserved blocks at their original positions. All calls block. */
 #ifndef ESK_BACKUP_IMAGE_PRIVATE_H
@@ -15,7 +15,7 @@
 #define ESKI_BLOCK_BYTES ESK_ARCHIVE_BYTES_MAX
 
 struct eski_image_entry {
-    char *name; /* The path relative to the data folder. */
+    char *name; /* The path relative to the data directory. */
     bool is_folder;
     uint64_t inode;
     pthread_mutex_t lock; /* Guards the members below, and is held while the file is read. */

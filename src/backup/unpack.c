@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Unpacks an archive into restore.tmp, then moves its files into the data folder. */
+/* Unpacks an archive into restore.tmp, then moves its files into the data directory. */
 #include "backup/unpack.h"
 
 #include "backup/cluster.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores a backup into a data folder. The archive is unpacked into restore.tmp, and its files
- * move to the data folder once all are verified and synced. The calls block, and run on the main
+/* Restores a backup into a data directory. The archive is unpacked into restore.tmp, and its files
+ * move to the data directory once all are verified and synced. The calls block, and run on the main
  * thread before the broker starts. */
 #ifndef ESK_BACKUP_UNPACK_H
 #define ESK_BACKUP_UNPACK_H

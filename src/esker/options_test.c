@@ -285,7 +285,7 @@ static void leftover_quotes_are_removed(void **state) {
     assert_int_equal(NUMBER(SHARDS), 3);
 }
 
-/* A data folder with such a name may already exist, and its data must still be found. */
+/* A data directory with such a name may already exist, and its data must still be found. */
 static void a_path_that_exists_is_taken_as_it_is_written(void **state) {
     (void)state;
     char name[96];

@@ -16,7 +16,8 @@ enum esk_delivery_kind {
     ESK_DELIVERY_JOIN = 4,     /* A join request or its response. */
     ESK_DELIVERY_RPC = 5,      /* An RPC request or response. */
     /* The sender's node counter, and its recorded value of the receiver's. These counters reveal a
-     * node that runs from an older copy of its data folder (broker/cluster/integrity/node_state.h).
+     * node that runs from an older copy of its data directory
+     * (broker/cluster/integrity/node_state.h).
      */
     ESK_DELIVERY_COUNTER = 6,
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Creates the first admin key, named "bootstrap", whose secret is written to a file in the
- * data folder. The file is written before the key is stored. A crash in between leaves a secret
+ * data directory. The file is written before the key is stored. A crash in between leaves a secret
  * that matches no key, and the next start creates both again. While an admin key exists, the file
  * is never touched, even if it was changed or deleted. With --bootstrap-key-file, the operator
  * supplies the secret, and no file is written. */

@@ -72,7 +72,7 @@ static void list_partitions_elsewhere(const struct esk_broker_shard *shard,
     }
 }
 
-/* Creates a backup of only this node's data folder. */
+/* Creates a backup of only this node's data directory. */
 static enum esk_err back_up_folder(struct esk_broker_shard *shard, bool is_partial,
                                    void (*done)(void *context), void *context,
                                    struct esk_backup **backup, struct esk_error *error) {

@@ -21,9 +21,9 @@ enum esk_err eski_missing_interrupt(const struct esk_buffer *lines, const char *
                                     struct esk_error *error);
 enum esk_err eski_refuse_damaged_catalogue(struct esk_error *error);
 
-/* --- The backup of one data folder (folder.c) --- */
+/* --- The backup of one data directory (folder.c) --- */
 
-/* Creates a backup of this node's data folder. `missing` has a line for each partition without a
+/* Creates a backup of this node's data directory. `missing` has a line for each partition without a
  * replica on this node. */
 struct esk_backup *eski_folder_backup_create(struct esk_broker_shard *home, bool is_partial,
                                              struct esk_slice missing, void (*done)(void *context),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A backup of only this node's data folder. The first read checks the files and then starts the
+/* A backup of only this node's data directory. The first read checks the files and then starts the
  * underlying backup (backup/backup.h), to which later reads are forwarded. */
 #include "broker/backup/rpc_private.h"
 

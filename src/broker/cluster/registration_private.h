@@ -31,7 +31,7 @@ struct eski_registration {
     atomic_uint_fast64_t first_new_group;
     uint64_t next_new_group, new_groups_ns;
     struct esk_mail space_mail;
-    atomic_uint_fast64_t free_bytes, total_bytes; /* Of the data folder's file system. */
+    atomic_uint_fast64_t free_bytes, total_bytes; /* Of the data directory's file system. */
     struct eski_dead_nodes dead_nodes;
     struct esk_clock_monitor clocks;
     struct eski_readiness *readiness;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A shard's memory budgets for groups. They are checked before an entry is submitted and never when
- * it is applied, so a data folder opens under any --memory. */
+ * it is applied, so a data directory opens under any --memory. */
 #include "broker/groups/coordinator_private.h"
 
 /* Groups and commits may use 1/8 of --memory, and classic members another 1/8. */

@@ -140,7 +140,7 @@ enum esk_err eski_node_state_renew(struct esk_broker *broker, struct esk_error *
     return err == ESK_ERR_NO_SPACE ? ESK_OK : err;
 }
 
-/* --- Recovering a damaged data folder --- */
+/* --- Recovering a damaged data directory --- */
 
 bool eski_damage_is_tolerated(const struct esk_broker *broker, struct esk_salvage *salvage) {
     const struct eski_integrity *integrity = broker->integrity;

@@ -79,7 +79,7 @@ static enum esk_err missing_meta(struct esk_platform *platform, const char *fold
     if (found) {
         return esk_fail(error, ESK_ERR_CORRUPT, "%s has data but no esker.meta", folder);
     }
-    /* The data folder is new. If `groups` is missing, err is already ESK_ERR_NOT_FOUND. */
+    /* The data directory is new. If `groups` is missing, err is already ESK_ERR_NOT_FOUND. */
     return err == ESK_OK ? ESK_ERR_NOT_FOUND : err;
 }
 
@@ -154,7 +154,7 @@ char *eski_layout_journal(const char *folder, uint64_t layout, uint32_t shard) {
     return esk_text_format("%s/journal/%llu-%u", folder, (unsigned long long)layout, shard);
 }
 
-/* --- Checking that a data folder without esker.meta is new --- */
+/* --- Checking that a data directory without esker.meta is new --- */
 
 static enum esk_err stop_at_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
                                   struct esk_error *error) {

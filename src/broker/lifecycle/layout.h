@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Manages the data folder: its lock, its identity file, the paths of journals and other files, and
- * which layout of journals is current. docs/internals/format-data-folder.md describes the names and
- * bytes. All functions block. */
+/* Manages the data directory: its lock, its identity file, the paths of journals and other files,
+ * and which layout of journals is current. docs/internals/format-data-folder.md describes the names
+ * and bytes. All functions block. */
 #ifndef ESK_BROKER_LIFECYCLE_LAYOUT_H
 #define ESK_BROKER_LIFECYCLE_LAYOUT_H
 
@@ -29,7 +29,7 @@ struct eski_layout {
 enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
                               struct esk_file **lock, struct esk_error *error);
 
-/* Reads esker.meta. Returns ESK_ERR_NOT_FOUND for a new data folder, and ESK_ERR_VERSION or
+/* Reads esker.meta. Returns ESK_ERR_NOT_FOUND for a new data directory, and ESK_ERR_VERSION or
  * ESK_ERR_CORRUPT with the file's name for an unreadable file. A folder with data but without
  * esker.meta is ESK_ERR_CORRUPT too. */
 enum esk_err eski_layout_load(struct esk_platform *platform, const char *folder,

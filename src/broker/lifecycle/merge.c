@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A part is a node's data folder as a power cut would have left it, with the files of only some
+/* A part is a node's data directory as a power cut would have left it, with the files of only some
  * replicas. Each part is recovered by itself, like an old layout of journals when the number of
  * shards changes. The catalogue is recovered first, because it says which partitions exist.
  *
@@ -171,7 +171,7 @@ static enum esk_err add_offset_partition(struct merge *merge, uint64_t group_id)
     return err;
 }
 
-/* --- Merging all parts of the backup into the data folder --- */
+/* --- Merging all parts of the backup into the data directory --- */
 
 static int compare_group_states(const void *a, const void *b) {
     const struct esk_raft_group_state *left = a, *right = b;

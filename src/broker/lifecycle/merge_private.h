@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores a cluster backup by merging the nodes' parts into one data folder. All functions
+/* Restores a cluster backup by merging the nodes' parts into one data directory. All functions
  * block. */
 #ifndef ESK_BROKER_LIFECYCLE_MERGE_PRIVATE_H
 #define ESK_BROKER_LIFECYCLE_MERGE_PRIVATE_H
@@ -11,7 +11,7 @@
 bool eski_merge_is_due(const struct esk_broker *broker);
 
 /* Writes the contents of each part's journals to the partitions' files, moves those files into the
- * data folder, and adopts the identity of the old cluster, which is then refounded. The storage
+ * data directory, and adopts the identity of the old cluster, which is then refounded. The storage
  * must be open, and no shards may exist. Appends to `states` a struct esk_raft_group_state for each
  * partition in the backup, ascending by group id. The caller opens a new journal layout with these
  * states. */

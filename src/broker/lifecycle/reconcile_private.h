@@ -2,8 +2,8 @@
 /* Reconciliation: after --restore or --new-cluster-from, the first start makes everything that
  * refers to a log agree with what is left of that log (docs/guides/recovery.md).
  *
- * The recovery leaves the folder `reconcile` in the data folder, and the start removes it when all
- * steps are durable. Every step can be repeated, so a start that fails midway loses nothing.
+ * The recovery leaves the folder `reconcile` in the data directory, and the start removes it when
+ * all steps are durable. Every step can be repeated, so a start that fails midway loses nothing.
  *
  * All functions block and run in the thread that starts the broker. That thread reads the state of
  * the partitions directly: until the reconciliation has ended, no coordinator, cleaner or client

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Recovers the data folder into shards and their partitions. If the journal count has changed,
+/* Recovers the data directory into shards and their partitions. If the journal count has changed,
  * everything is first checkpointed into segments and snapshots, and then continues in the journals
  * of a new layout. The old journals stay valid until esker.meta names the new layout. */
 #include "broker/cluster/integrity/integrity_private.h"
@@ -258,8 +258,8 @@ static enum esk_err check_known(struct esk_broker *broker, uint64_t id, struct e
 }
 
 /* Checks that the journals contain every offset partition in which this node votes. Such a replica
- * was created with the data folder or caught up before it became a voter, so its absence means that
- * a journal is gone. */
+ * was created with the data directory or caught up before it became a voter, so its absence means
+ * that a journal is gone. */
 static enum esk_err check_founded(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     enum esk_err err = ESK_OK;
@@ -529,7 +529,7 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     return err;
 }
 
-/* --- Recovering the whole data folder --- */
+/* --- Recovering the whole data directory --- */
 
 /* Recovers everything into shards of this layout and opens their journals. */
 static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool founded,

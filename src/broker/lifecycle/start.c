@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Starts and stops the broker. A start takes these steps:
- * 1. Lock the data folder, load its identity, and read each shard's journal.
+ * 1. Lock the data directory, load its identity, and read each shard's journal.
  * 2. Replay Raft group 0, the catalogue, which lists the partitions.
  * 3. Load the partitions from disk, replay them, and set unknown folders aside.
  * 4. Raise and store the Raft terms, and store the identity.

@@ -8,7 +8,7 @@
 
 struct esk_broker;
 
-/* Locks the data folder, recovers, and starts to serve. Blocks, so it must be called in the main
+/* Locks the data directory, recovers, and starts to serve. Blocks, so it must be called in the main
  * thread or a worker, never in a loop. The loops must be able to run meanwhile. */
 enum esk_err esk_broker_start(const struct esk_broker_options *options, struct esk_broker **broker,
                               struct esk_error *error);

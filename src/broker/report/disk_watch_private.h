@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Logs a warning while the data folder's disk fills up, before any write is refused. Runs in the
+/* Logs a warning while the data directory's disk fills up, before any write is refused. Runs in the
  * loop of shard 0. */
 #ifndef ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H
 #define ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H

@@ -10,7 +10,7 @@
 struct esk_broker_shard;
 
 struct esk_disk_stats {
-    uint64_t total_bytes; /* The size of the data folder's file system. */
+    uint64_t total_bytes; /* The size of the data directory's file system. */
     uint64_t free_bytes;
     uint64_t journal_bytes;
     uint64_t pool_bytes; /* Files kept for reuse, which are deleted before any write is refused. */

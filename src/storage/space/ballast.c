@@ -124,7 +124,8 @@ static enum esk_err write_noise(struct esk_ballast *ballast, struct esk_file *fi
 }
 
 /* Makes the file exactly `target` bytes long and fully allocated. A file from an earlier run is
- * truncated first, because in a copied data folder it may share its blocks and reserve no space. */
+ * truncated first, because in a copied data directory it may share its blocks and reserve no space.
+ */
 static enum esk_err allocate(struct esk_ballast *ballast, struct esk_file *file, uint64_t target,
                              struct esk_error *error) {
     uint64_t from = ballast->allocated;

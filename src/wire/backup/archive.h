@@ -9,7 +9,7 @@
 
 #define ESK_ARCHIVE_BYTES_MAX (256u * 1024) /* The largest payload of one frame. */
 #define ESK_ARCHIVE_NAME_BYTES_MAX 1024
-/* Version 1 holds one data folder. Version 2 holds one part for each node of a cluster. */
+/* Version 1 holds one data directory. Version 2 holds one part for each node of a cluster. */
 #define ESK_ARCHIVE_VERSION_FOLDER 1
 #define ESK_ARCHIVE_VERSION_CLUSTER 2
 /* The name of the file in a partial backup that has a line TOPIC/PARTITION for each partition that
@@ -22,7 +22,7 @@ enum esk_archive_kind {
     /* `number` is the approximate total size of all files in bytes; `bytes` holds the backup's time
      * in milliseconds as a u64. */
     ESK_ARCHIVE_BEGIN = 1,
-    ESK_ARCHIVE_FOLDER = 2, /* `bytes` is the path relative to the data folder. */
+    ESK_ARCHIVE_FOLDER = 2, /* `bytes` is the path relative to the data directory. */
     ESK_ARCHIVE_FILE = 3,   /* `bytes` is the relative path; `number` is the file's size. */
     /* `bytes` is content of the file that the most recent FILE frame named, at byte position
      * `number`. Parts of the file that no DATA frame covers are zero. */

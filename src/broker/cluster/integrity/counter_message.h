@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Encodes and decodes the message in which nodes exchange their node counters, which reveal a node
- * that was started from an older copy of its data folder (node_state.h, counters.c). The functions
- * are pure. */
+ * that was started from an older copy of its data directory (node_state.h, counters.c). The
+ * functions are pure. */
 #ifndef ESK_BROKER_CLUSTER_COUNTER_MESSAGE_H
 #define ESK_BROKER_CLUSTER_COUNTER_MESSAGE_H
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Small files in the data folder, each of which names a cluster other than the one in esker.meta.
- * docs/internals/format-data-folder.md has the bytes. The functions that take a folder block. */
+/* Small files in the data directory, each of which names a cluster other than the one in
+ * esker.meta. docs/internals/format-data-folder.md has the bytes. The functions that take a folder
+ * block. */
 #ifndef ESK_BROKER_CLUSTER_CLUSTER_FILE_H
 #define ESK_BROKER_CLUSTER_CLUSTER_FILE_H
 

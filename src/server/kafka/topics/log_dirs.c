@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* DescribeLogDirs and AlterReplicaLogDirs (KIP-113). The data folder is the only log directory. */
+/* DescribeLogDirs and AlterReplicaLogDirs (KIP-113). The data directory is the only log directory.
+ */
 #include "server/kafka/topics/topics_private.h"
 
 #include "base/map.h"
