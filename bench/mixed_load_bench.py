@@ -126,7 +126,7 @@ def compare_shards(run: Any, load: Load, medians: dict[str, Figures]) -> None:
 
 
 def main() -> int:
-    with Run("Producers and consumers at the same time",
+    with Run("Producers and consumers at the same time", seconds=3,
              add_options=functools.partial(mixed.add_options, CASES)) as run:
         mixed.get_tools(run)
         cases = [case for name, case in CASES.items() if name in (run.arguments.case or CASES)]

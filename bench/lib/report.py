@@ -89,7 +89,7 @@ METHOD = """\
 
     ./do bench mixed_load                           # all cases
     ./do bench mixed_load --case 5k --case tls      # some cases; --help lists their names
-    ./do bench mixed_load --seconds 3 --rounds 1 --warmup-seconds 3    # a shorter run
+    ./do bench mixed_load --seconds 1 --rounds 1 --warmup-seconds 3    # a shorter run
     ./do bench mixed_load --case full --without kafka --seconds 20     # only Esker, for a profile
 
 A case takes under two minutes. The cases need Go, Java and Maven, and download Kafka.
@@ -98,7 +98,7 @@ A case takes under two minutes. The cases need Go, Java and Maven, and download 
   records have 100,000 different keys. Batches are uncompressed unless the case names a codec.
 - Four consumers each read a fixed quarter of the partitions, without a consumer group. When each
   record is read three times, there are twelve consumers. All clients are franz-go, in one process.
-- A round creates a topic, runs the load for 1 s, and then measures it for 5 s. Each figure is the
+- A round creates a topic, runs the load for 1 s, and then measures it for 3 s. Each figure is the
   median of three rounds. The same Kafka process serves topics with and without `flush.messages=1`.
 - On three nodes, each partition has three replicas and Kafka's `min.insync.replicas` is 2. Even at
   5,000/s, Kafka's three brokers use most of two cores, so their latency reflects a lack of CPU.
@@ -117,7 +117,8 @@ A case takes under two minutes. The cases need Go, Java and Maven, and download 
 - The benchmark fails if a record is lost, duplicated or changed.
 
 `./do bench cloud_volume` runs the same load on ext4 on a loop device, whose file in memory delays
-and limits all reads and writes. It needs root, `libfuse3-dev` and 10 GB of memory.
+and limits all reads and writes. A round measures for 5 s. The benchmark needs root, `libfuse3-dev`
+and 10 GB of memory.
 
 ## Benchmarks and hardware
 
