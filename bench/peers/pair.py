@@ -57,11 +57,7 @@ class Pair:
         self.topics += 1
         name = f"case{self.topics}"
         for peer in self.peers:
-            peer.load_program("create", topic=name, parts=partitions)
-            # Metadata names a leader before that takes produces.
-            while '"errors":0' not in peer.load_program("kafka", topic=name, parts=partitions,
-                                                        conns=partitions, secs=0.02):
-                pass
+            peer.prepare(name, partitions)
         yield name
         for peer in self.peers:
             with contextlib.closing(KafkaClient(f"127.0.0.1:{peer.port}")) as client:

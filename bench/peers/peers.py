@@ -117,8 +117,10 @@ class Kafka(Peer):
 
     def prepare(self, topic, partitions):
         self.load_program("create", topic=topic, parts=partitions)
-        # Metadata names a leader before that takes produces: errors do not count yet.
-        self.load_program("kafka", topic=topic, parts=partitions, conns=partitions, secs=1)
+        # Metadata names a leader before that leader takes produces.
+        while '"errors":0' not in self.load_program("kafka", topic=topic, parts=partitions,
+                                                    conns=partitions, secs=0.02):
+            pass
 
     def produce(self, topic, case, seconds):
         return self.report("kafka", topic=topic, parts=case.partitions, conns=case.connections,
