@@ -153,7 +153,7 @@ enum esk_client_code eski_client_query(struct esk_client *client,
 }
 
 enum esk_client_code eski_client_protocol_error(struct esk_client_error *error, const char *what) {
-    return eski_client_fail(error, ESK_CLIENT_PROTOCOL, "the broker's answer: %s", what);
+    return eski_client_fail(error, ESK_CLIENT_PROTOCOL, "the broker's answer is invalid: %s", what);
 }
 
 enum esk_client_code esk_client_describe(struct esk_client *client, const char *name,

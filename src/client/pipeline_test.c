@@ -287,7 +287,7 @@ static void invalid_responses_close_the_connection(void **state) {
         assert_int_equal(seen.count, 1);
         bool is_produce = odd.opcode == ESK_ES01_PRODUCED;
         assert_int_equal(seen.codes[0], is_produce ? ESK_CLIENT_LOST : ESK_CLIENT_PROTOCOL);
-        assert_non_null(strstr(seen.text, "the broker's answer: "));
+        assert_non_null(strstr(seen.text, "the broker's answer is invalid: "));
         esk_pipeline_close(pipeline);
         fake_broker_stop(&broker);
     }
