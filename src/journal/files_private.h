@@ -10,7 +10,9 @@
 
 /* The most concurrent journal writes; more were not faster on any disk measured. */
 #define ESKI_WRITES_MAX 8
-#define ESKI_SPARES_MAX 2 /* Released files kept for reuse; further files are deleted. */
+/* Released files kept for reuse; further files are deleted. With fewer, a load that resumes after a
+ * pause needs a new file, and filling that with zeros takes half of a cloud volume's bandwidth. */
+#define ESKI_SPARES_MAX 3
 #define ESKI_NEXT_NAME "next.tmp"
 
 /* --- files.c: creating, releasing and recycling journal files --- */
