@@ -5,17 +5,22 @@
 #define BURST_NS 400000
 /* An idempotent producer with this many requests in flight can send no more. */
 #define IN_FLIGHT_MAX 5
+/* A quarter of the default batch.size of Java's producer. */
+#define SMALL_BATCH_BYTES 4096
 /* Each request that no response prompted lets this many requests wait, up to the maximum. */
 #define CREDIT_STEP 8
 #define CREDIT_MAX 32
 
-bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t now_ns,
-                              uint64_t delay_ns) {
-    bool has_paused = pattern->in_flight == 0 && now_ns >= pattern->answered_ns + delay_ns;
+bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t batch_count,
+                              uint64_t bytes, uint64_t now_ns, uint64_t delay_ns) {
+    uint64_t pause_ns = batch_count > 1 ? delay_ns / 2 : delay_ns * 2;
+    bool has_paused = pattern->in_flight == 0 && now_ns >= pattern->answered_ns + pause_ns;
     bool is_unprompted =
         pattern->answered_ns < pattern->requested_ns && now_ns >= pattern->requested_ns + BURST_NS;
     pattern->requested_ns = now_ns;
-    if (++pattern->in_flight >= IN_FLIGHT_MAX) {
+    /* A request with a single batch may come from a producer that does not accumulate records. */
+    bool has_room = batch_count > 1 && bytes < batch_count * SMALL_BATCH_BYTES;
+    if (++pattern->in_flight >= IN_FLIGHT_MAX && !has_room) {
         pattern->credit /= 2;
         return false;
     }

@@ -3,8 +3,13 @@
  * producer down. A producer that sends whenever it gets a response must not be delayed, because its
  * rate is its number of requests in flight divided by the latency. A producer that sends on its own
  * schedule loses no throughput. There are two signs of such a producer:
- * - It pauses for longer than the delay although it has all its responses.
- * - It sends again some time after its last request, although it got no response in between. */
+ * - It pauses although it has all its responses. Before a request for several partitions, half of
+ *   the delay counts as a pause. Otherwise it takes twice the delay, so that the linger.ms of a
+ *   producer that waits for each record does not count.
+ * - It sends again some time after its last request, although it got no response in between.
+ *
+ * A producer with five requests in flight can send no more. It may wait only if its batches have
+ * room, because its next request then carries the records that arrived in the meantime. */
 #ifndef ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
 #define ESK_SERVER_KAFKA_PROTOCOL_SEND_PATTERN_H
 
@@ -18,8 +23,10 @@ struct esk_send_pattern {
     uint32_t credit; /* The number of requests that may still wait without a new sign. */
 };
 
-/* Records a request, and returns whether it may wait for `delay_ns`. */
-bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t now_ns, uint64_t delay_ns);
+/* Records a request whose batches have `bytes` in all, and returns whether it may wait for
+ * `delay_ns`. */
+bool esk_send_pattern_request(struct esk_send_pattern *pattern, uint64_t batch_count,
+                              uint64_t bytes, uint64_t now_ns, uint64_t delay_ns);
 void esk_send_pattern_answer(struct esk_send_pattern *pattern, uint64_t now_ns);
 
 #endif

@@ -17,7 +17,7 @@ static unsigned count_waits(struct esk_send_pattern *pattern, unsigned depth, ui
     for (int round = 0; round < 100; round++) {
         uint64_t now_ns = pattern->answered_ns + pause_us * 1000;
         for (unsigned i = 0; i < depth; i++, now_ns += gap_us * 1000) {
-            count += esk_send_pattern_request(pattern, now_ns, DELAY_NS);
+            count += esk_send_pattern_request(pattern, 1, 100, now_ns, DELAY_NS);
         }
         for (unsigned i = 0; i < depth; i++) {
             esk_send_pattern_answer(pattern, now_ns);
@@ -48,11 +48,36 @@ static void the_waits_end_when_a_producer_changes(void **state) {
     assert_in_range(count_waits(&pattern, 1, 50, 100), 1, 32);
 }
 
+static bool fifth_request_waits(uint64_t batch_count, uint64_t bytes) {
+    struct esk_send_pattern pattern = {0};
+    for (uint64_t ms = 1; ms < 5; ms++) {
+        esk_send_pattern_request(&pattern, batch_count, bytes, ms * 1000000, DELAY_NS);
+    }
+    return esk_send_pattern_request(&pattern, batch_count, bytes, 5000000, DELAY_NS);
+}
+
+static void a_producer_at_its_limit_waits_only_if_its_batches_have_room(void **state) {
+    (void)state;
+    assert_true(fifth_request_waits(10, 11000));
+    assert_false(fifth_request_waits(10, 160000));
+    assert_false(fifth_request_waits(1, 100));
+}
+
+static void lingering_is_a_pause_only_before_several_batches(void **state) {
+    (void)state;
+    struct esk_send_pattern single = {0};
+    struct esk_send_pattern several = {0};
+    assert_false(esk_send_pattern_request(&single, 1, 100, DELAY_NS + 1, DELAY_NS));
+    assert_true(esk_send_pattern_request(&several, 2, 200, DELAY_NS - 1, DELAY_NS));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_producer_that_sends_after_each_response_never_waits),
         cmocka_unit_test(a_producer_with_its_own_schedule_waits),
         cmocka_unit_test(the_waits_end_when_a_producer_changes),
+        cmocka_unit_test(a_producer_at_its_limit_waits_only_if_its_batches_have_room),
+        cmocka_unit_test(lingering_is_a_pause_only_before_several_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

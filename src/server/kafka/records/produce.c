@@ -345,17 +345,17 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     struct esk_kafka_produce_response_topic_produce_response *topics;
     struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
     produce->acks = request->acks;
-    uint64_t delay_ns = esk_broker_shard_options(call->broker)->flush_delay_ms * ESK_NS_PER_MS;
-    /* A transaction's commit waits for the responses. */
-    produce->may_wait =
-        esk_send_pattern_request(&call->session->produces, now_ns(call), delay_ns) &&
-        request->transactional_id.data == NULL;
     produce->end = &produce->parts;
     produce->response.responses.count = request->topic_data.count;
     produce->response.responses.items = ESK_KAFKA_NEW(call, topics, request->topic_data.count);
     for (int32_t i = 0; i < request->topic_data.count; i++) {
         add_topic(call, &request->topic_data.items[i], &topics[i]);
     }
+    uint64_t delay_ns = esk_broker_shard_options(call->broker)->flush_delay_ms * ESK_NS_PER_MS;
+    /* A transaction's commit waits for the responses. */
+    produce->may_wait = esk_send_pattern_request(&call->session->produces, produce->part_count,
+                                                 produce->received_bytes, now_ns(call), delay_ns) &&
+                        request->transactional_id.data == NULL;
     produce->response.throttle_time_ms =
         esk_kafka_throttle(call, ESK_QUOTA_PRODUCE, produce->received_bytes);
     size_t effort = LOOP_EFFORT;
