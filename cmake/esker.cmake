@@ -242,7 +242,8 @@ endfunction()
 # Adds a test that runs pytest with the remaining arguments. Bytecode is kept in the build
 # directory, so that each test does not compile the harness again.
 function(esk_pytest name kind)
-    add_test(NAME ${name} COMMAND Python3::Interpreter -m pytest -q -p no:cacheprovider ${ARGN}
+    add_test(NAME ${name}
+        COMMAND Python3::Interpreter tools/run_pytest.py -q -p no:cacheprovider ${ARGN}
         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${ESK_TESTED_PROGRAMS}/esker
         ESK_BINARY=${ESK_TESTED_PROGRAMS}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}
