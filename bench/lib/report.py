@@ -59,8 +59,24 @@ with `--shards 64` on two cores. No larger machine has been measured.
 | hundreds of records each | `full` | 8 % | 10 GB/s |
 
 The two shards are thus full when the broker uses about 5, 10 or 25 cores. To use all of 16 cores
-with the smallest batches takes `--journals 7`, and all of 64 cores `--journals 26`. A cloud volume
-is full long before that. In a cluster, the same shards also encrypt the traffic between replicas.
+with the smallest batches takes `--journals 7`, and all of 64 cores `--journals 26`. Keep two journals
+on a cloud volume, which reaches its limits first. In a cluster, the same shards also encrypt the
+traffic between replicas.
+
+## What limits the speed
+
+The shares come from `perf` profiles of the mixed load.
+
+- **Full speed with keys.** The sockets take 22 % of the CPU, writing and syncing files 21 %, the
+  broker's two copies of each batch 15 %, and checksums 6 %. Batches that are too small for a direct
+  write are written twice.
+- **zstd.** Decompression takes 45 %. Another 25 % checks that each frame keeps to its declared
+  window, so that every consumer can read it.
+- **Fixed rates.** Most batches hold one record. The allocator takes 12 %, and no function of Esker
+  more than about 2 %. Link-time optimisation makes no measurable difference.
+- **A cloud volume.** Above half of the volume's bandwidth, batches must be
+  [gathered](../internals/architecture.md#a-saturated-disk-gets-more-direct-writes), which takes
+  time. From 40,000 records/s, the clients and the simulated volume also fill both cores.
 """
 MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
 METHOD = """\
