@@ -240,10 +240,11 @@ function(esk_tests)
 endfunction()
 
 # Adds a test that runs pytest with the remaining arguments. Bytecode is kept in the build
-# directory, so that each test does not compile the harness again.
+# directory, so that each test does not compile the harness again. CMake would run the target
+# Python3::Interpreter under the emulator of a cross build, so the command names its path.
 function(esk_pytest name kind)
     add_test(NAME ${name}
-        COMMAND Python3::Interpreter tools/run_pytest.py -q -p no:cacheprovider ${ARGN}
+        COMMAND ${Python3_EXECUTABLE} tools/run_pytest.py -q -p no:cacheprovider ${ARGN}
         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${ESK_TESTED_PROGRAMS}/esker
         ESK_BINARY=${ESK_TESTED_PROGRAMS}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}

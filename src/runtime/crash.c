@@ -12,6 +12,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -116,9 +117,12 @@ static void on_fatal_signal(int number, siginfo_t *cause, void *context) {
     format_frames(trace, sizeof trace);
     reporter(&crash);
     /* The signal arrives again when the handler has returned, so the core dump has the registers
-     * and the cause of the original fault. */
+     * and the cause of the original fault. A bad access repeats by itself, and qemu-user aborts if
+     * a program queues one. */
     restore_defaults();
-    if (syscall(SYS_rt_tgsigqueueinfo, getpid(), gettid(), number, cause) != 0) {
+    bool repeats =
+        number == SIGSEGV && (cause->si_code == SEGV_MAPERR || cause->si_code == SEGV_ACCERR);
+    if (!repeats && syscall(SYS_rt_tgsigqueueinfo, getpid(), gettid(), number, cause) != 0) {
         raise(number);
     }
 }
