@@ -59,9 +59,9 @@ with `--shards 64` on two cores. No larger machine has been measured.
 | hundreds of records each | `full` | 8 % | 10 GB/s |
 
 The two shards are thus full when the broker uses about 5, 10 or 25 cores. To use all of 16 cores
-with the smallest batches takes `--journals 7`, and all of 64 cores `--journals 26`. Keep two journals
-on a cloud volume, which reaches its limits first. In a cluster, the same shards also encrypt the
-traffic between replicas.
+with the smallest batches takes `--journals 7`, and all of 64 cores `--journals 26`. Keep two
+journals on a cloud volume, which reaches its limits first. In a cluster, the same shards also
+encrypt the traffic between replicas.
 
 ## What limits the speed
 
