@@ -159,7 +159,10 @@ def test_ten_thousand_segments_go_in_one_pass(broker):
         for thread in threads:
             thread.join()
     assert broker.client().get("/topics/t").json["partitions"][0]["segments"] > segments
-    until(lambda: sum(name.endswith(".index") for name in segment_files(broker)) >= segments)
+    # Each index is synced, which can take minutes in all, so each step has its own deadline.
+    for count in range(500, segments + 1, 500):
+        until(lambda: sum(name.endswith(".index") for name in segment_files(broker)) >= count,
+              f"{count} indexes")
     broker.restart()
     client = broker.client()
     client.put("/topics/t/config", {"retention_bytes": 1})
