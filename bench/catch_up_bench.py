@@ -3,13 +3,15 @@
 
 Each of three nodes is behind a proxy with 50 MB/s and a round trip of 2 or 30 ms. The rate of the
 catch-up is compared with a plain copy through such a proxy into a synced file, and the producers'
-p99 with that just before the node's return. A quick run copies 60 MB at 10 MB/s, at 30 ms only.
+p99 with that just before the node's return. One stall of the machine can decide a p99, so the round
+with the median ratio counts. A quick run copies 60 MB at 10 MB/s, at 30 ms only.
 """
 import contextlib
 import os
 import socket
 import sys
 import time
+from statistics import median
 from typing import Any
 
 from lib import Run
@@ -48,11 +50,12 @@ def add_linked_node(cluster: Any) -> Link:
     return link
 
 
-def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
-    megabytes, bytes_per_s = (60, 10 * MB) if run.quick else (600, 50 * MB)
-    plain_s = plain_copy_s(run, megabytes, round_trip_ms / 1000, bytes_per_s)
+def catch_up(run: Any, megabytes: int, bytes_per_s: int, round_trip_ms: int,
+             partitions: int) -> tuple[float, float, float]:
+    """Returns the duration, and the producers' p99 during and before the catch-up."""
+    least_s = megabytes * MB // bytes_per_s
     shape = {"topic": "t", "partitions": partitions, "size": 1000, "rate": 200,
-             "seconds": int(plain_s), "warmup_seconds": 0}
+             "seconds": least_s, "warmup_seconds": 0}
     with contextlib.ExitStack() as stack:
         cluster = Cluster(run.broker, run.folder, "--memory", "256MiB")
         stack.callback(cluster.close)
@@ -71,17 +74,28 @@ def catch_up(run: Any, round_trip_ms: int, partitions: int) -> None:
         began = time.monotonic()
         load = run.start_load(url, "produce", **shape)
         until(lambda: cluster.get(cluster[1], "/cluster")["partitions"]["under_replicated"] == 0,
-              "the catch-up", 20 * plain_s)
+              "the catch-up", 20 * least_s)
         taken_s = time.monotonic() - began
         during_ms = run.end_load(load)["latency_ms"]["p99"]
         for broker in cluster:
             run.stop(broker)
+    return taken_s, during_ms, before_ms
+
+
+def compare(run: Any, round_trip_ms: int, partitions: int) -> None:
+    megabytes, bytes_per_s = (60, 10 * MB) if run.quick else (600, 50 * MB)
+    plain_s = plain_copy_s(run, megabytes, round_trip_ms / 1000, bytes_per_s)
+    rounds = sorted((catch_up(run, megabytes, bytes_per_s, round_trip_ms, partitions)
+                     for _ in range(run.rounds)), key=lambda found: found[1] / found[2])
+    taken_s = median(found[0] for found in rounds)
+    _, during_ms, before_ms = rounds[len(rounds) // 2]
     title = f"{round_trip_ms} ms, partitions: {partitions}"
     run.headline(f"catching up at {title}", megabytes / taken_s, "MB/s",
                  {"a plain copy": megabytes / plain_s})
     run.headline(f"produce p99 while catching up at {title}", during_ms, "ms",
                  {"before": before_ms})
-    run.note(f"{title}: p99 {during_ms:.1f} ms, before {before_ms:.1f}")
+    run.note(f"{title}: p99 during and before, in ms: "
+             + ", ".join(f"{during:.1f} and {before:.1f}" for _, during, before in rounds))
     run.goal(f"{title}, rate over that of a plain copy", plain_s / taken_s, 0.7, at_least=True)
     run.goal(f"{title}, p99 over that before", during_ms / before_ms, 2)
 
@@ -90,7 +104,7 @@ def main() -> int:
     with Run("catching up over a distant link") as run:
         for round_trip_ms in (30,) if run.quick else (2, 30):
             for partitions in 1, 100:
-                catch_up(run, round_trip_ms, partitions)
+                compare(run, round_trip_ms, partitions)
     return int(run.code)
 
 

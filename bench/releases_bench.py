@@ -51,6 +51,18 @@ def start_both(run: Any, programs: tuple[str, str], partitions: int) -> list[Any
     return brokers
 
 
+def start_warm(run: Any, programs: tuple[str, str]) -> list[Any]:
+    """Writes until the journals reuse their files. A new broker fills each file with zeros once,
+    which halves the rate for a second, and builds differ in when they do it."""
+    brokers = start_both(run, programs, 16)
+    for broker in brokers:
+        broker.client().create_topic("warm", 16)
+        run.load(broker.url, "produce", topic="warm", binary=broker.door("binary"), connections=64,
+                 size=8000, requests=1000 if run.quick else 100_000, warmup_seconds=0)
+    os.sync()
+    return brokers
+
+
 def compare_starts(run: Any, programs: tuple[str, str]) -> None:
     brokers = start_both(run, programs, 1000)
     for broker in brokers:
@@ -95,7 +107,7 @@ def judge(run: Any, name: str, pairs: list[tuple[Any, Any]], cpu_figure: str) ->
 def compare_http_and_es01(run: Any, programs: tuple[str, str]) -> None:
     pairs: dict[str, list[tuple[Any, Any]]] = {name: [] for name in LOADS}
     for _ in range(run.rounds):
-        brokers = start_both(run, programs, 16)
+        brokers = start_warm(run, programs)
         for name in LOADS:
             pairs[name] += measure_pairs(run, brokers, name)
         for broker in brokers:
@@ -121,7 +133,7 @@ def compare_peerload(run: Any, name: str, sides: list[list[Any]], verb: str,
 
 def compare_kafka(run: Any, programs: tuple[str, str]) -> None:
     subprocess.run([ROOT / "bench" / "peers" / "get.sh", TOOLS], check=True)
-    brokers = start_both(run, programs, 16)
+    brokers = start_warm(run, programs)
     for name, (verb, shape) in KAFKA_LOADS.items():
         compare_peerload(run, name, [[broker] for broker in brokers], verb, secs=run.seconds / 2,
                          **shape)

@@ -8,6 +8,8 @@ import time
 from collections.abc import Callable
 
 PIECE_BYTES = 64 << 10
+# Senders wait while the queue is longer than this, as TCP makes them on a real link.
+QUEUE_S_MAX = 0.1
 
 
 def in_background(work: Callable[..., None], *arguments: object) -> None:
@@ -54,6 +56,8 @@ class Link:
                                    + len(piece) / self.bytes_per_s)
                         self._free_at[direction] = sent_at
                     pieces.put((sent_at + self.round_trip_s / 2, piece))
+                    if (excess_s := sent_at - QUEUE_S_MAX - time.monotonic()) > 0:
+                        time.sleep(excess_s)
             finally:
                 pieces.put((0, b""))
 
