@@ -15,6 +15,7 @@ enum field { LITERAL_LENGTH, OFFSET, MATCH_LENGTH, FIELD_COUNT };
 #define ACCURACY_LOG_MIN 5           /* 4.1.1 */
 #define ACCURACY_LOG_MAX 9
 #define CODE_COUNT_MAX 53
+#define READ_BITS_MAX 56
 
 /* The probabilities of the codes, where -1 means "less than 1". */
 struct distribution {
@@ -194,7 +195,7 @@ static inline uint64_t low_bits(uint64_t bits, unsigned count) {
     return bits & ((UINT64_C(1) << count) - 1);
 }
 
-/* Reads at most 56 bits. */
+/* Reads at most READ_BITS_MAX bits. */
 static inline uint64_t read_backward(struct backward_reader *reader, unsigned count) {
     reader->bits_left -= count;
     uint64_t at = (uint64_t)reader->bits_left / 8; /* Beyond the end if bits_left is negative. */
@@ -225,21 +226,32 @@ scan_sequences(struct esk_slice bytes, uint64_t count, const struct fse_table *t
         const struct fse_state *literal = &tables[LITERAL_LENGTH].states[literal_state];
         const struct fse_state *offset = &tables[OFFSET].states[offset_state];
         const struct fse_state *match = &tables[MATCH_LENGTH].states[match_state];
-        uint64_t bits = read_backward(&reader, offset->value_bits + match->value_bits);
-        if (offset->value + (bits >> match->value_bits) > window_bytes + REPEAT_OFFSET_COUNT) {
+        /* A sequence has the bits of its offset, match length and literal length, and then those of
+         * the next states. An offset is less than twice its code's value, so few need reading. */
+        if (__builtin_expect(offset->value <= window_bytes / 2, 1)) {
+            reader.bits_left -= offset->value_bits;
+        } else if (offset->value + read_backward(&reader, offset->value_bits) >
+                   window_bytes + REPEAT_OFFSET_COUNT) {
             return false;
         }
-        matched += match->value + low_bits(bits, match->value_bits);
-        reader.bits_left -= literal->value_bits;
         if (--count == 0) {
-            *size += matched;
-            return reader.bits_left == 0;
+            *size += matched + match->value + read_backward(&reader, match->value_bits);
+            return reader.bits_left == literal->value_bits;
         }
-        bits = read_backward(&reader, literal->next_bits + match->next_bits + offset->next_bits);
+        unsigned rest =
+            literal->value_bits + literal->next_bits + match->next_bits + offset->next_bits;
+        uint64_t bits;
+        if (__builtin_expect(match->value_bits + rest <= READ_BITS_MAX, 1)) {
+            bits = read_backward(&reader, match->value_bits + rest);
+            matched += match->value + (bits >> rest);
+        } else {
+            matched += match->value + read_backward(&reader, match->value_bits);
+            bits = read_backward(&reader, rest);
+        }
         offset_state = offset->next + low_bits(bits, offset->next_bits);
         bits >>= offset->next_bits;
         match_state = match->next + low_bits(bits, match->next_bits);
-        literal_state = literal->next + (bits >> match->next_bits);
+        literal_state = literal->next + low_bits(bits >> match->next_bits, literal->next_bits);
     }
 }
 
