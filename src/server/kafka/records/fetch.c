@@ -25,7 +25,7 @@
 #define READ_COMMITTED 1
 /* Batches up to this size are copied into the output, which is cheaper than a separate write
  * vector. */
-#define COPIED_BYTES_MAX 512
+#define COPIED_BYTES_MAX 2048
 /* Once a Fetch has decompressed this many bytes to convert batches to message sets, its remaining
  * partitions are left for the next Fetch. */
 #define CONVERTED_BYTES_MAX (128u << 20)
