@@ -13,6 +13,7 @@ import pytest
 
 from harness import Broker
 from harness.cluster import Cluster
+from harness.tmpfs import usable_tmpfs
 
 SLOW = set(pathlib.Path(__file__).with_name("slow.txt").read_text(encoding="utf-8").splitlines())
 # A broker's default is one shard for each core, and tests must behave alike on every machine.
@@ -39,6 +40,8 @@ def pytest_runtest_makereport(item, call):
 def data_root(request):
     """An empty folder of this test's own."""
     parent = os.environ.get("ESKER_TEST_DIR")
+    if not parent and os.environ.get("ESKER_TEST_TMPFS") and request.path.parent.name == "scenario":
+        parent = usable_tmpfs()
     root = pathlib.Path(tempfile.mkdtemp(prefix="esker-test-", dir=parent))
     yield root
     report = getattr(request.node, "report_call", None)

@@ -29,7 +29,7 @@ FORBIDDEN_WORDS = [
     (re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b"), "unfinished work is not left in the tree"),
     (re.compile(r"/wo" r"rk/|\.\./sha" r"red\b|/tmp/e" r"sk/"), "the tree stands alone"),
     (re.compile(r"\bissue" r"s? #?\d+\b", re.IGNORECASE), "the tree stands alone"),
-    (re.compile("[ \t]+$"), "white space at the end of a line"),
+    (re.compile("[ \t]$", re.MULTILINE), "white space at the end of a line"),
 ]
 SLEEP = re.compile(r"\b(?:u|nano|clock_nano|uv_|thrd_)?sleep\s*\(|Event\(\)\.wait\(\d")
 HOST = re.compile(r"\b[a-z][a-z0-9+.-]*://|\b[\w-]+\.(?:org|com|net|io|dev|cloud)\b")
@@ -140,6 +140,7 @@ def check_file(path, text, sizes):
     if name in ("utils.c", "utils.h", "util.c", "util.h", "utils.py", "util.py", "misc.c"):
         found.append((0, "a file is named after what it holds"))
     test = path.startswith("tests/") or name.endswith(("_test.c", "_test.py"))
+    forbidden = [(shape, why) for shape, why in FORBIDDEN_WORDS if shape.search(text)]
     for number, line in enumerate(lines, 1):
         if code and suffix != ".toml" and len(line) > COLUMNS_MAX:
             found.append((number, f"{len(line)} columns, more than {COLUMNS_MAX}"))
@@ -149,7 +150,7 @@ def check_file(path, text, sizes):
             found.append((number, "a test sleeps; wait for an event or use virtual time"))
         if "install-packages" in name and HOST.search(line):
             found.append((number, "a package script names no host"))
-        for shape, why in FORBIDDEN_WORDS:
+        for shape, why in forbidden:
             if shape.search(line) and not (suffix == ".md" and why.startswith("white")):
                 found.append((number, why))
     return [f"{path}:{line}: {problem}" if line else f"{path}: {problem}"
@@ -157,7 +158,8 @@ def check_file(path, text, sizes):
 
 
 def files_of(root):
-    for file in sorted(root.rglob("*")):
+    tops = [top for top in root.iterdir() if top.name not in SKIPPED_FOLDERS]
+    for file in sorted(tops + [file for top in tops for file in top.rglob("*")]):
         parts = file.relative_to(root).parts
         if file.is_file() and not SKIPPED_FOLDERS.intersection(parts):
             if file.suffix in CODE | PLAIN or file.name in CODE_NAMES:
