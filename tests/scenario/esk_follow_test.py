@@ -69,6 +69,19 @@ def test_a_record_that_is_no_text_ends_its_partition_only(broker, client, start)
     assert tail.wait(TIMEOUT_S) == 1
 
 
+@pytest.mark.parametrize("command", [("topic", "tail"), ("consume", "-f")])
+def test_a_topic_that_is_created_again_between_two_reads_ends_it(broker, client, start, command):
+    client.create_topic("t")
+    client.produce("t", "x" * 500_000)
+    reader = start(broker.url, *command, "t", "-o", "start", "-n2")
+    assert reader.stdout.read(1) == b"x"  # The full pipe now holds the next read back.
+    client.delete("/topics/t")
+    client.create_topic("t")
+    client.produce("t", "skipped", "new")
+    printed, trouble = reader.communicate(timeout=TIMEOUT_S)
+    assert reader.returncode == 1 and b"new" not in printed and b"was deleted meanwhile" in trouble
+
+
 def test_a_tail_over_a_restart_misses_nothing(fixed_broker, start):
     """Also of partitions that had no record before, written while it was away."""
     fixed_broker.client().create_topic("t", partitions=3)

@@ -242,6 +242,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
         eski_unknown_partition(consume->topic, consume->partition, &consume->error);
     } else if (esk_quota_check_consume(consume->caller, esk_loop_now_ns(shard->loop),
                                        &consume->retry_after_s, &consume->error) == ESK_OK) {
+        consume->topic_id = topic->first_group;
         send_read(job, esk_partition_group(&topic->groups, consume->partition));
         return;
     }

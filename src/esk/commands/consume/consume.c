@@ -23,7 +23,7 @@ char *eski_consume_path(const struct eski_consume_state *consumer, const struct 
     char query[192];
     snprintf(query, sizeof(query),
              "/consume?partition=%" PRIu32 "&offset=%" PRIu64 "&max_records=%" PRIu64
-             "&encoding=%s&wait_ms=%" PRIu32 "%s",
+             "&with_topic_id=1&encoding=%s&wait_ms=%" PRIu32 "%s",
              cursor->partition, cursor->offset, most, consumer->printer.encoding, wait_ms,
              esk_isolation_query(consumer->session));
     return esk_path("/topics/", consumer->topic, query);
@@ -129,6 +129,14 @@ int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *c
     int code = esk_session_read(consumer->session, answer, &root);
     if (code != ESK_EXIT_DONE) {
         return code;
+    }
+    uint64_t topic_id = esk_json_field_number(&root, "topic_id"); /* 0 from an older broker. */
+    consumer->topic_id = consumer->topic_id != 0 ? consumer->topic_id : topic_id;
+    if (topic_id != 0 && topic_id != consumer->topic_id) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "the topic %s was deleted meanwhile; run the command again to read "
+                               "the new topic of that name",
+                               consumer->topic);
     }
     cursor->end = esk_json_field_number(&root, "high_watermark");
     return eski_consume_finish(

@@ -26,6 +26,7 @@ struct eski_consume_state {
     struct esk_session *session;
     struct esk_client *binary; /* The ES01 client; NULL for HTTP. */
     const char *topic;
+    uint64_t topic_id;          /* 0 until a response names it. */
     const char *group;          /* NULL if offsets are not committed. */
     struct eski_member *member; /* NULL unless consuming as a group member. */
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */

@@ -20,6 +20,7 @@ struct consume_call {
     int64_t timestamp_ms;
     bool is_base64;
     bool decodes;
+    bool has_topic_id;
     struct eski_decoder decoder;
 };
 
@@ -40,6 +41,7 @@ enum {
     ENCODING,
     UNIONS,
     ISOLATION,
+    WITH_TOPIC_ID,
     PARAMETER_COUNT
 };
 
@@ -67,6 +69,7 @@ static enum esk_err read_parameters(struct esk_request *request,
         [WAIT_MS] = {.name = "wait_ms", .high = ESK_FETCH_WAIT_MS_MAX},
         [UNIONS] = {.name = "unions", .is_text = true},
         [ISOLATION] = {.name = "isolation", .is_text = true},
+        [WITH_TOPIC_ID] = {.name = "with_topic_id", .high = 1},
         [ENCODING] = {.name = "encoding", .is_text = true, .text = esk_slice_text("utf8")},
     };
     memcpy(given, parameters, sizeof parameters);
@@ -78,6 +81,7 @@ static enum esk_err read_parameters(struct esk_request *request,
     if (!given[PARTITION].is_given) {
         return esk_body_missing("partition", error);
     }
+    call->has_topic_id = given[WITH_TOPIC_ID].number == 1;
     call->is_base64 = esk_slice_equal(given[ENCODING].text, esk_slice_text("base64"));
     call->decodes = esk_slice_equal(given[ENCODING].text, esk_slice_text("schema"));
     if (!call->is_base64 && !call->decodes &&
@@ -145,6 +149,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         return;
     }
     eski_consume_encoder_init(&call->encoder, consume, call->is_base64);
+    call->encoder.has_topic_id = call->has_topic_id;
     if (call->decodes) {
         eski_consume_encoder_use(&call->encoder, &call->decoder.rendered);
     }

@@ -373,8 +373,11 @@ static void step_tail(struct eski_consume_encoder *encoder) {
     }
     char *at = put_text(put_head(encoder), "],\"next_offset\":");
     at = put_text(put_number(at, encoder->walk.next_offset), ",\"high_watermark\":");
-    set_built_literal(encoder,
-                      put_text(put_number(at, encoder->walk.consume->high_watermark), "}"));
+    at = put_number(at, encoder->walk.consume->high_watermark);
+    if (encoder->has_topic_id) {
+        at = put_number(put_text(at, ",\"topic_id\":"), encoder->walk.consume->topic_id);
+    }
+    set_built_literal(encoder, put_text(at, "}"));
 }
 
 /* Advances the state machine by one step, which may set the next token. */
