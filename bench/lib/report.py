@@ -70,7 +70,7 @@ The shares come from `perf` profiles of the mixed load.
 - **Full speed with keys.** The sockets take 22 % of the CPU, writing and syncing files 21 %, the
   broker's two copies of each batch 15 %, and checksums 6 %. Batches that are too small for a direct
   write are written twice.
-- **zstd.** Decompression takes 45 %. Another 25 % checks that each frame keeps to its declared
+- **zstd.** Decompression takes 45 %. Another 20 % checks that each frame keeps to its declared
   window, so that every consumer can read it.
 - **Fixed rates.** Most batches hold one record. The allocator takes 12 %, and no function of Esker
   more than about 2 %. Link-time optimisation makes no measurable difference.
