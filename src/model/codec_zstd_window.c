@@ -47,10 +47,10 @@ static const struct alphabet {
 
 /* A state of an FSE decoder. Bits from the stream are added to both `value` and `next`. */
 struct fse_state {
-    uint32_t value;
-    uint16_t next;
-    uint8_t value_bits;
-    uint8_t next_bits;
+    uint32_t value, value_mask;
+    uint16_t next, next_mask;
+    uint8_t value_bits, next_bits;
+    uint8_t total_bits;
 };
 
 struct fse_table {
@@ -155,10 +155,14 @@ static void build_table(const struct alphabet *alphabet, const struct distributi
         unsigned code = codes[state];
         unsigned rank = ranks[code]++;
         unsigned bits = distribution->accuracy_log - highest_bit(rank);
+        unsigned value_bits = alphabet->extra_bits[code];
         table->states[state] = (struct fse_state){.value = values[code],
-                                                  .value_bits = alphabet->extra_bits[code],
+                                                  .value_mask = (1U << value_bits) - 1,
                                                   .next = (uint16_t)((rank << bits) - size),
-                                                  .next_bits = (uint8_t)bits};
+                                                  .next_mask = (uint16_t)((1U << bits) - 1),
+                                                  .value_bits = (uint8_t)value_bits,
+                                                  .next_bits = (uint8_t)bits,
+                                                  .total_bits = (uint8_t)(value_bits + bits)};
     }
     table->accuracy_log = distribution->accuracy_log;
     table->is_built = true;
@@ -191,23 +195,24 @@ struct backward_reader {
     int64_t bits_left; /* Negative after a read beyond the start. */
 };
 
-static inline uint64_t low_bits(uint64_t bits, unsigned count) {
-    return bits & ((UINT64_C(1) << count) - 1);
-}
-
-/* Reads at most READ_BITS_MAX bits. */
-static inline uint64_t read_backward(struct backward_reader *reader, unsigned count) {
-    reader->bits_left -= count;
-    uint64_t at = (uint64_t)reader->bits_left / 8; /* Beyond the end if bits_left is negative. */
+/* Consumes at most READ_BITS_MAX bits, and returns a word whose lowest bits they are. The word's
+ * address does not depend on `count`, so the processor loads it while it looks up the count. */
+static inline uint64_t read_unmasked(struct backward_reader *reader, unsigned count) {
+    int64_t first_bit = (reader->bits_left - READ_BITS_MAX) & -8;
     uint64_t word = 0;
-    if (__builtin_expect(at + 8 <= reader->bytes.size, 1)) {
-        word = __builtin_bswap64(esk_load_u64(reader->bytes.data + at));
+    if (__builtin_expect(first_bit >= 0, 1)) {
+        word = __builtin_bswap64(esk_load_u64(reader->bytes.data + first_bit / 8));
     } else {
-        for (size_t i = reader->bytes.size; i-- > at;) {
-            word = word << 8 | reader->bytes.data[i];
+        for (int64_t i = first_bit / 8 + 7; i >= first_bit / 8; i--) {
+            word = word << 8 | (i >= 0 ? reader->bytes.data[i] : 0);
         }
     }
-    return low_bits(word >> (reader->bits_left & 7), count);
+    reader->bits_left -= count;
+    return word >> (reader->bits_left - first_bit);
+}
+
+static inline uint64_t read_backward(struct backward_reader *reader, unsigned count) {
+    return read_unmasked(reader, count) & ((UINT64_C(1) << count) - 1);
 }
 
 /* Checks the offsets of `count` sequences, and adds the lengths of their matches to *size. */
@@ -228,35 +233,37 @@ scan_sequences(struct esk_slice bytes, uint64_t count, const struct fse_table *t
         const struct fse_state *match = &tables[MATCH_LENGTH].states[match_state];
         /* A sequence has the bits of its offset, match length and literal length, and then those of
          * the next states. An offset is less than twice its code's value, so few need reading. */
-        if (__builtin_expect(offset->value <= window_bytes / 2, 1)) {
-            reader.bits_left -= offset->value_bits;
-        } else if (offset->value + read_backward(&reader, offset->value_bits) >
-                   window_bytes + REPEAT_OFFSET_COUNT) {
+        unsigned total = offset->total_bits + match->total_bits + literal->total_bits;
+        count--;
+        if (__builtin_expect(
+                count > 0 && offset->value <= window_bytes / 2 && total <= READ_BITS_MAX, 1)) {
+            uint64_t bits = read_unmasked(&reader, total);
+            offset_state = offset->next + (bits & offset->next_mask);
+            bits >>= offset->next_bits;
+            match_state = match->next + (bits & match->next_mask);
+            bits >>= match->next_bits;
+            literal_state = literal->next + (bits & literal->next_mask);
+            matched += match->value + (bits >> literal->total_bits & match->value_mask);
+            continue;
+        }
+        if (offset->value + read_backward(&reader, offset->value_bits) >
+            window_bytes + REPEAT_OFFSET_COUNT) {
             return false;
         }
-        if (--count == 0) {
-            *size += matched + match->value + read_backward(&reader, match->value_bits);
-            return reader.bits_left == literal->value_bits;
+        matched += match->value + read_backward(&reader, match->value_bits);
+        reader.bits_left -= literal->value_bits;
+        if (count == 0) {
+            *size += matched;
+            return reader.bits_left == 0;
         }
-        unsigned rest =
-            literal->value_bits + literal->next_bits + match->next_bits + offset->next_bits;
-        uint64_t bits;
-        if (__builtin_expect(match->value_bits + rest <= READ_BITS_MAX, 1)) {
-            bits = read_backward(&reader, match->value_bits + rest);
-            matched += match->value + (bits >> rest);
-        } else {
-            matched += match->value + read_backward(&reader, match->value_bits);
-            bits = read_backward(&reader, rest);
-        }
-        offset_state = offset->next + low_bits(bits, offset->next_bits);
-        bits >>= offset->next_bits;
-        match_state = match->next + low_bits(bits, match->next_bits);
-        literal_state = literal->next + low_bits(bits >> match->next_bits, literal->next_bits);
+        literal_state = literal->next + read_backward(&reader, literal->next_bits);
+        match_state = match->next + read_backward(&reader, match->next_bits);
+        offset_state = offset->next + read_backward(&reader, offset->next_bits);
     }
 }
 
 #ifdef __x86_64__
-/* The scan consists of variable shifts and masks, for which BMI2 has single instructions. */
+/* The scan consists mostly of variable shifts, for which BMI2 has single instructions. */
 #define BMI2 __attribute__((target("bmi2")))
 
 static BMI2 bool scan_sequences_bmi2(struct esk_slice bytes, uint64_t count,
