@@ -148,6 +148,9 @@ void esk_kafka_answer_listing(struct esk_kafka_call *call, size_t entry_count,
     esk_post(answer->request->client->shard->kafka->helper, &answer->mail);
 }
 
+/* Enough for about 25 partitions, and small enough for the allocator's thread cache. */
+#define PIECES_BYTES_FIRST 1024
+
 void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
                             void (*send)(struct esk_connection *connection,
                                          struct esk_slice records)) {
@@ -158,6 +161,8 @@ void esk_kafka_send_records(struct esk_kafka_call *call, const void *response,
     struct esk_error error;
     ESK_ASSERT(esk_list_first(&request->client->requests) == &request->link);
     esk_kafka_pieces_init(&pieces, 1);
+    (void)esk_buffer_grow(&pieces.bytes, PIECES_BYTES_FIRST);
+    (void)esk_buffer_grow(&pieces.pieces, PIECES_BYTES_FIRST);
     if (esk_kafka_encode_pieces(eski_kafka_write_head(request, head), response, &pieces, &error) !=
         ESK_OK) {
         give_up(request, &error);
