@@ -90,9 +90,9 @@ def compare(run: Any, round_trip_ms: int, partitions: int) -> None:
     taken_s = median(found[0] for found in rounds)
     _, during_ms, before_ms = rounds[len(rounds) // 2]
     title = f"{round_trip_ms} ms, partitions: {partitions}"
-    run.headline(f"catching up at {title}", megabytes / taken_s, "MB/s",
+    run.headline(f"catching up at {title}", megabytes / taken_s, " MB/s",
                  {"a plain copy": megabytes / plain_s})
-    run.headline(f"produce p99 while catching up at {title}", during_ms, "ms",
+    run.headline(f"produce p99 while catching up at {title}", during_ms, " ms",
                  {"before": before_ms})
     run.note(f"{title}: p99 during and before, in ms: "
              + ", ".join(f"{during:.1f} and {before:.1f}" for _, during, before in rounds))

@@ -70,13 +70,23 @@ The shares come from `perf` profiles of the mixed load.
 - **Full speed with keys.** The sockets take 22 % of the CPU, writing and syncing files 21 %, the
   broker's two copies of each batch 15 %, and checksums 6 %. Batches that are too small for a direct
   write are written twice.
-- **zstd.** Decompression takes 45 %. Another 20 % checks that each frame keeps to its declared
-  window, so that every consumer can read it.
-- **Fixed rates.** Most batches hold one record. The allocator takes 12 %, and no function of Esker
-  more than about 2 %. Link-time optimisation makes no measurable difference.
+- **LZ4.** Decompression takes 19 %, the frames' checksums 7 %, copies 7 %, files 17 % and the
+  sockets 9 %. Every batch is decompressed so that its records can be checked.
+- **zstd.** Decompression takes 52 %. Another 19 % checks that each frame keeps to its declared
+  window, so that every consumer can read it. With either codec the clients use about four fifths of
+  the CPU, so a broker that used none would raise the rate by at most a quarter.
+- **Fixed rates.** Most batches hold one record, so the cost is per batch. The allocator takes 13 %,
+  and no function of Esker more than about 2 %. Link-time optimisation, larger pooled buffers and
+  prefetching the producers' state make no measurable difference. A longer `--flush-delay` lowers
+  the cost and raises the latency.
+- **Three nodes at a fixed rate.** The kernel takes 39 %, Esker and Raft 38 %, the C library 17 %
+  and encryption 5 %. Each journal writes separately for the entries of each leader.
+- **Three nodes at full speed.** The sockets take 22 %, encryption 21 %, copies 20 % and files 11 %.
+  Esker always encrypts the traffic between nodes, and the Kafka that it is compared with does not.
 - **A cloud volume.** Above half of the volume's bandwidth, batches must be
   [gathered](../internals/architecture.md#a-saturated-disk-gets-more-direct-writes), which takes
-  time. From 40,000 records/s, the clients and the simulated volume also fill both cores.
+  time. By calculation, a p99 of 25 ms at 80,000 records/s would need 3,700 writes a second. From
+  40,000 records/s, the clients and the simulated volume also fill both cores.
 """
 MIXED_COLUMNS = ["rate", "broker CPU per record", "end-to-end p99", "memory"]
 METHOD = """\
