@@ -29,6 +29,8 @@ func (l load) transactions() report {
 	for i := range clients {
 		client, err := kgo.NewClient(kgo.SeedBrokers(l.addr),
 			kgo.TransactionalID(fmt.Sprint(l.topic, "-", i)),
+			// A retried produce waits for new metadata. The default of 5 s would outlast a turn.
+			kgo.MetadataMinAge(100*time.Millisecond),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(),
 			kgo.ProducerBatchCompression(kgo.NoCompression()))
 		fail(err)
