@@ -102,8 +102,9 @@ METHOD = """\
 - A benchmark alternates between Esker and the program that it is compared with, repeats the
   measurement, and reports medians. It stores its data below `build/bench`, or below `$BENCH_DIR`.
 - With `--case`, `--record` replaces only the figures of those cases.
-- Before each case, Kafka gets that case's load for 10 s (`--warmup-seconds`), so that the JVM
-  compiles its code. A Kafka that has just started gets three times as much, and a cluster six.
+- Before each case, Kafka gets that case's load in periods of 10 s (`--warmup-seconds`), until the
+  JVM's compilers are busy for less than a quarter of a period. After 24 periods, the benchmark goes
+  on and reports that Kafka is not warm.
 - When a load is sent at a fixed rate, latency counts from the time at which a request was due.
 - Each benchmark has goals, and exits with 1 if it misses a goal. Some goals are not met today.
   [`bench/results.json`](results.json) has the goals and all other output of the
@@ -118,7 +119,7 @@ METHOD = """\
     ./do bench mixed_load --seconds 1 --rounds 1 --warmup-seconds 3    # a shorter run
     ./do bench mixed_load --case full --without kafka --seconds 20     # only Esker, for a profile
 
-A case takes under two minutes. The cases need Go, Java and Maven, and download Kafka.
+A case takes two to six minutes. The cases need Go, Java and Maven, and download Kafka.
 
 - Four idempotent producers send JSON records of 1 KiB with `acks=all` and a linger of 1 ms. Keyed
   records have 100,000 different keys. Batches are uncompressed unless the case names a codec.

@@ -6,7 +6,7 @@ Every benchmark takes
   --record       put the results into docs/reference/performance.md, in the place of the last ones
   --seconds N    how long each measurement is
   --rounds N     how often it is repeated; medians are reported
-  --warmup-seconds N   unmeasured load for Kafka before each case; see peers/warmup.py
+  --warmup-seconds N   the length of one period of Kafka's warm-up; see peers/warmup.py
 The folder for data is made below $BENCH_DIR, else below build/bench of the tree, and is removed.
 The programs come from $ESKER_BUILD, else build/release. Exit codes: 0 all goals are reached, 1 not.
 """
