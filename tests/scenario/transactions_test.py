@@ -264,3 +264,15 @@ def test_an_id_belongs_to_the_key_that_used_it_first(make_broker):
     assert other.call("ListTransactions", 1)["TransactionStates"] == []
     assert other.call("DescribeTransactions", 0, TransactionalIds=["tx"])[
         "TransactionStates"][0]["ErrorCode"] == Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+
+
+def test_a_response_that_is_sent_from_a_file_lists_its_aborted_transactions(broker, client):
+    """After a restart, batches of this size are sent with sendfile."""
+    client.create_topic("t")
+    producer = Producer(broker.kafka())
+    for name, commits in ("first", True), ("aborted", False), ("third", True):
+        producer.run(commits, "t", *[name.ljust(200).encode()] * 100)
+    kafka = broker.restart().kafka()
+    for _ in range(2):  # The first read opens the file.
+        values = [value.strip() for value in committed_values(kafka, "t")]
+        assert values == ["first"] * 100 + ["third"] * 100

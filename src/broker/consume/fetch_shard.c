@@ -274,8 +274,9 @@ static bool take_span(struct esk_fetch_item *item, struct esk_partition *partiti
         return false;
     }
     item->offset = part.span.next_offset;
-    record_aborted(item, esk_partition_aborted(partition), from, item->bytes == 0);
+    bool is_first = item->bytes == 0;
     count_bytes(item, part.span.size);
+    record_aborted(item, esk_partition_aborted(partition), from, is_first);
     add_part(item, &part);
     return true;
 }
