@@ -80,6 +80,8 @@ def differences(then: Any, now: Any, place: str = "") -> list[str]:
     if isinstance(then, dict) and isinstance(now, dict):
         found = []
         for name, value in then.items():
+            if name not in now and name == "last_used_ms":
+                continue  # A key's first use is stored with a delay, so the kill may have lost it.
             if name not in now:
                 found.append(f"{place}.{name} is gone")
             elif name in RISING:
