@@ -19,9 +19,10 @@ enum esk_feature_level {
     ESK_LEVEL_DEPLOYMENT = 2, /* Named listeners and nodes, and cluster-wide settings. */
     ESK_LEVEL_RECORDS = 2,    /* Schema validation, dead letters, delays and conditional appends. */
     ESK_LEVEL_3 = 3,          /* Every format, message and replicated rule that 0.4 adds. */
+    ESK_LEVEL_4 = 4,          /* Every format, message and replicated rule that 0.5 adds. */
 };
 
-#define ESK_FEATURE_LEVEL ESK_LEVEL_3 /* The highest level that this program supports. */
+#define ESK_FEATURE_LEVEL ESK_LEVEL_4 /* The highest level that this program supports. */
 
 /* Returns the level that this node announces. In a build with test hooks, the environment variable
  * ESKER_NEXT_RELEASE raises the level by one, and ESKER_PREVIOUS_RELEASE=N lowers it to N. */

@@ -35,7 +35,7 @@ def use_more_features(cluster, name):
         assert client.delete(f"/topics/{topic}").status == 200
 
 
-@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2)])
+@pytest.mark.parametrize("release, level", [("fc3bc13", 1), ("817bc27", 2), ("136b56b", 3)])
 def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_root, request,
                                                              release, level):
     old = released_broker(release)
@@ -51,8 +51,9 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         traffic.advance()
 
     with Traffic(cluster.settle()) as traffic:
-        refused = cluster[1].esk("cluster", "may-stop", "--wait", check=False)
-        assert refused.returncode == 1 and "release that lacks" in refused.stderr
+        if level < 3:
+            refused = cluster[1].esk("cluster", "may-stop", "--wait", check=False)
+            assert refused.returncode == 1 and "release that lacks" in refused.stderr
         switch(1, None)
         use_more_features(cluster, "one")
         switch(2, None)
@@ -66,7 +67,7 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         assert levels(cluster) == {level}
         switch(1, None)
         switch(3, None)
-        cluster.until(lambda: levels(cluster) == {3})
+        cluster.until(lambda: levels(cluster) == {4})
         use_more_features(cluster, "all")
 
     with pytest.raises(BrokerFailed, match="feature level 3"):
