@@ -70,5 +70,5 @@ def test_a_rolling_upgrade_can_be_undone_until_its_last_node(make_broker, data_r
         cluster.until(lambda: levels(cluster) == {4})
         use_more_features(cluster, "all")
 
-    with pytest.raises(BrokerFailed, match="feature level 3"):
+    with pytest.raises(BrokerFailed, match="feature level 4"):
         cluster.add(program=old)
