@@ -147,6 +147,18 @@ struct esk_partition_removal {
 void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_removal *removal);
 
 /* A shard's counters for metrics. Any thread may read them. */
+/* The ways in which batches reach a reader, as definitions/metrics.toml describes them. */
+enum esk_read_path {
+    ESK_READ_PATH_TAIL,
+    ESK_READ_PATH_BATCH_CACHE,
+    ESK_READ_PATH_SENDFILE,
+    ESK_READ_PATH_PAGE_CACHE,
+    ESK_READ_PATH_OTHER_SHARD,
+    ESK_READ_PATH_HELPER,
+    ESK_READ_PATH_TIER,
+    ESK_READ_PATHS
+};
+
 struct esk_shard_metrics {
     struct esk_journal_metrics journal;
     struct esk_counter is_full; /* 1 while produces are refused because the disk is full. */
@@ -163,6 +175,7 @@ struct esk_shard_metrics {
     struct esk_counter direct_bytes;
     /* The bytes of the disk blocks written by tail flushes and direct writes. */
     struct esk_counter segment_bytes;
+    struct esk_counter reads[ESK_READ_PATHS];
     struct esk_counter checkpoints;
     struct esk_counter cleanup_passes;
     struct esk_counter cleanup_bytes;

@@ -644,6 +644,22 @@ void esk_broker_metrics(struct esk_broker_shard *shard, struct esk_metrics_scrap
 
 /* --- Registering a shard's own metrics --- */
 
+static void register_read_paths(struct esk_broker_shard *shard) {
+    static const char *const names[ESK_READ_PATHS] = {
+        [ESK_READ_PATH_TAIL] = "tail",
+        [ESK_READ_PATH_BATCH_CACHE] = "batch_cache",
+        [ESK_READ_PATH_SENDFILE] = "sendfile",
+        [ESK_READ_PATH_PAGE_CACHE] = "page_cache",
+        [ESK_READ_PATH_OTHER_SHARD] = "other_shard",
+        [ESK_READ_PATH_HELPER] = "helper",
+        [ESK_READ_PATH_TIER] = "tier",
+    };
+    for (size_t path = 0; path < ESK_READ_PATHS; path++) {
+        esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_READS_TOTAL, &names[path],
+                        &esk_shard_metrics(shard->log)->reads[path]);
+    }
+}
+
 void eski_metrics_start(struct esk_broker_shard *shard) {
     const struct esk_shard_metrics *metrics = esk_shard_metrics(shard->log);
     static const char *const policy[] = {"delete"};
@@ -652,6 +668,7 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
     static const char *const segments[] = {"segments"};
     shard->metrics = esk_metrics_create(shard->index);
     eski_transaction_coordinator_register_metrics(shard);
+    register_read_paths(shard);
     esk_metrics_add(shard->metrics, ESK_METRIC_LISTING_STEP_MAX_ENTRIES, NULL,
                     &shard->step_entries_max);
     esk_metrics_add(shard->metrics, ESK_METRIC_MIRROR_COPIED_BYTES_TOTAL, NULL,

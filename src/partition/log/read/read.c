@@ -74,6 +74,9 @@ static bool step(struct esk_read *read) {
     }
     const struct esk_tail *batches = eski_batches_in_memory(partition, read->next_offset);
     if (batches != NULL) {
+        enum esk_read_path path =
+            batches == &partition->tail ? ESK_READ_PATH_TAIL : ESK_READ_PATH_BATCH_CACHE;
+        esk_counter_add(&partition->shard->metrics.reads[path], 1);
         read_memory(read, batches);
         if (batches != &partition->tail) {
             return true; /* The tail continues after the cached batches. */

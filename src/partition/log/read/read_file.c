@@ -164,6 +164,7 @@ static void to_helper(struct eski_segment_read *io) {
         io->timer.run = check_helper;
         esk_timer_start(loop, &io->timer, esk_loop_now_ns(loop) + HELPER_CHECK_NS);
     }
+    esk_counter_add(&io->shard->metrics.reads[ESK_READ_PATH_HELPER], 1);
     io->mail.run = io_run;
     esk_post(io->shard->options.helpers, &io->mail);
 }
@@ -288,8 +289,10 @@ bool eski_read_from_segment(struct esk_read *read) {
     esk_list_append(&shard->files.recent, &segment->recent);
     read->io = io;
     if (read->reader == NULL || read->reader == shard || io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
+        esk_counter_add(&shard->metrics.reads[ESK_READ_PATH_PAGE_CACHE], 1);
         return eski_read_copy(read);
     }
+    esk_counter_add(&shard->metrics.reads[ESK_READ_PATH_OTHER_SHARD], 1);
     send_to_reader(read);
     return false;
 }

@@ -94,6 +94,7 @@ bool eski_read_remote(struct esk_read *read) {
         eski_read_finish(read, err);
     } else if (lookup.block != NULL) {
         ESK_REACHED(TIER_READ);
+        esk_counter_add(&read->partition->shard->metrics.reads[ESK_READ_PATH_TIER], 1);
         eski_read_add_block(read, lookup.block);
     }
     return err == ESK_OK;

@@ -127,5 +127,6 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     eski_batch_cache_note_miss(partition);
     partition->records_out += span->next_offset - offset;
     partition->bytes_out += span->size;
+    esk_counter_add(&partition->shard->metrics.reads[ESK_READ_PATH_SENDFILE], 1);
     return true;
 }
