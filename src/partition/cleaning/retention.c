@@ -226,13 +226,10 @@ void eski_log_start_applied(struct esk_partition *partition) {
     esk_post(shard->writer, &removal->mail);
 }
 
-/* Returns whether the segment is older than retention_ms. A segment that compaction has emptied
- * counts as old, so that it does not block the deletion of later segments. */
 static bool is_old(const struct esk_partition *partition, const struct eski_segment *segment,
                    int64_t now_ms) {
     int64_t retention_ms = partition->settings.retention_ms;
-    return retention_ms >= 0 &&
-           (segment->bytes == 0 || now_ms - segment->timestamp_ms > retention_ms);
+    return retention_ms >= 0 && now_ms - segment->timestamp_ms > retention_ms;
 }
 
 /* Returns the log start that the retention settings call for, limited to checkpointed segments.
@@ -251,6 +248,11 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
     }
     for (size_t i = 0; i + 1 < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
+        /* A segment that compaction has emptied goes with the next one that expires. Moving the log
+         * start past it would reset the consumers in it, and they would miss the later records. */
+        if (segment->bytes == 0) {
+            continue;
+        }
         bool old = is_old(partition, segment, now_ms);
         bool large = settings->retention_bytes >= 0 && bytes > (uint64_t)settings->retention_bytes;
         if (!old && !large && segment->end_offset > start) {

@@ -428,6 +428,29 @@ static void retention_waits_for_a_running_rewrite(void **state) {
     expect_files(world);
 }
 
+static void emptied_segments_expire_only_with_later_records(void **state) {
+    struct world *world = *state;
+    struct pass pass;
+    struct esk_retention_pass retention = {.done = retained};
+    world->retention_ms = 60000;
+    assert_int_equal(world_start(world), ESK_OK);
+    struct esk_partition *partition = world->partitions[0];
+    write_many(world, 0, RECORDS);
+    advance(world, UINT64_C(5000000000));
+    run_to_rewrite(world, &pass);
+    while (partition->segments[0]->bytes > 0) {
+        assert_true(run_one(cleaner_of(world)));
+        run_others(world);
+    }
+    esk_shard_run_retention(world->shard, &retention);
+    run_others(world);
+    assert_int_equal(partition->log_start, 0);
+    partition->settings.retention_ms = 1000;
+    esk_shard_run_retention(world->shard, &retention);
+    run_all(world);
+    assert_true(partition->log_start > 100);
+}
+
 static void retention_on_demand_first_checkpoints_expired_segments(void **state) {
     struct world *world = *state;
     struct esk_retention_pass retention = {.done = retained};
@@ -575,6 +598,7 @@ int main(void) {
         TEST(a_segment_that_does_not_fit_is_compacted_after_later_ones),
         TEST(a_full_disk_leaves_the_partition_as_it_is),
         TEST(retention_waits_for_a_running_rewrite),
+        TEST(emptied_segments_expire_only_with_later_records),
         TEST(retention_on_demand_first_checkpoints_expired_segments),
         TEST(a_removed_partitions_files_are_deleted_after_the_job),
         TEST(reads_go_on_over_a_segment_that_is_replaced),
