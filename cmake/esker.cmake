@@ -239,41 +239,30 @@ function(esk_tests)
     endforeach()
 endfunction()
 
-# Adds a test that runs pytest with the remaining arguments. Bytecode is kept in the build
-# directory, so that each test does not compile the harness again. CMake would run the target
-# Python3::Interpreter under the emulator of a cross build, so the command names its path.
-function(esk_pytest name kind)
-    add_test(NAME ${name}
-        COMMAND ${Python3_EXECUTABLE} tools/run_pytest.py -q -p no:cacheprovider ${ARGN}
-        WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_property(TEST ${name} PROPERTY ENVIRONMENT ESKER_BINARY=${ESK_TESTED_PROGRAMS}/esker
+# Every tests/KIND/x_test.py becomes the CTest entry KIND.x, and tools/tests likewise. The markers
+# of its cases are known only to pytest, so the entries are listed during the build. CMake would run
+# the target Python3::Interpreter under the emulator of a cross build, so the command names a path.
+function(esk_pytests)
+    set(ESK_PYTEST_ENVIRONMENT ESKER_BINARY=${ESK_TESTED_PROGRAMS}/esker
         ESK_BINARY=${ESK_TESTED_PROGRAMS}/esk ESKER_BUILD=${CMAKE_BINARY_DIR}
         PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/bytecode PYTHONDONTWRITEBYTECODE=)
-    esk_schedule(${name} 900 ${kind})
-endfunction()
-
-# Every tests/KIND/test_x.py or x_test.py becomes the ctest entry KIND.x, run by pytest; tools/tests
-# likewise.
-function(esk_pytests)
-    file(GLOB files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/*/test_*.py
-        ${CMAKE_SOURCE_DIR}/tests/*/*_test.py ${CMAKE_SOURCE_DIR}/tools/tests/*_test.py)
-    foreach(file ${files})
-        get_filename_component(name ${file} NAME_WE)
-        string(REGEX REPLACE "^test_|_test$" "" name ${name})
-        get_filename_component(kind ${file} DIRECTORY)
-        file(RELATIVE_PATH kind ${CMAKE_SOURCE_DIR} ${kind})
-        string(REGEX REPLACE "^tests/|/tests$" "" kind ${kind})
-        set(name ${kind}.${name})
-        if(name IN_LIST ESK_SHORTENED_TESTS)
-            esk_pytest(${name} ${kind} ${file})
-            set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT ESKER_CRASH_ROUNDS=8
-                ESKER_JOURNAL_FILE_BYTES=4MiB)
-            esk_pytest(${name}.slow ${kind} ${file})
-        elseif(";${ESK_SLOW_TESTS}" MATCHES ";${name} ")
-            esk_pytest(${name} ${kind} ${file} -m "not slow")
-            esk_pytest(${name}.slow ${kind} ${file} -m slow)
-        else()
-            esk_pytest(${name} ${kind} ${file})
-        endif()
+    file(GLOB folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/*/*_test.py
+        ${CMAKE_SOURCE_DIR}/tools/tests/*_test.py)
+    list(TRANSFORM folders REPLACE "/[^/]+$" "")
+    list(REMOVE_DUPLICATES folders)
+    set(script ${CMAKE_SOURCE_DIR}/tools/list_pytests.py)
+    foreach(folder ${folders})
+        file(GLOB files ${folder}/*.py)
+        get_filename_component(name ${folder} NAME)
+        set(list ${CMAKE_BINARY_DIR}/pytests_${name}.cmake)
+        add_custom_command(OUTPUT ${list}
+            COMMAND ${CMAKE_COMMAND} -E env ${ESK_PYTEST_ENVIRONMENT} ${Python3_EXECUTABLE}
+                ${script} ${folder} ${list} $<BOOL:${ESK_TEST_HOOKS}>
+            DEPENDS ${script} ${files} COMMENT "Listing the tests in ${folder}" VERBATIM)
+        list(APPEND ESK_PYTEST_LISTS ${list})
     endforeach()
+    add_custom_target(pytests ALL DEPENDS ${ESK_PYTEST_LISTS})
+    add_dependencies(pytests esker esk) # Some test files examine the programs when they are loaded.
+    configure_file(${CMAKE_SOURCE_DIR}/cmake/pytests.cmake.in pytests.cmake @ONLY)
+    set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_BINARY_DIR}/pytests.cmake)
 endfunction()

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# Which tests are slow (tests/slow.txt), and which start first.
+# Which tests are slow, and which start first. Both CMake and CTest read this file.
 
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/slow.txt)
-file(STRINGS ${CMAKE_SOURCE_DIR}/tests/slow.txt ESK_SLOW_TESTS REGEX "^[^#]")
-# These tests run few rounds with small journal files, and run in full as NAME.slow.
-set(ESK_SHORTENED_TESTS crash.kill crash.compaction crash.damage)
+# Python tests have the marker `slow` instead.
+set(ESK_SLOW_TESTS bench.produce_single server.connection.tls)
 # The longest tests start first, so that none of them runs alone at the end.
 set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.recovery
     scenario.stored_cluster scenario.cluster scenario.producers scenario.esk_tls tools.check_style
@@ -15,10 +13,14 @@ set(ESK_LONG_TESTS interop.clients crash.damage scenario.http_input scenario.rec
     sim.seeds.slow sim.journal_seeds.slow sim.mutations sim.replica_rules)
 
 # Gives a test its time limit in seconds and its labels.
+cmake_policy(PUSH)
+cmake_policy(VERSION 3.25) # CTest has IN_LIST only on request.
 function(esk_schedule name timeout_s)
     set(labels ${ARGN})
     if(name IN_LIST ESK_SLOW_TESTS OR name MATCHES "\\.slow$")
         list(APPEND labels slow)
+    elseif(name MATCHES "\\.hooks$")
+        list(APPEND labels hooks)
     endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} LABELS "${labels}")
     if(name IN_LIST ESK_LONG_TESTS)
@@ -27,3 +29,4 @@ function(esk_schedule name timeout_s)
         set_tests_properties(${name} PROPERTIES COST 100)
     endif()
 endfunction()
+cmake_policy(POP)

@@ -11,23 +11,28 @@ import tempfile
 
 import pytest
 
-from harness import Broker
+from harness import Broker, namespaces
+from harness.broker import has_test_hooks
 from harness.cluster import Cluster
 from harness.tmpfs import usable_tmpfs
 
-SLOW = set(pathlib.Path(__file__).with_name("slow.txt").read_text(encoding="utf-8").splitlines())
-# A broker's default is one shard for each core, and tests must behave alike on every machine.
-os.environ.setdefault("ESKER_SHARDS", "2")
+# A broker's default is one shard for each core, and tests must behave alike on every machine. The
+# third shard has no journal, like most shards of a larger machine.
+os.environ.setdefault("ESKER_SHARDS", "3")
+
+# What a case with each of these markers needs, and the reason for skipping the case otherwise.
+REQUIREMENTS = {
+    "hooks": (has_test_hooks, "needs a build with test hooks (./do check hooks)"),
+    "root": (lambda: os.geteuid() == 0, "needs root"),
+    "namespaces": (namespaces.is_possible, "needs root, iproute2 and iptables"),
+}
 
 
-def pytest_configure(config):
-    config.addinivalue_line("markers", "slow: the case is listed in tests/slow.txt")
-
-
-def pytest_itemcollected(item):
-    test = f"{item.path.parent.name}.{item.path.stem.removesuffix('_test')}"
-    if {f"{test} {item.name}", f"{test} {item.originalname}"} & SLOW:
-        item.add_marker("slow")
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    for marker, (is_met, reason) in REQUIREMENTS.items():
+        if item.get_closest_marker(marker) and not is_met():
+            pytest.skip(reason)
 
 
 @pytest.hookimpl(hookwrapper=True)

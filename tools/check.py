@@ -10,13 +10,16 @@ import subprocess
 import sys
 import time
 
+from skipped_cases import report, skipped_cases
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
+CASES = ROOT / "build" / "cases.log"  # The outcomes of the Python cases in all parts.
 ALWAYS = ["test", "lint", "promises"]
 # A share has a single build besides the release, because a build takes as long as its tests.
 SHARES = [["slow-1", "asan-1"], ["slow-2", "tsan-1"], ["slow-3", "asan-2"],
-          ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"]]
+          ["slow-4", "fuzz"], ["slow-5", "asan-3"], ["slow-6", "tsan-2"], ["hooks"]]
 # Each of these parts needs another build, so only --full or its name runs it.
-RARE = ["hooks", "arm64", "dockerfile"]
+RARE = ["arm64", "dockerfile"]
 PARTS = ALWAYS + sorted(part for share in SHARES for part in share) + RARE
 # The tests of compatibility with earlier releases that `./do test` does not run.
 PROMISES = re.compile(r"further\.(\w+_release|rust)$")
@@ -42,16 +45,9 @@ def parts_of(kind: str) -> list[str]:
     return [part for part in PARTS if kind in (part, part.partition("-")[0])]
 
 
-def needs_hooks(name: str) -> bool:
-    """Such a test looks for these words in the broker's version, and skips cases without them."""
-    source = ROOT.joinpath("tests", *name.split(".")[:2])
-    source = source.with_name(f"{source.name}_test.py")
-    return source.exists() and "test hooks" in source.read_text()
-
-
 def belongs_to(kind: str, name: str, labels: set[str]) -> bool:
     if kind == "hooks":
-        return "scenario" not in labels and needs_hooks(name)
+        return "hooks" in labels
     if kind == "asan":
         return bool(labels & {"unit", "scenario"})
     if kind == "arm64":
@@ -91,6 +87,10 @@ class Steps:
         self.times.append(f"{time.monotonic() - began:7.0f} s  {name}")
         if not has_passed:
             self.failures.append(name)
+        for log in (ROOT / "build").glob("*/cases.log"):
+            with CASES.open("a") as file:
+                file.write(log.read_text())
+            log.unlink()
         return has_passed
 
 
@@ -103,7 +103,7 @@ def preset_of(part: str) -> str:
 
 def run_parts(steps: Steps, preset: str, parts: list[str]) -> None:
     """Runs the parts that use one build."""
-    targets = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["esker", "esk"]}.get(preset, [])
+    targets = {"fuzz": ["fuzzers", "esker", "esk"], "debug": ["pytests"]}.get(preset, [])
     if not steps.run(f"build {preset}", "sh", "tools/compile.sh", preset, *targets):
         return
     commands = {"test": ["sh", "do", "test"], "lint": [sys.executable, "-B", "tools/lint.py"],
@@ -143,10 +143,16 @@ def main() -> int:
     repeat = f"To repeat this choice: ./do check {' '.join(parts)}"
     print(repeat)
     began, steps = time.monotonic(), Steps()
+    for log in CASES, *(ROOT / "build").glob("*/cases.log"):
+        log.unlink(missing_ok=True)
     if steps.run("packages", "sh", "tools/install-packages.sh", "build", "test", "check"):
         for preset in dict.fromkeys(map(preset_of, parts)):
             run_parts(steps, preset, [part for part in parts if preset_of(part) == preset])
     print("", *steps.times, f"{time.monotonic() - began:7.0f} s  in all", repeat, sep="\n")
+    skipped = skipped_cases(CASES)
+    report(skipped)
+    if skipped and parts == PARTS:
+        steps.failures.append("the skipped cases above ran in no part")
     for name in steps.failures:
         print(f"FAILED at the step: {name}")
     return 1 if steps.failures else 0

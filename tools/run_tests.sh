@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Usage: run_tests.sh PRESET CTEST-ARGUMENT...
-# Runs tests of build/PRESET, and then names the twenty slowest tests and the failed tests.
+# Runs tests of build/PRESET, and then names the twenty slowest, the skipped and the failed tests.
 set -eu
 
 root=$(CDPATH= cd -- "$(dirname -- "$0")/.." && pwd)
@@ -9,7 +9,7 @@ preset=$1
 shift
 directory=$root/build/$preset
 failed=$directory/Testing/Temporary/LastTestsFailed.log
-rm -f "$failed"
+rm -f "$failed" "$directory/cases.log"
 
 # Tests wait for disks and deadlines for at least half of their time. More cores do not bring more
 # disks, so the number of tests at a time has a limit.
@@ -17,10 +17,11 @@ jobs=$((${ESKER_TESTS_PER_CORE:-2} * $(nproc)))
 [ "$jobs" -le 12 ] || jobs=12
 
 status=0
-ctest --test-dir "$directory" -j "$jobs" --output-on-failure --no-tests=error \
-    --output-log "$directory/tests.log" "$@" || status=$?
+ESKER_CASES=$directory/cases.log ctest --test-dir "$directory" -j "$jobs" --output-on-failure \
+    --no-tests=error --output-log "$directory/tests.log" "$@" || status=$?
 printf '\nThe slowest tests:\n'
 awk '$3 ~ /^#/ && $NF == "sec" { printf "%7.1f s  %s\n", $(NF - 1), $4 }' \
     "$directory/tests.log" | sort -rn | sed -n 1,20p
+python3 -B "$root/tools/skipped_cases.py" "$directory/cases.log"
 [ ! -f "$failed" ] || sed "s|^[0-9]*:|FAILED in build/$preset: |" "$failed" >&2
 exit "$status"

@@ -13,12 +13,15 @@ import random
 import threading
 import time
 
+import pytest
+
 ROUNDS = int(os.environ.get("ESKER_CRASH_ROUNDS", "50")) // 2
 SEED = int(os.environ.get("ESKER_CRASH_SEED", "1"))
 WRITERS = 3
 KEYS = 40
 CONFIG = {"segment_bytes": 262144, "cleanup_policy": "compact", "tombstone_retention_ms": 0}
 OPTIONS = ("--compaction-interval", "10ms", "--shards", "1")
+pytestmark = pytest.mark.shortened
 
 
 class Writer(threading.Thread):

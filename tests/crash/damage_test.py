@@ -15,6 +15,7 @@ from harness.waiting import until
 
 PARTITIONS = 2
 RECORDS = 150
+pytestmark = pytest.mark.shortened
 
 
 def value(partition, number):
@@ -190,6 +191,7 @@ def test_a_truncated_file_is_noticed_and_undone_it_is_all_there(make_broker, fol
 
 @pytest.mark.parametrize("kind", ["inner segment", "open segment"])
 @pytest.mark.parametrize("at, mask", [(7, 1), (7, 2), (4, 1), (11, 16), (16, 1), (26, 1)])
+@pytest.mark.slow
 def test_a_damaged_batch_head_costs_only_its_neighbours(make_broker, folder, kind, at, mask):
     """Offset, length, magic and last delta; only the last is covered by the checksum."""
     path = files(folder)[kind]

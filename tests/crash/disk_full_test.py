@@ -13,14 +13,11 @@ import pytest
 
 from harness.bucket import COLD, QUICK
 
-from harness.broker import esk_binary, esker_binary
+from harness.broker import esk_binary
 from harness.maintenance import await_ready
 from harness.queues import ack, seen, take
 from harness.waiting import attempts, until
 
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
-needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                                 reason="this esker is built without ESK_TEST_HOOKS")
 
 SIZE = 100_000
 
@@ -118,6 +115,7 @@ def test_a_disk_that_fills_up_is_logged_before_anything_is_refused(make_broker, 
     assert broker.stop() == 0  # before its disk is unmounted
 
 
+@pytest.mark.slow
 def test_a_store_that_returns_frees_a_full_disk(make_broker, small_disk, data_root):
     (small_disk / "taken").write_bytes(bytes(100 << 20))
     broker = make_broker("--tier", f"file://{data_root}/mount/store", *QUICK, "--shards", "1",
@@ -132,6 +130,7 @@ def test_a_store_that_returns_frees_a_full_disk(make_broker, small_disk, data_ro
     assert broker.stop() == 0
 
 
+@pytest.mark.slow
 def test_a_full_disk_refuses_produces_and_a_deleted_topic_brings_them_back(make_broker,
                                                                          small_disk):
     broker = make_broker("--shards", "1", data_dir=small_disk / "data")
@@ -223,7 +222,7 @@ def test_room_that_somebody_else_took_and_gave_back(make_broker, small_disk):
     assert broker.stop() == 0
 
 
-@needs_hooks
+@pytest.mark.hooks
 @pytest.mark.parametrize("operation, pattern", [
     ("write", "*.segment"),
     ("open", "*.segment"),
@@ -313,7 +312,7 @@ class Stalled:
         assert self.client.consume("topic-0", 0, 0)["next_offset"] >= 10
 
 
-@needs_hooks
+@pytest.mark.hooks
 @pytest.mark.parametrize("pattern", ["*/journal/*", "*"])
 def test_a_journal_without_room_refuses_and_goes_on_where_it_was(make_broker, data_root, pattern):
     stalled = Stalled(make_broker, data_root / "full", pattern)
@@ -332,7 +331,7 @@ def test_a_journal_without_room_refuses_and_goes_on_where_it_was(make_broker, da
     assert names == ["back", "topic-0", "topic-1", "topic-2"]
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_a_stop_does_not_wait_for_room(make_broker, data_root):
     stalled = Stalled(make_broker, data_root / "full", "*/journal/*")
     broker = stalled.broker
@@ -346,6 +345,7 @@ def test_a_stop_does_not_wait_for_room(make_broker, data_root):
     assert len(numbers) - len(stalled.writer.acknowledged) in (0, 1), "the one in the stalled write"
 
 
+@pytest.mark.slow
 def test_esk_produce_waits_for_room(small_disk, make_broker):
     broker = make_broker("--shards", "1", data_dir=small_disk / "data")
     client = broker.client()
@@ -367,6 +367,7 @@ def test_esk_produce_waits_for_room(small_disk, make_broker):
     assert client.values("t") == lines
 
 
+@pytest.mark.slow
 def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
     broker = make_broker("--shards", "1", data_dir=small_disk / "data")
     client = broker.client()
@@ -386,7 +387,7 @@ def test_a_backup_leaves_the_last_room_to_the_broker(small_disk, make_broker):
     Writer("t").until(client, 200)
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_a_queue_decides_nothing_while_its_entry_waits_for_room(make_broker, data_root):
     full = data_root / "full"
     client = make_broker(environment={"ESKER_FAULTS": f"write:@{full}:ENOSPC:*/journal/*"}).client()

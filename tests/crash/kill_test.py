@@ -27,6 +27,7 @@ OPTIONS = [
     ("--flush-every-records", "0", "--flush-interval", "20ms"),
     ("--memory", "32MiB"),
 ]
+pytestmark = pytest.mark.shortened
 
 
 class Killed(Exception):

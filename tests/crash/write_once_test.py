@@ -1,16 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Large batches, of which the journal has references only: what a crash, a torn block, a lost file
 and a disk without room make of them. kill_test.py and disk_full_test.py have them under load."""
-import subprocess
 
 import pytest
 
-from harness.broker import esker_binary
 from harness.kafka import batch
 
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
-needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                                 reason="this esker is built without ESK_TEST_HOOKS")
 BLOCK = 4096
 END_MARK = 12
 
@@ -146,7 +141,7 @@ def test_retention_does_not_wait_for_the_journal_to_fill(broker):
     assert broker.client().values("log") == [large(18), large(19)]
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_a_range_without_room_takes_the_journal(make_broker, data_root):
     full = data_root / "full"
     broker = make_broker(environment={"ESKER_FAULTS": f"write:@{full}:ENOSPC:*.segment"})
@@ -160,7 +155,7 @@ def test_a_range_without_room_takes_the_journal(make_broker, data_root):
     assert broker.start().client().values("log") == [large(0), large(1)]
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_a_failed_sync_of_a_range_is_not_answered(make_broker, data_root):
     broken = data_root / "broken"
     broker = make_broker(environment={"ESKER_FAULTS": f"sync:@{broken}:EIO:*.segment"})

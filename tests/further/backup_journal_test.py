@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """esk backup of brokers whose journal files were damaged while they ran."""
 import pytest
-from unopenable_file_test import VALUES, VERSION, fill
+from unopenable_file_test import VALUES, fill
 
 from harness.recovery import recover
 from scenario.backup_damage_test import refusal_of
@@ -73,8 +73,7 @@ def test_every_node_replaces_its_damaged_journal(cluster, make_broker, data_root
         assert not broker.restart().events("journal-lost")
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                    reason="this esker is built without ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_a_journal_that_cannot_be_checked_fails_the_backup(make_broker, data_root):
     switch = data_root / "refuses"
     broker = make_broker(start=False)

@@ -1,18 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """A wrong base offset in a compacted segment is never copied, uploaded or indexed as if it were
 right. The wrong offset lies in a gap, so only a checksum can reveal it."""
-import subprocess
 
 import pytest
 
-from harness.broker import esker_binary
 from harness.bucket import QUICK, figures
 from harness.waiting import until
 
 SEGMENT_HEADER_BYTES = 4096
 INDEX_WITHOUT_CHECKSUMS, INDEX_WITH_CHECKSUMS = 3, 4
 KEYS = "aaabaaacaaaaaaaa"
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 TIERED = {"cleanup_policy": "delete", "tiered": True}
 KEPT = [(3, "b"), (7, "c")]
 
@@ -119,7 +116,7 @@ def test_a_lost_index_is_not_built_over_a_wrong_offset(broker):
     assert not index_of(broker).exists()
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout, reason="needs ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_the_scrubber_protects_what_an_older_release_compacted(make_cluster):
     cluster = make_cluster(0)
     for _ in range(3):

@@ -20,7 +20,7 @@ SHORT = ["killed", "cut_off", "bridged", "cannot_dial", "slow_name", "journal_tr
          "older_copy", "flipped_bits", "wrong_clock", "rolling_replacement", "many_partitions"]
 
 
-@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+@pytest.mark.namespaces
 def test_clients_are_served_and_see_one_history(make_broker, data_root):
     commands = clients.prepare(data_root)
     with contextlib.closing(namespaces.Network(3)) as network:

@@ -118,7 +118,7 @@ def slow_down(victim, _):
     victim.slow_down(1000)
 
 
-@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+@pytest.mark.namespaces
 def test_cuts_loss_and_slow_links(make_broker, data_root):
     with contextlib.closing(namespaces.Network(3)) as network:
         cluster = SpreadCluster(network, make_broker, data_root).settle()

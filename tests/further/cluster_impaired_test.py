@@ -2,21 +2,16 @@
 """A node that answers heartbeats but makes little or no progress loses its leaderships and its
 clients, and the cluster's health names it."""
 import contextlib
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster_hostile_test import SpreadCluster
 
 from harness import namespaces
-from harness.broker import esker_binary
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.maintenance import begin_slow_copy, throttle
 from harness.waiting import attempts, until
-
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
-needs_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout, reason="needs test hooks")
 
 
 def cluster_with_rules(make_cluster, data_root, *rules):
@@ -64,7 +59,7 @@ def write_until_replaced(observer, victim, reason, size):
             return
 
 
-@needs_hooks
+@pytest.mark.hooks
 @pytest.mark.parametrize(("files", "size"), [("*.segment", 100000), ("*", 100)])
 def test_a_leader_whose_disk_hangs_sends_its_producers_on(make_cluster, data_root, files, size):
     cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:stall:" + files)
@@ -81,7 +76,7 @@ def test_a_leader_whose_disk_hangs_sends_its_producers_on(make_cluster, data_roo
     cluster.settle()
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_reads_that_wait_for_a_hung_disk_go_to_the_next_leader(make_cluster, data_root):
     cluster = cluster_with_rules(make_cluster, data_root, "open:@{}:stall:*.segment")
     victim, others = leader_and_followers(cluster)
@@ -97,7 +92,7 @@ def test_reads_that_wait_for_a_hung_disk_go_to_the_next_leader(make_cluster, dat
     assert victim.stop() == 0
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_a_slow_disk_loses_its_leaderships_until_it_recovers(make_cluster, data_root):
     cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:slow", "sync:@{}:slow")
     victim, others = leader_and_followers(cluster)
@@ -107,7 +102,7 @@ def test_a_slow_disk_loses_its_leaderships_until_it_recovers(make_cluster, data_
     until(lambda: write(client) == 200 and cluster.leader("t") is victim and not reasons(client))
 
 
-@needs_hooks
+@pytest.mark.hooks
 def test_the_cluster_is_unavailable_while_writes_stand_still(make_cluster, data_root):
     cluster = cluster_with_rules(make_cluster, data_root, "write:@{}:stall")
     leader, others = leader_and_followers(cluster)
@@ -133,7 +128,7 @@ def test_the_cluster_is_unavailable_while_a_majority_waits_for_a_copy(cluster):
     until(lambda: write(client) == 200 and "commits_stuck" not in reasons(client))
 
 
-@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+@pytest.mark.namespaces
 def test_a_node_behind_a_small_mtu_is_replaced(make_broker, data_root):
     with contextlib.closing(namespaces.Network(3)) as network:
         cluster = SpreadCluster(network, make_broker, data_root)
@@ -147,7 +142,7 @@ def test_a_node_behind_a_small_mtu_is_replaced(make_broker, data_root):
         cluster.settle()
 
 
-@pytest.mark.skipif(not namespaces.is_possible(), reason="needs root, iproute2 and iptables")
+@pytest.mark.namespaces
 def test_an_idle_node_that_loses_packets_is_named_and_replaced(make_broker, data_root):
     with contextlib.closing(namespaces.Network(3)) as network:
         cluster = SpreadCluster(network, make_broker, data_root)

@@ -15,8 +15,7 @@ from harness.kafka_errors import Errors
 from harness.transactions import Producer, committed_values
 from interop.clients import driver
 
-pytestmark = pytest.mark.skipif(not namespaces.is_possible(),
-                                reason="needs root, iproute2 and iptables")
+pytestmark = pytest.mark.namespaces
 
 SERVICE_S = 30  # twice the goal of 15 s, for a loaded machine
 RETRIABLE = {Errors.NONE, Errors.NOT_LEADER_OR_FOLLOWER, Errors.REQUEST_TIMED_OUT,

@@ -170,11 +170,10 @@ def test_the_reserve_keeps_replicas_off_a_spare_node(make_cluster, data_root):
     assert nodes_of(cluster, "orders") == before
 
 
+@pytest.mark.hooks
 def test_an_upgraded_cluster_rebuilds_nothing_by_default(make_cluster):
     cluster = make_cluster(0)
     broker = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"})
-    if cluster.get(broker, "/cluster")["nodes"][0]["feature_level"] != 1:
-        pytest.skip("this build has no test hooks")
     broker.environment.clear()
     broker.restart("--node-name", "pod-0")
     cluster.until(lambda: members(cluster, "name") == {1: "pod-0"})

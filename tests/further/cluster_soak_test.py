@@ -42,6 +42,7 @@ def assert_flat(what, samples):
     assert late <= 1.2 * early + 4
 
 
+@pytest.mark.manual
 @pytest.mark.skipif(not MINUTES, reason="run ./do soak")
 def test_mixed_faults_leave_one_history_and_leak_nothing(make_broker, data_root):
     commands, churn = clients.prepare(data_root), cleaning.prepare()

@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Dead letters and delays through kills, leader changes and an upgrade. Whenever a node dies, each
 rejected job ends with a letter."""
-import subprocess
 
 import pytest
 
-from harness.broker import esker_binary
 from harness.dead_letters import (
     CONFIG,
     COPY,
@@ -20,7 +18,6 @@ from harness.dead_letters import (
 from harness.queues import ack, seen, take
 
 HOUR = 3600000
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 
 
 def assert_letters(client, count):
@@ -81,7 +78,7 @@ def test_thousands_of_delayed_jobs_hold_up_nothing_until_their_bound(client):
     assert counts(client) == {"waiting": 2000, "delayed": 22000}
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout, reason="needs ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_settings_from_before_the_upgrade_are_inactive(make_cluster):
     cluster = make_cluster(0)
     broker = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"})

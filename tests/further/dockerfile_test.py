@@ -84,6 +84,7 @@ def build(folder):
     return stage, settings
 
 
+@pytest.mark.manual
 @pytest.mark.skipif("ESKER_TEST_DOCKERFILE" not in os.environ, reason="run ./do check dockerfile")
 def test_compose_builds_and_runs_a_broker_from_the_clone(data_root):
     need_root()

@@ -64,10 +64,9 @@ def test_the_java_consumer_reads_from_the_follower_and_returns_to_the_leader(rac
     assert reader.returncode == 0
 
 
+@pytest.mark.hooks
 def test_only_the_leader_serves_below_the_feature_level(make_cluster):
     cluster = start_racks(make_cluster(0), environment={"ESKER_PREVIOUS_RELEASE": "1"})
-    if cluster.get(cluster[1], "/cluster")["feature_level"] != 1:
-        pytest.skip("this build has no test hooks")
     assert outcome(RackClient(cluster[1], "b").fetch()) == (Errors.NONE, NO_REPLICA, ["one", "two"])
     assert outcome(RackClient(cluster[2], "b").fetch()) == (
         Errors.NOT_LEADER_OR_FOLLOWER, NO_REPLICA, [])

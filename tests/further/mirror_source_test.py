@@ -3,7 +3,6 @@
 import contextlib
 import itertools
 import threading
-import time
 
 import pytest
 
@@ -164,6 +163,7 @@ def test_no_allow_is_copied_without_its_deny(source, broker, client, denial):
     assert copied() == {"pay", "other", "*"}
 
 
+@pytest.mark.hooks
 def test_downtime_that_only_the_wall_clock_shows_counts_as_lag(source, broker):
     log = source.logs["t"] = keyed("a=1")
     mirror = follow(source, broker.client())
@@ -173,8 +173,6 @@ def test_downtime_that_only_the_wall_clock_shows_counts_as_lag(source, broker):
     mirror.client = broker.start().client()
     mirror.client.create_topic("clock")
     mirror.client.produce("clock", "now")
-    if mirror.client.consume("clock")["records"][0]["timestamp_ms"] < (time.time() + 86400) * 1000:
-        pytest.skip("the broker was built without test hooks")
     [row] = mirror.wait_until(lambda status: any(
         row["error"] or row["copied_offset"] == 3 for row in status["partitions"]))["partitions"]
     assert "delete.retention.ms" in str(row["error"])

@@ -201,11 +201,10 @@ def test_a_cluster_goes_on_after_losing_the_catalogue_s_leader(source, cluster):
     assert {row["offset"] for row in written} == {1}
 
 
+@pytest.mark.hooks
 def test_mirrors_wait_for_the_feature_level(source, make_cluster):
     cluster = make_cluster(0)
     old, new = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"}), cluster.add()
-    if cluster.get(new, "/cluster")["feature_level"] > 2:
-        pytest.skip("the broker was built without test hooks")
     body = {"name": "prod", "bootstrap_servers": source.door("kafka")}
     assert "upgrade all nodes" in new.client().post("/admin/mirrors", body).error
     old.environment = {}

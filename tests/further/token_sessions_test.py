@@ -2,20 +2,17 @@
 """The end of a token's sessions, and tokens in a cluster that is being upgraded."""
 import json
 import struct
-import subprocess
 import time
 
 import pytest
 
 from harness import oidc
-from harness.broker import esker_binary
 from harness.es01 import Es01Client, Es01Error, consume_payload
 from harness.kafka import batch
 from harness.kafka_errors import Errors
 from harness.logins import allow, logged_in
 from harness.waiting import until
 
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 FETCH = 0x22  # The opcode of an ES01 read that waits for records.
 LIFETIME_S = 8  # Long enough to open four connections on a slow machine.
 
@@ -50,7 +47,7 @@ def test_sessions_end_when_their_token_does(make_broker, options):
     assert broker.client(key=token).get("/topics").error == "the token has expired"
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout, reason="needs ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_tokens_wait_for_the_feature_level(make_cluster, options):
     cluster = make_cluster(0, *options)
     nodes = [cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"}) for _ in range(2)]

@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A file that cannot be opened counts as damaged, unless the fault lies with the process."""
 import json
-import subprocess
 
 import pytest
 
-from harness.broker import esker_binary
 from harness.losses import expect_rebuilt, wait_until_remembered
 
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 VALUES = [f"{number:03}" + "x" * 1000 for number in range(14)]
 
 
@@ -80,8 +77,7 @@ def test_a_replica_with_an_unopenable_snapshot_is_rebuilt(cluster):
     assert list(broker.data_dir.glob("lost/*/*.snapshot/kept"))
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                    reason="this esker is built without ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_only_an_error_of_the_file_makes_a_node_set_it_aside(cluster):
     broker = cluster[3]
     fill_and_stop(cluster, broker)

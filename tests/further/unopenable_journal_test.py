@@ -3,7 +3,6 @@
 import pytest
 from unopenable_file_test import (
     VALUES,
-    VERSION,
     fill,
     fill_and_stop,
     replace_with_directory,
@@ -68,8 +67,7 @@ def test_a_node_that_can_open_neither_copy_of_its_state_moves_nothing(cluster):
     assert "esker.node" in refusal_of(broker)
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                    reason="this esker is built without ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_a_lack_of_permission_or_resources_sets_nothing_aside(cluster):
     broker = cluster[3]
     fill(cluster[2])

@@ -3,6 +3,7 @@
 
 Nothing here sleeps or polls: a thread reads the log, and waits are for a line or for the process.
 """
+import functools
 import json
 import os
 import pathlib
@@ -27,6 +28,11 @@ def is_sanitized():
     with open(esker_binary(), "rb") as program:
         text = program.read()
     return b"__asan_init" in text or b"__tsan_init" in text
+
+
+@functools.cache
+def has_test_hooks():
+    return "test hooks" in subprocess.check_output([esker_binary(), "--version"], text=True)
 
 
 def esk_binary():

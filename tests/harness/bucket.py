@@ -12,7 +12,7 @@ import urllib.parse
 
 from harness.waiting import until
 
-QUICK = ("--tier-interval", "10ms", "--retention-interval", "20ms", "--shards", "2")
+QUICK = ("--tier-interval", "10ms", "--retention-interval", "20ms")
 COLD = {"tiered": True, "segment_bytes": 4096, "local_retention_bytes": 0}
 
 

@@ -60,7 +60,7 @@ class Cluster:
         if self.running:
             own += ["--join", ",".join(broker.cluster_address for broker in self.running)]
         start = more.pop("start", True)
-        broker = self.make_broker("--shards", "2", *own, *self.options, *options, start=False,
+        broker = self.make_broker("--shards", "3", *own, *self.options, *options, start=False,
                                   **more)
         broker.program = program
         return self.enter(broker.start() if start else broker)

@@ -11,10 +11,12 @@ def test_each_reads_what_all_wrote(make_broker):
 
 
 @pytest.mark.parametrize("name", QUICK)
+@pytest.mark.slow
 def test_a_member_takes_over_from_a_killed_one(make_broker, name):
     trials.a_member_takes_over_from_a_killed_one(make_broker, name, name)
 
 
 @pytest.mark.parametrize("name", QUICK)
+@pytest.mark.slow
 def test_it_authenticates_over_tls(make_broker, data_root, name):
     trials.it_authenticates_over_tls(make_broker, data_root, name)

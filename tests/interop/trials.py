@@ -16,7 +16,7 @@ from interop.clients import LACKS, driver
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]  # by their numbers
 MECHANISMS = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}
-OPTIONS = ["--shards", "2", "--group-min-session-timeout", "3s"]
+OPTIONS = ["--group-min-session-timeout", "3s"]
 PARTITIONS = 4
 
 

@@ -5,7 +5,6 @@ import struct
 import tomllib
 
 import es01_additions_test as additions
-import faults_test
 import kafka_access_test as access
 import pytest
 
@@ -29,7 +28,7 @@ NO_CLUSTER = Errors.CLUSTER_AUTHORIZATION_FAILED
 
 @pytest.fixture
 def admin(make_broker):
-    admin = Admin(make_broker("--auth", "required", "--shards", "2",
+    admin = Admin(make_broker("--auth", "required",
                               "--bind-binary", "127.0.0.1:0"))
     for topic in ("orders", "orders2"):
         admin.http.create_topic(topic)
@@ -443,7 +442,7 @@ def test_a_forwarded_request_is_decided_for_the_original_client(make_cluster):
         assert [row["group"] for row in alice.http.get("/groups").json["groups"]] == groups[1:]
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_acls_wait_for_the_feature_level(make_cluster):
     cluster = make_cluster(0, "--auth", "required")
     old, new = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"}), cluster.add()

@@ -22,7 +22,7 @@ from harness.logins import logged_in, set_password
 from harness.served import Consumer
 from harness.transactions import Producer
 
-OPTIONS = ("--shards", "2", "--bind-binary", "127.0.0.1:0", "--group-initial-delay", "0ms")
+OPTIONS = ("--bind-binary", "127.0.0.1:0", "--group-initial-delay", "0ms")
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ QUERIES = {"group_consume": "?topic=orders&partition=0", "group_assignment": "?m
 
 @pytest.fixture
 def admin(make_broker):
-    admin = Admin(make_broker("--auth", "required", "--shards", "2"))
+    admin = Admin(make_broker("--auth", "required"))
     for topic in ("orders", "hidden"):
         admin.http.create_topic(topic)
         admin.http.produce(topic, "v")

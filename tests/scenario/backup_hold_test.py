@@ -3,14 +3,14 @@
 Needs test hooks."""
 import concurrent.futures
 
-import faults_test
+import pytest
 
 from harness.kafka_errors import Errors
 from harness.recovery import name_in_offset_partition, offset_partition, recover
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
 
-pytestmark = faults_test.pytestmark
+pytestmark = pytest.mark.hooks
 
 
 def test_a_commit_waits_until_all_nodes_have_frozen_their_files(make_cluster, make_broker,

@@ -80,7 +80,7 @@ def test_everything_comes_back(make_broker, restored, data_root):
     assert set(os.listdir(broker.data_dir)) <= {
         "esker.meta", "journal", "groups", "lock", "pool", "ballast", "bootstrap.key"}
 
-    copy = restored(file.read_bytes(), *broker.options, "--shards", "3")
+    copy = restored(file.read_bytes(), *broker.options, "--journals", "3")
     for path in ("/topics", "/topics/t/config", "/topics/t/consume?partition=2&offset=0", "/groups",
                  "/groups/g/offsets", "/schemas", "/schemas/ids/1"):
         answer = copy.client(key=admin.key).get(path)

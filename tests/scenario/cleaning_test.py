@@ -4,6 +4,8 @@ import pathlib
 import re
 import threading
 import time
+import pytest
+
 from harness.waiting import attempts, until
 
 KEYS = 20
@@ -145,6 +147,7 @@ def test_the_open_segment_and_other_policies_stay_as_they_are(client):
     assert client.post("/admin/run-retention").json == {"segments_deleted": 0, "bytes_freed": 0}
 
 
+@pytest.mark.slow
 def test_ten_thousand_segments_go_in_one_pass(broker):
     """The log start moves; the files follow."""
     segments = 10000

@@ -3,9 +3,9 @@
 wall clock and make a start count as the first after a reboot."""
 import re
 
-import faults_test
+import pytest
 
-pytestmark = faults_test.pytestmark
+pytestmark = pytest.mark.hooks
 DAY_MS = 86_400_000
 PARTITIONS = [("replicated", p) for p in range(6)] + [("single", p) for p in range(3)]
 

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster under traffic while a leader's disk fills, stalls or fails. Needs test hooks."""
-import faults_test
+
+import pytest
 
 from harness.traffic import ROUNDS, Traffic, victims
 
-pytestmark = faults_test.pytestmark
+pytestmark = pytest.mark.hooks
 RULES = [("write", "ENOSPC"), ("allocate", "ENOSPC"), ("write", "stall"), ("write", "lost")]
 
 

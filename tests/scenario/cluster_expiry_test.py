@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One wrong wall clock expires no tombstone, commit, producer or cold object. Each test then lets
 all clocks move, to show that the same thing does expire when its time has come."""
-import faults_test
+import pytest
 from cluster_clocks_test import DAY_MS, reboot
 
 from harness.bucket import COLD, figures, freeze, value
@@ -11,7 +11,7 @@ from harness.members import commit, committed
 from harness.recovery import OFFSET_PARTITIONS, name_in_offset_partition
 from harness.waiting import until
 
-pytestmark = faults_test.pytestmark
+pytestmark = pytest.mark.hooks
 WEEK_MS = 7 * DAY_MS
 GROUPS = [name_in_offset_partition("g", partition) for partition in range(OFFSET_PARTITIONS)]
 

@@ -4,7 +4,6 @@ import concurrent.futures
 import subprocess
 import time
 
-import faults_test
 import pytest
 
 from harness.broker import esker_binary
@@ -151,6 +150,7 @@ def test_an_outage_is_named_and_a_request_that_some_partitions_took_is_not_repea
         assert len(cluster[1].client().values("cheap", partition)) == 1
 
 
+@pytest.mark.slow
 def test_a_dead_node_is_not_removed_while_a_partition_needs_it(make_cluster):
     cluster = make_cluster(5)
     client = cluster[1].client()
@@ -200,7 +200,7 @@ def lose_one_of_two_voters(cluster):
     return bool(need_node_3(cluster))
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_a_dead_node_is_not_removed_while_a_move_needs_it(make_cluster):
     def without_joint_consensus():
         cluster = make_cluster(0)
@@ -220,6 +220,7 @@ def test_a_dead_node_is_not_removed_while_a_move_needs_it(make_cluster):
     cluster.settle()
 
 
+@pytest.mark.slow
 def test_a_move_waits_for_the_leader_of_its_partition(cluster):
     cluster[1].client().create_topic("cheap", 3, replicas=1)
     rows = cluster.settle().get(cluster[1], "/cluster/topics/cheap")["partitions"]

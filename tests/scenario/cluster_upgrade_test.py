@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """From a single broker of the first format to a cluster, and from one feature level to the next."""
-import faults_test
 import pytest
 from stored_data_test import ask_all, go_on
 
@@ -27,7 +26,7 @@ def test_a_folder_of_version_1_grows_into_three_nodes(make_cluster, data_root):
     go_on(cluster[3], content)
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_the_level_rises_with_the_last_member_and_bars_older_releases(cluster):
     def restart(node, environment):
         cluster[node].environment = environment

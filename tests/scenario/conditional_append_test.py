@@ -12,7 +12,6 @@ import subprocess
 import threading
 
 import client_library_test
-import faults_test
 import pytest
 
 from harness import es01
@@ -25,7 +24,7 @@ installed = client_library_test.installed
 
 @pytest.fixture
 def broker(make_broker):
-    broker = make_broker("--bind-binary", "127.0.0.1:0", "--shards", "2")
+    broker = make_broker("--bind-binary", "127.0.0.1:0")
     broker.client().create_topic("log", 2)
     return broker
 
@@ -150,7 +149,7 @@ def test_one_of_several_concurrent_writers_wins_each_offset(broker):
             assert [end(response) for response in responses[1:]] == [offset + 1] * 5
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_a_cluster_appends_through_any_node_once_all_are_upgraded(make_cluster):
     cluster = make_cluster(0)
     old = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"})

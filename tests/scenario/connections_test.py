@@ -2,7 +2,7 @@
 """The list of client connections, over HTTP and in esk."""
 import json
 
-import faults_test
+import pytest
 from esk_terminal_test import on_terminal
 
 from harness.es01 import Es01Client
@@ -24,7 +24,7 @@ def named(broker, client_id):
 
 
 def test_connections_of_every_protocol_show_who_they_are(make_broker):
-    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0", "--shards", "2")
+    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
     admin = broker.admin()
     admin.create_topic("orders")
     key = admin.post("/admin/keys", {
@@ -96,7 +96,7 @@ def test_any_node_lists_the_connections_of_all(cluster):
     assert "node 3 are missing" in cluster[1].esk("connections").stderr
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_below_the_feature_level_a_node_lists_only_its_own(make_cluster):
     cluster = make_cluster(0)
     named(cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"}), "at-old")

@@ -2,13 +2,8 @@
 """More partitions and segments than the process may have files open: all of it is served, with
 fewer files held open."""
 import os
-import subprocess
 
 import pytest
-
-from harness.broker import esker_binary
-
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
 
 
 def settled(broker, client, suffix, count):
@@ -27,6 +22,7 @@ def limited(files):
 
 
 @pytest.mark.parametrize("files, partitions", [(512, 600), (1024, 1500)])
+@pytest.mark.slow
 def test_more_partitions_than_files(make_broker, files, partitions):
     broker = make_broker("--shards", "2", wrapper=limited(files))
     client = broker.client()
@@ -63,8 +59,7 @@ def test_more_segments_than_files(make_broker):
         broker.restart()
 
 
-@pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                    reason="this esker is built without ESK_TEST_HOOKS")
+@pytest.mark.hooks
 def test_files_are_opened_nonetheless_where_descriptors_lack_for_a_moment(make_broker):
     broker = make_broker("--shards", "1", environment={"ESKER_FAULTS": "open:%2:EMFILE"})
     client = broker.client()

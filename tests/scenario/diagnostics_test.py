@@ -8,7 +8,6 @@ import resource
 import signal
 import subprocess
 
-import faults_test
 import pytest
 
 from harness.broker import esker_binary, is_sanitized
@@ -80,6 +79,7 @@ def test_the_bundle_has_settings_and_warnings_but_no_secrets(make_broker, make_c
     assert '"verdict": "healthy"' in json.dumps(found["status"])
 
 
+@pytest.mark.slow
 def test_one_node_reaches_all_others_and_needs_no_majority(cluster):
     assert levels(cluster[1], "debug") == (0, {1: "debug", 2: "debug", 3: "debug"})
     assert levels(cluster[1], "error", "--node", "3") == (0, {3: "error"})
@@ -99,7 +99,8 @@ def test_one_node_reaches_all_others_and_needs_no_majority(cluster):
     cluster[3].kill9()
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
+@pytest.mark.slow
 def test_nodes_of_the_previous_release_are_not_asked(make_cluster):
     cluster = make_cluster(0)
     cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"})

@@ -21,9 +21,9 @@ def wait_until_gone(broker, client):
         client.consume("kept", 0, 10, wait_ms=1000)
 
 
-@pytest.mark.parametrize("busy", [False, True])
+@pytest.mark.parametrize("busy", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_deleted_records_leave_the_data_folder(make_broker, busy):
-    broker = make_broker("--shards", "2")
+    broker = make_broker()
     client = broker.client()
     client.create_topic("kept", 4)
     client.create_topic("secret", 4, segment_bytes=2 << 20, retention_bytes=4 << 20)

@@ -84,7 +84,7 @@ def start_waits(door):
 
 @pytest.fixture
 def broker(make_broker):
-    made = make_broker("--bind-binary", "127.0.0.1:0", "--shards", "2")
+    made = make_broker("--bind-binary", "127.0.0.1:0")
     made.client().create_topic("t", 2)
     return made
 

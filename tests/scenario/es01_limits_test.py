@@ -5,14 +5,13 @@ import os
 import re
 import socket
 import struct
-import subprocess
 import threading
 import time
 import zlib
 
 import pytest
 
-from harness.broker import esker_binary, is_sanitized
+from harness.broker import is_sanitized
 from harness.es01 import (CONSUME, ERROR, GZIP, PING, PONG, PRODUCE, PRODUCED, Closed, Es01Client,
                           consume_payload, frame, hello, produce_payload, record)
 from harness.waiting import attempts, until
@@ -20,9 +19,6 @@ from harness.waiting import attempts, until
 MIB = 1024 * 1024
 SANITIZED = is_sanitized()
 BINARY = ("--bind-binary", "127.0.0.1:0")
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
-with_hooks = pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                                reason="this esker is built without ESK_TEST_HOOKS")
 
 
 def connect(broker, features=0, **more):
@@ -42,7 +38,7 @@ def metric(http, series):
 # Requests at once
 
 
-@with_hooks
+@pytest.mark.hooks
 def test_the_33rd_request_waits_unread(make_broker, data_root):
     stalled = data_root / "stalled"
     broker = make_broker(*BINARY, environment={"ESKER_FAULTS": f"write:@{stalled}:stall:*journal*"})
@@ -66,7 +62,7 @@ def test_the_33rd_request_waits_unread(make_broker, data_root):
         assert client.values("t") == [b"v%d" % n for n in range(32)]
 
 
-@with_hooks
+@pytest.mark.hooks
 def test_a_stop_answers_what_is_in_flight(make_broker, data_root):
     stalled = data_root / "stalled"
     broker = make_broker(*BINARY, environment={"ESKER_FAULTS": f"write:@{stalled}:stall:*journal*"})
@@ -155,7 +151,8 @@ def test_a_claim_costs_no_memory_before_its_bytes_come(make_broker):
         client.close()
 
 
-@pytest.mark.parametrize("features", [0, GZIP], ids=["plain", "gzip"])
+@pytest.mark.parametrize("features", [0, pytest.param(GZIP, marks=pytest.mark.slow)],
+                         ids=["plain", "gzip"])
 def test_large_frames_wait_for_each_other_s_memory(make_broker, features):
     broker = make_broker(*BINARY, "--memory", "64MiB", "--shards", "1")
     http = broker.client()
@@ -196,6 +193,7 @@ def test_a_waiting_frame_is_read_once_another_gives_its_memory_back(make_broker)
         assert {second.read_frame()[:2] for _ in range(2)} == {(2, PRODUCED), (4, PONG)}
 
 
+@pytest.mark.slow
 def test_a_client_that_stops_reading_holds_little_and_others_go_on(make_broker):
     broker = make_broker(*BINARY, "--memory", "128MiB")
     broker.client().create_topic("t")
@@ -225,6 +223,7 @@ def test_a_client_that_stops_reading_holds_little_and_others_go_on(make_broker):
             other.close()
 
 
+@pytest.mark.slow
 def test_a_client_that_reads_nothing_is_dropped(make_broker):
     broker = make_broker(*BINARY)
     http = broker.client()
@@ -240,6 +239,7 @@ def test_a_client_that_reads_nothing_is_dropped(make_broker):
         assert client.ping(b"x") == b"x"
 
 
+@pytest.mark.slow
 def test_a_frame_that_stalls_does_not_hold_memory_that_others_wait_for(make_broker):
     broker = make_broker(*BINARY, "--memory", "64MiB", "--shards", "1")
     broker.client().create_topic("t")
@@ -366,7 +366,7 @@ def test_requests_and_connections_are_counted(make_broker):
     until(lambda: metric(http, 'esker_connections{door="es01"}') == 0)
 
 
-@with_hooks
+@pytest.mark.hooks
 def test_a_full_disk_is_told(make_broker, data_root):
     full = data_root / "full"
     broker = make_broker(*BINARY, environment={

@@ -206,7 +206,8 @@ def test_large_records(broker, http, size, features):
         assert client.values("t") == [b"before", value, b"behind"]
 
 
-@BOTH
+@pytest.mark.parametrize("features", [0, pytest.param(GZIP, marks=pytest.mark.slow)],
+                         ids=["plain", "gzip"])
 def test_keys_and_values_of_all_sizes_come_back_in_answers_of_all_sizes(broker, http, features):
     http.create_topic("t")
     rng = random.Random(features)

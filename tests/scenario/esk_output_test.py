@@ -105,6 +105,7 @@ def test_a_loop_that_ends_half_way_has_committed_what_it_read(broker, client):
     assert offsets(broker, "team") == {"t": {"0": 8}}
 
 
+@pytest.mark.slow
 def test_a_reader_that_waits_for_the_end_gets_all(broker, client):
     client.create_topic("t")
     client.produce("t", *[str(i) for i in range(2000)])

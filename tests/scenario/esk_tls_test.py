@@ -45,6 +45,7 @@ WAYS = pytest.mark.parametrize("way", [[], ["-b"]], ids=["http", "binary"])
 
 @WAYS
 @pytest.mark.parametrize("where", ["before", "between", "behind"])
+@pytest.mark.slow
 def test_new_keys_at_any_time_change_nothing(esk, way, where):
     lines = b"".join(b"%d %s\n" % (i, b"x" * 1000) for i in range(5000))
     written = esk("produce", "t", "--batch", "1000", *way, stdin=lines, where=[where])
@@ -54,6 +55,7 @@ def test_new_keys_at_any_time_change_nothing(esk, way, where):
 
 
 @WAYS
+@pytest.mark.slow
 def test_new_keys_while_a_large_record_is_on_its_way(esk, way):
     """More than sockets hold, so that TLS is in the middle of one of its records."""
     lines = b"".join(b"%d" % i + b"x" * 7_000_000 + b"\n" for i in range(3))

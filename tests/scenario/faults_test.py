@@ -3,18 +3,15 @@
 is kept, once and in order, whatever call fails. Only builds with test hooks can do this."""
 import concurrent.futures
 import http.client
-import subprocess
 
 import pytest
 
-from harness.broker import BrokerFailed, esker_binary
+from harness.broker import BrokerFailed
 from harness.es01 import (PRODUCE, PRODUCED, Es01Client, Es01Error, frame, produce_payload,
                           record)
 from harness.waiting import attempts
 
-VERSION = subprocess.run([esker_binary(), "--version"], capture_output=True, text=True, check=True)
-pytestmark = pytest.mark.skipif("test hooks" not in VERSION.stdout,
-                                reason="this esker is built without ESK_TEST_HOOKS")
+pytestmark = pytest.mark.hooks
 
 GONE = (OSError, http.client.HTTPException, BrokerFailed)
 RECORDS = 8

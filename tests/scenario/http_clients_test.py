@@ -69,6 +69,7 @@ def test_a_head_byte_by_byte_is_served(broker):
         assert raw.read_answer()[0] == 200
 
 
+@pytest.mark.slow
 def test_slow_heads_end_after_ten_seconds_and_hold_nobody_up(broker, orders):
     """Heads that never end are dropped; others are served meanwhile."""
     began = time.monotonic()
@@ -211,6 +212,7 @@ def many_connections(address, count):
         resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, count + 500), hard))
 
 
+@pytest.mark.slow
 def test_ten_thousand_idle_connections_cost_little(broker, orders):
     before = rss_bytes(broker.pid)
     connections = many_connections(broker.address, 10000)
@@ -274,14 +276,13 @@ OPERATIONS = {
 }
 
 
+@pytest.mark.hooks
 def test_a_failure_inside_shows_an_id_that_is_in_the_log(make_broker):
     """Of every route; only a test build (ESK_TEST_HOOKS) can be made to fail."""
     broker = make_broker(start=False, environment={"ESKER_FAIL_OPERATION": "all"})
     broker.start(ready=False)
     broker.wait_for_event("ready")
     client = broker.client()
-    if client.get("/healthz").status == 200:
-        pytest.skip("not a test build")
     for operation, (method, path, body) in OPERATIONS.items():
         answer = client.request(method, path, body=body)
         assert answer.status == 500

@@ -156,7 +156,7 @@ PACKERS = [("gzip", gzip.compress), ("X-GZip", gzip.compress), ("deflate", zlib.
 
 
 @pytest.mark.parametrize("coding, pack", PACKERS)
-@pytest.mark.parametrize("size", [1, 40_000, 3 * MIB])
+@pytest.mark.parametrize("size", [1, 40_000, pytest.param(3 * MIB, marks=pytest.mark.slow)])
 def test_a_packed_body_is_unpacked(orders, coding, pack, size):
     value = base64.b64encode(random.Random(size).randbytes(size)).decode()  # packs badly
     records = [{"value": value, "partition": 0}, {"value": "v" * size, "partition": 0}]
@@ -194,6 +194,7 @@ def test_a_damaged_packed_body_writes_nothing(orders, size):
     assert is_untouched(orders)
 
 
+@pytest.mark.slow
 def test_a_bomb_costs_little(broker, orders):
     before = high_water_bytes(broker)
     packer = zlib.compressobj(wbits=31)

@@ -84,7 +84,7 @@ def codes(results):
 
 @pytest.fixture
 def guarded(make_broker):
-    return make_broker("--auth", "required", "--shards", "2")
+    return make_broker("--auth", "required")
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ import random
 import re
 import time
 
-import faults_test
 import pytest
 from kafka_topics_test import BROKER, TOPIC, create, describe, set_configs
 from tier_folder_test import lose
@@ -344,7 +343,7 @@ def test_a_plan_may_move_the_offsets_and_cancelling_restores_order_and_pins(make
     assert not http.get("/cluster/topics/t").json["partitions"][0]["pinned"]
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_a_move_stores_its_origin_only_from_feature_level_3_on(make_cluster):
     cluster = make_cluster(0)
     cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"})
@@ -367,7 +366,7 @@ def test_a_single_broker_accepts_a_plan_and_an_election_for_the_offsets(broker):
     assert result["PartitionResult"][0]["ErrorCode"] == Errors.ELECTION_NOT_NEEDED
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_new_kinds_of_settings_wait_for_the_feature_level(make_cluster):
     cluster = make_cluster(0)
     cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"})

@@ -35,6 +35,7 @@ def test_entries_are_counted_over_all_lists(broker):
     assert "more than 200000 entries" in broker.log_text()
 
 
+@pytest.mark.slow
 def test_a_join_does_not_wait_for_ever_with_the_memory_of_others(broker):
     join = {"GroupId": "g", "SessionTimeoutMs": 1800000, "RebalanceTimeoutMs": FOR_EVER,
             "ProtocolType": "p", "Protocols": [{"Name": "n"}]}
@@ -46,6 +47,7 @@ def test_a_join_does_not_wait_for_ever_with_the_memory_of_others(broker):
     assert struct.unpack_from(">ih", holder.read_frame()) == (1, Errors.COORDINATOR_NOT_AVAILABLE)
 
 
+@pytest.mark.slow
 def test_a_fetch_that_makes_memory_short_does_not_wait_long(broker):
     assert len(fetch_all(broker.kafka(), 4, [{}] * 30000, MinBytes=1, MaxWaitMs=FOR_EVER)) == 30000
 
@@ -60,6 +62,7 @@ def test_a_fetch_stops_reading_what_does_not_fit(broker):
     assert {(part["ErrorCode"], part["Records"]) for part in rest} == {(Errors.NONE, b"")}
 
 
+@pytest.mark.slow
 def test_a_request_inflates_only_so_much(broker):
     kafka = broker.kafka()
     packed = batch(b"small", *[bytes(1000000)] * 10, attributes=1)

@@ -54,7 +54,7 @@ def test_the_last_five_batches_are_known(broker, client, between):
     assert [send(kafka, 40 + n, epoch=1) for n in range(0, 12, 2)] == [0, 2, 4, 6, 8, 10]
     if between != "nothing":
         getattr(broker, between)()
-        broker.start("--shards", "3" if between == "stop" else "2")
+        broker.start("--journals", "3" if between == "stop" else "2")
         kafka = broker.kafka()
     assert [send(kafka, 40 + n, epoch=1) for n in range(0, 12, 2)] == [
         "OUT_OF_ORDER_SEQUENCE_NUMBER", 2, 4, 6, 8, 10]

@@ -27,7 +27,7 @@ def create(kafka, name="t", partitions=1, **configs):
 
 @pytest.fixture
 def kafka(make_broker):
-    broker = make_broker("--shards", "2")
+    broker = make_broker()
     client = broker.kafka()
     client.broker = broker
     return client

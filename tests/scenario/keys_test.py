@@ -16,7 +16,7 @@ ADMIN = {"action": "admin", "topic_prefix": "*"}
 
 @pytest.fixture
 def guarded(make_broker):
-    return make_broker("--auth", "required", "--shards", "2")
+    return make_broker("--auth", "required")
 
 
 @pytest.fixture

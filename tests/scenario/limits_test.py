@@ -119,6 +119,7 @@ def test_full_memory_refuses_new_transactional_ids_and_lets_known_ones_go_on(mak
     old.run(True, "t", "a")
 
 
+@pytest.mark.slow
 def test_partitions_are_bounded_and_existing_ones_open_with_less_memory(make_broker):
     broker = make_broker("--shards", "1")
     broker.restart("--memory", "64MiB")
@@ -207,6 +208,7 @@ def test_members_over_http_and_lag_series_are_bounded(make_broker):
             if count} == {"assignment_memory", "uncommitted_lag_series"}
 
 
+@pytest.mark.slow
 def test_concurrent_listings_of_partitions_count_towards_the_request_memory(make_broker):
     broker = make_broker(*SMALL)
     client = broker.client()

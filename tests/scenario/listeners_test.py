@@ -5,7 +5,6 @@ import socket
 import ssl
 import subprocess
 
-import faults_test
 import pytest
 
 from harness.broker import TIMEOUT_S, esker_binary
@@ -264,7 +263,7 @@ def test_every_response_names_the_nodes_for_the_listener_in_use(make_cluster, co
     assert brokers(connect(nodes[0], "outside")) == wanted | {2: "moved.example:19092"}
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_listeners_are_published_when_the_feature_level_is_reached(make_cluster, connect):
     cluster = make_cluster(0)
     old = add_node(cluster, 1, environment={"ESKER_PREVIOUS_RELEASE": "1"})

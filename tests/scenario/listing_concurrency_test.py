@@ -71,6 +71,7 @@ def growing_less_than(broker, mebibytes):
     assert is_sanitized() or high_water_bytes(broker.pid) - before < mebibytes << 20
 
 
+@pytest.mark.slow
 def test_concurrent_http_listings_all_succeed_in_bounded_memory(broker, stack):
     reader, admin = reader_key(broker), broker.bootstrap_key()
     commit = {"topic": "t", "partition": 0, "offset": 0}
@@ -86,6 +87,7 @@ def test_concurrent_http_listings_all_succeed_in_bounded_memory(broker, stack):
             assert {read_status(connection) for connection in connections[:count]} == {200}
 
 
+@pytest.mark.slow
 def test_concurrent_list_groups_requests_all_succeed_in_bounded_memory(make_broker):
     broker = make_broker("--memory", "128MiB", "--shards", "1")
     broker.client().create_topic("t", 1)

@@ -5,6 +5,8 @@ import re
 import time
 import tomllib
 
+import pytest
+
 
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "definitions" / "metrics.toml"
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z_]+="(?:[^"\\]|\\.)*",?)*)\})? (\S+)')
@@ -94,6 +96,7 @@ def test_the_process_is_as_the_system_sees_it(broker, client):
     assert 0 < found["process_cpu_seconds_total"] < 120
 
 
+@pytest.mark.slow
 def test_ten_thousand_partitions(client):
     client.create_topic("wide", 10000)
     scrape(client)

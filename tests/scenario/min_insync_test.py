@@ -2,7 +2,7 @@
 """min.insync.replicas has Kafka's meaning, for Kafka's produces with acks=all only."""
 import signal
 
-import faults_test
+import pytest
 
 from harness.broker import pause
 from harness.kafka import batch
@@ -91,7 +91,7 @@ def test_markers_and_internal_writes_need_only_a_majority(cluster):
     assert committed_values(kafka, "orders", offset=1) == ["committed"]
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_an_upgrade_warns_and_the_setting_waits_for_the_last_node(make_cluster):
     cluster = make_cluster(0)
     previous = {"ESKER_PREVIOUS_RELEASE": "1"}

@@ -160,6 +160,7 @@ def test_a_lost_registry_costs_no_schema(source, target, broker, query, next_id)
     assert register(target, "own", "O").json["id"] == next_id
 
 
+@pytest.mark.slow
 def test_a_large_registry_is_read_in_turns(source, target):
     source.http.put("/config", {"compatibility": "NONE"})
     for number in range(260):

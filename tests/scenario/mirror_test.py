@@ -185,6 +185,7 @@ def test_a_promotion_keeps_the_offsets_and_exposes_a_forgotten_producer(source, 
     assert is_writable(client, "orders")
 
 
+@pytest.mark.slow
 def test_a_promotion_asks_which_of_two_commits_counts(source, broker, client):
     source.client().create_topic("other", 2)
     source.client().produce("other", *({"partition": p % 2, "value": "v"} for p in range(10)))

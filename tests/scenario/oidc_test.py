@@ -33,7 +33,7 @@ def provider():
 
 @pytest.fixture
 def broker(make_broker, provider):
-    made = make_broker(*oidc.options(provider.url), "--bind-binary", "127.0.0.1:0", "--shards", "2")
+    made = make_broker(*oidc.options(provider.url), "--bind-binary", "127.0.0.1:0")
     made.wait_for_event("oidc-keys")
     return made
 

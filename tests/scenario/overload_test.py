@@ -10,6 +10,7 @@ import pytest
 from harness.broker import TIMEOUT_S, is_sanitized
 
 BODY_BYTES = 5 * 1024 * 1024
+pytestmark = pytest.mark.slow
 
 
 def high_water_bytes(pid):

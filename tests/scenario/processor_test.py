@@ -32,7 +32,8 @@ CHOSEN = re.compile(r"_(ssse3|sse42|bmi2)(\.\w+)*$|rand_chacha.*impl_(ssse3|sse4
 
 @pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("objdump"),
                     reason="reads the disassembly of x86-64")
-@pytest.mark.parametrize("program", ["esker", "esk", "libesker.so"])
+@pytest.mark.parametrize("program", [
+    pytest.param("esker", marks=pytest.mark.slow), "esk", "libesker.so"])
 def test_later_instructions_stand_in_functions_that_are_chosen(program):
     path = BUILD / program
     if not path.exists():

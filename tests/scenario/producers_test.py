@@ -164,7 +164,7 @@ def test_a_retry_after_kill_9_is_recognised(make_broker, flush):
         assert [d for _, _, d in results(produce(client, records))] == [None] * 4
         if number in (20, 100):
             broker.kill9()
-            broker.start("--shards", "3" if number == 20 else "1")
+            broker.start("--shards", "3", "--journals", "3" if number == 20 else "1")
             client = broker.client()
             assert results(produce(client, records)) == [(p, number, True) for p in range(4)]
     broker.stop()
@@ -177,6 +177,7 @@ def test_a_retry_after_kill_9_is_recognised(make_broker, flush):
 
 
 @pytest.mark.parametrize("flush", FLUSHES)
+@pytest.mark.slow
 def test_a_large_request_is_known_through_kills_and_stops(make_broker, flush):
     broker = make_broker("--shards", "2", "--bind-binary", "127.0.0.1:0", *flush)
     broker.client().post("/topics", {"name": "orders", "partitions": 4})
@@ -200,7 +201,7 @@ def test_a_large_request_is_known_through_kills_and_stops(make_broker, flush):
         broker.start()
         both(end)
         broker.stop()
-        broker.start("--shards", "3" if end == 301 else "2")
+        broker.start("--shards", "3", "--journals", "3" if end == 301 else "2")
         both(end)
     assert values(broker.client(), 1) == [f"1/{i}" for i in range(1500)]
 

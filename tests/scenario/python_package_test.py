@@ -67,6 +67,7 @@ def test_nodes_restart_with_their_data_and_ports(package, nodes):
         assert (broker.bootstrap_servers, len(servers.split(","))) == (servers, nodes)
 
 
+@pytest.mark.slow
 def test_a_cluster_can_require_keys(package, tmp_path):
     (tmp_path / "key").write_text("esk_" + "a1" * 24)
     options = ["--auth=required", f"--bootstrap-key-file={tmp_path / 'key'}"]
@@ -84,7 +85,8 @@ with esker_broker.Broker(nodes={}) as broker:
 """
 
 
-@pytest.mark.parametrize(("nodes", "kill"), [(None, os.kill), (1, os.killpg), (3, os.kill)])
+@pytest.mark.parametrize(("nodes", "kill"), [
+    (None, os.kill), (1, os.killpg), pytest.param(3, os.kill, marks=pytest.mark.slow)])
 def test_nothing_survives_a_killed_test_process(data_root, nodes, kill):
     with subprocess.Popen([sys.executable, "-c", TEST_PROCESS.format(nodes)], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, env=user_environment(data_root),

@@ -18,7 +18,7 @@ WRITE = {"action": "write", "topic_prefix": "*"}
 
 @pytest.fixture
 def guarded(make_broker):
-    return make_broker("--auth", "required", "--shards", "2")
+    return make_broker("--auth", "required")
 
 
 @pytest.fixture
@@ -137,7 +137,7 @@ class Meter:
 
 @pytest.mark.parametrize("direction", ["produce", "consume"])
 def test_the_rate_is_kept_over_all_connections_and_doors(make_broker, direction):
-    broker = make_broker("--auth", "required", "--shards", "2", "--bind-binary", "127.0.0.1:0")
+    broker = make_broker("--auth", "required", "--bind-binary", "127.0.0.1:0")
     admin = broker.admin()
     admin.create_topic("t", partitions=4)
     for partition in range(4):

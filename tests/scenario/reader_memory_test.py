@@ -46,6 +46,7 @@ def test_compressed_batches_read_like_plain_ones(small):
 
 
 @pytest.mark.parametrize("call", ["consume", "tail"])
+@pytest.mark.slow
 def test_stalled_readers_do_not_keep_an_inflated_batch(small, call):
     packed = batch(*[b"\1" * 1000000] * 40, attributes=1)
     assert small.kafka().produce("t", packed)["ErrorCode"] == Errors.NONE
@@ -57,6 +58,7 @@ def test_stalled_readers_do_not_keep_an_inflated_batch(small, call):
         reader.close()
 
 
+@pytest.mark.slow
 def test_tails_of_a_topic_take_turns_at_a_record_that_grows_sixfold(small):
     value = "\1" * 4000000
 

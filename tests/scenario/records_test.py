@@ -66,6 +66,7 @@ def test_partitions_are_merged_by_time_in_both_directions(client):
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
 def test_each_match_comes_once_whatever_sizes_times_and_gaps(client, seed):
     chance = random.Random(seed)
     client.create_topic("t", 4, cleanup_policy="compact", segment_bytes=200_000)

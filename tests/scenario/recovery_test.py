@@ -121,6 +121,7 @@ def test_a_gap_is_compacted_uploaded_and_replicated(make_broker, make_cluster, d
 
 
 @pytest.mark.parametrize("options", [(), ("--no-gap",)])
+@pytest.mark.slow
 def test_a_lost_partition_gets_its_cold_records_back(make_broker, make_cluster, data_root, options):
     store = data_root / "store"
     tier = ("--tier", f"file://{store}", *QUICK)

@@ -3,7 +3,6 @@
 import concurrent.futures
 import time
 
-import faults_test
 import pytest
 from kafka_compaction_test import compact
 
@@ -224,7 +223,7 @@ def test_a_redrive_has_only_the_caller_s_rights_and_quota(make_broker):
     assert admin.values("jobs") == jobs
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_a_slow_redrive_does_not_take_back_the_progress_of_another(make_broker, tmp_path):
     stall = tmp_path / "stall"
     broker = make_broker(environment={"ESKER_FAULTS": f"write:@{stall}:stall:*.segment"})
@@ -262,7 +261,7 @@ def test_concurrent_redrives_on_different_nodes_send_each_job_once(make_cluster)
     check_concurrent_redrives([node.client() for node in make_cluster(2)])
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_redrives_on_one_node_take_turns_during_an_upgrade(make_cluster):
     cluster = make_cluster(0, "--shards", "4")
     node = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"})

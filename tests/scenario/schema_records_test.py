@@ -8,7 +8,6 @@ import re
 import struct
 import subprocess
 
-import faults_test
 import pytest
 from schemas_test import make_key
 from tail_test import Events
@@ -245,7 +244,7 @@ def test_full_validation_keeps_the_order_and_the_indexes_of_a_request(make_broke
         assert [binary.finish_produce(each)[0].offset for each in requests] == list(range(51))
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_validation_waits_for_the_feature_level_and_then_holds_on_every_node(make_cluster):
     cluster = make_cluster(0)
     old = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"})

@@ -7,7 +7,7 @@ import signal
 import socket
 import uuid
 
-import faults_test
+import pytest
 from schema_records_test import ORDER, PAID, framed, in_base64, produce_json, register, stored
 from schemas_test import make_key
 
@@ -184,7 +184,7 @@ def test_the_other_strategies_look_for_the_records_name(broker, client):
     assert answer["ErrorCode"] == Errors.INVALID_RECORD
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_the_new_settings_wait_for_feature_level_3(make_cluster):
     cluster = make_cluster(0)
     client = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"}).client()

@@ -4,7 +4,6 @@ import base64
 import concurrent.futures
 import json
 
-import faults_test
 import pytest
 
 from harness.bucket import COLD, QUICK, freeze
@@ -142,7 +141,7 @@ def test_import_mode_needs_force_where_there_are_schemas(client):
     assert "highest possible" in register(client, "other", '"float"').error
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_import_mode_waits_for_the_feature_level(make_cluster):
     cluster = make_cluster(0)
     nodes = [cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "1"}) for _ in range(2)]

@@ -605,6 +605,7 @@ def run_client(*command, **environment):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_confluents_python_serializers(broker):
     folder = installed("confluent-python", [
         *PIP, "confluent-kafka[avro,json,protobuf,schemaregistry]"])
@@ -612,6 +613,7 @@ def test_confluents_python_serializers(broker):
                PYTHONPATH=str(folder))
 
 
+@pytest.mark.slow
 def test_confluents_javascript_serializers(broker):
     folder = installed("confluent-javascript", [*NPM, "@confluentinc/schemaregistry"])
     run_client("node", HERE / "confluent_serializers.js", folder, broker.url)

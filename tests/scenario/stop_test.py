@@ -7,6 +7,7 @@ PARTITIONS = 10000
 
 
 @pytest.mark.parametrize("end", ["write", "delete"])
+@pytest.mark.slow
 def test_a_stop_soon_after_the_first_writes_loses_nothing(broker, end):
     client = broker.client()
     client.create_topic("wide", partitions=PARTITIONS)

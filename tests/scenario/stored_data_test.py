@@ -65,7 +65,7 @@ def test_a_stored_folder_opens_whole_and_goes_on(version, data_root, make_broker
     go_on(broker, content)
 
     before = without_uses(ask_all(broker, content))
-    broker.restart("--shards", "4")
+    broker.restart("--shards", "4", "--journals", "4")
     after = ask_all(broker, content)
     assert differences(before, after) == []
 

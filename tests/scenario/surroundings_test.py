@@ -151,7 +151,7 @@ def test_a_start_without_descriptors_names_the_limit(make_broker):
     assert failed["code"] == "LIMIT" and "Too many open files" in failed["text"]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="limits of threads are for other users than root")
+@pytest.mark.root
 def test_a_compaction_that_gets_no_thread_is_done_by_another(make_broker, data_root):
     user = 61742  # nobody's: its threads are the broker's
     become = ("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups")
@@ -174,7 +174,7 @@ def test_a_compaction_that_gets_no_thread_is_done_by_another(make_broker, data_r
     assert client.get("/readyz").status == 200
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="limits of threads are for other users than root")
+@pytest.mark.root
 def test_a_start_without_threads_names_the_limit(make_broker, data_root):
     data_root.chmod(0o711)
     broker = make_broker("--shards", "4", start=False, wrapper=(

@@ -52,6 +52,7 @@ def test_an_upload_is_read_back_and_a_read_takes_two_requests(bucket, client, ha
     assert bucket.count("GET", ".records") == 2
 
 
+@pytest.mark.slow
 def test_ranges_grow_and_readers_share_a_small_cache(start, bucket):
     broker = start()
     client = broker.client()

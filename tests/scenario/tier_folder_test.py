@@ -89,7 +89,7 @@ def test_cold_records_are_read_through_all_doors_and_behind_a_kill(broker, clien
     values = [value(n) for n in range(40)]
     broker.kill9()
     assert fetched(broker.start().kafka(), 40) == list(enumerate(values))
-    with Es01Client(broker.restart("--shards", "3").door("binary")) as es01:
+    with Es01Client(broker.restart("--journals", "3").door("binary")) as es01:
         assert es01.values("t") == [text.encode() for text in values]
     assert broker.client().values("t") == values
     assert broker.client().consume("t", offset=13)["records"][0]["value"] == value(13)

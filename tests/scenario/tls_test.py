@@ -119,6 +119,7 @@ def test_older_versions_are_refused(start_tls, authority):
     broker.wait_for_event("tls-handshake-failed")
 
 
+@pytest.mark.slow
 def test_large_bodies_both_ways_at_once(start_tls, authority):
     broker = start_tls(authority.server())
     context = context_of(authority)
@@ -357,6 +358,7 @@ def rss_bytes(pid):
         return int(re.search(r"VmRSS:\s+(\d+) kB", status.read())[1]) * 1024
 
 
+@pytest.mark.slow
 def test_idle_connections_cost_what_the_manual_says(start_tls, authority):
     count = 1000
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

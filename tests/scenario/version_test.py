@@ -5,7 +5,6 @@ import re
 import shutil
 import subprocess
 
-import faults_test
 import pytest
 
 from harness.broker import ROOT, esk_binary, esker_binary
@@ -54,7 +53,7 @@ def test_the_node_list_follows_an_upgrade_and_remembers_stopped_nodes(cluster, c
     assert builds(cluster[1].restart()) == expected
 
 
-@faults_test.pytestmark
+@pytest.mark.hooks
 def test_below_feature_level_3_a_node_knows_only_its_own(make_cluster, commit):
     cluster = make_cluster(0)
     cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "2"})

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 
 import pytest
@@ -11,6 +12,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
 import check
 import lint
+import list_pytests
+from skipped_cases import skipped_cases
 
 
 @pytest.fixture(scope="module")
@@ -42,10 +45,9 @@ def test_only_the_full_check_emulates_arm64(tests):
         "base.hash", "scenario.stored_data", "scenario.kafka_records", "further.portability"}
 
 
-def test_the_full_check_injects_the_faults_that_no_sanitizer_build_runs(tests):
-    chosen = set(check.select("hooks", tests))
-    assert chosen >= {"further.cluster_impaired", "crash.disk_full", "crash.disk_full.slow"}
-    assert not chosen & {"scenario.faults", "further.rust"}
+def test_a_share_runs_the_cases_that_need_test_hooks():
+    listed = {"crash.disk_full": {"crash"}, "crash.disk_full.hooks": {"crash", "hooks"}}
+    assert rotated("debug", listed) == ["crash.disk_full.hooks"]
 
 
 def test_every_share_tests_compatibility_with_earlier_releases(tests):
@@ -54,15 +56,33 @@ def test_every_share_tests_compatibility_with_earlier_releases(tests):
     assert always >= {name for name in tests if name.startswith("scenario.stored_")}
 
 
-def test_the_slow_cases_exist_and_have_a_test_that_runs_them(tests):
-    for line in (check.ROOT / "tests" / "slow.txt").read_text().splitlines():
-        name, _, case = line.partition(" ")
-        if name == "#":
-            continue
-        assert "slow" in tests[name + ".slow" if case else name], line
-        if case:
-            source = check.ROOT / "tests" / f"{name.replace('.', '/')}_test.py"
-            assert f"def {case.partition('[')[0]}(" in source.read_text(), line
+@pytest.mark.parametrize(("cases", "has_hooks", "suffixes"), [
+    ([set(), {"slow"}, {"hooks"}], False, ["", ".slow"]),
+    ([set(), {"slow"}, {"hooks"}], True, ["", ".slow", ".hooks"]),
+    ([{"slow", "hooks"}], True, [".hooks"]),
+    ([{"shortened"}], False, ["", ".slow"]),
+    ([{"manual"}], False, [])])
+def test_markers_divide_a_file_into_tests(cases, has_hooks, suffixes):
+    assert [entry[0] for entry in list_pytests.entries_of(cases, has_hooks)] == suffixes
+
+
+def test_a_case_is_reported_as_skipped_unless_another_run_executes_it(tmp_path):
+    (tmp_path / "a_test.py").write_text(
+        "import os, pytest\n"
+        "def test_never(): pytest.skip('no disk')\n"
+        "def test_once(): os.environ['RUNS'] or pytest.skip('not now')\n")
+    log = tmp_path / "cases.log"
+
+    def run(runs):
+        return subprocess.run([sys.executable, check.ROOT / "tools" / "run_pytest.py"],
+                              env={"ESKER_CASES": log, "RUNS": runs}, cwd=tmp_path, check=False,
+                              capture_output=True).returncode
+
+    assert run("") == 77
+    assert skipped_cases(log) == {"no disk": ["a_test.py::test_never"],
+                                  "not now": ["a_test.py::test_once"]}
+    assert run("1") == 0
+    assert skipped_cases(log) == {"no disk": ["a_test.py::test_never"]}
 
 
 @pytest.mark.skipif(not shutil.which("clang-tidy"), reason="needs clang-tidy")
