@@ -158,6 +158,8 @@ enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint
     enum esk_err err = esk_segment_list(storage, group_id, &files, &count, error);
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
         char *path = eski_segment_path(storage, group_id, files[i].base_offset, files[i].revision);
+        (void)eski_open_files_forget(eski_pool_open_files(storage->pool), group_id,
+                                     files[i].base_offset, files[i].revision);
         err = esk_pool_discard(storage->pool, path, error);
         free(path);
     }
@@ -171,7 +173,6 @@ enum esk_err esk_raft_group_files_remove(const struct esk_storage *storage, uint
     if (err != ESK_OK) {
         esk_wrap(error, "remove %s", folder);
     } else { /* Sync even if the folder was missing, since a crash may have preceded the sync. */
-        eski_raft_group_forget_loans(eski_pool_open_files(storage->pool), group_id);
         esk_pool_empty(storage->pool); /* The pool may hold this group's expired segments. */
         err = eski_storage_folder_sync(storage->platform, storage->folder, error);
     }

@@ -3,8 +3,8 @@
  * they never block.
  *
  * After sendfile, the socket references the file's pages until the client has read them, and there
- * is no notification of that moment. The files of a Raft group that has ever lent a descriptor are
- * therefore never recycled. */
+ * is no notification of that moment. The socket can even outlive the broker. A file is therefore
+ * recycled only if this process has created it and has never lent it. */
 #ifndef ESK_STORAGE_SEGMENT_LOAN_H
 #define ESK_STORAGE_SEGMENT_LOAN_H
 

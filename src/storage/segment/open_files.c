@@ -5,13 +5,14 @@
 #include "storage/segment/segment_private.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mutation.h"
 #include "storage/segment/loan.h"
 
 void eski_open_files_init(struct eski_open_files *files) {
     pthread_mutex_init(&files->lock, NULL);
     esk_list_init(&files->idle);
-    esk_u64_map_init(&files->lenders);
+    esk_u64_map_init(&files->recyclable);
     files->lent = 0;
     files->count = 0;
     files->unsynced = 0;
@@ -20,7 +21,7 @@ void eski_open_files_init(struct eski_open_files *files) {
 
 void eski_open_files_fini(struct eski_open_files *files) {
     ESK_ASSERT(files->count == 0 && files->unsynced == 0);
-    esk_u64_map_fini(&files->lenders);
+    esk_u64_map_fini(&files->recyclable);
     pthread_mutex_destroy(&files->lock);
 }
 
@@ -167,6 +168,11 @@ void eski_segment_close_file(struct esk_segment *segment) {
 
 /* --- Lending file descriptors for sendfile (loan.h) --- */
 
+static uint64_t hash_name(uint64_t group_id, uint64_t base_offset, uint32_t revision) {
+    const uint64_t name[] = {group_id, base_offset, revision};
+    return esk_hash64(name, sizeof name);
+}
+
 int esk_segment_lend(struct esk_segment *segment) {
     struct eski_open_files *files = files_of(segment);
     pthread_mutex_lock(&files->lock);
@@ -174,7 +180,8 @@ int esk_segment_lend(struct esk_segment *segment) {
     struct esk_file *file = files->lent < files->count_max / 4 ? segment->file : NULL;
     if (file != NULL) {
         files->lent++;
-        esk_u64_map_put(&files->lenders, segment->group_id, files);
+        esk_u64_map_remove(&files->recyclable,
+                           hash_name(segment->group_id, segment->base_offset, segment->revision));
         esk_segment_retain(segment)->users++;
         esk_list_remove(&segment->idle);
     }
@@ -192,15 +199,19 @@ void esk_segment_return(struct esk_segment *segment) {
     esk_segment_release(segment);
 }
 
-bool eski_raft_group_has_lent(struct eski_open_files *files, uint64_t group_id) {
+void eski_segment_mark_recyclable(const struct esk_segment *segment) {
+    struct eski_open_files *files = files_of(segment);
     pthread_mutex_lock(&files->lock);
-    bool has_lent = esk_u64_map_get(&files->lenders, group_id) != NULL;
+    esk_u64_map_put(&files->recyclable,
+                    hash_name(segment->group_id, segment->base_offset, segment->revision), files);
     pthread_mutex_unlock(&files->lock);
-    return has_lent;
 }
 
-void eski_raft_group_forget_loans(struct eski_open_files *files, uint64_t group_id) {
+bool eski_open_files_forget(struct eski_open_files *files, uint64_t group_id, uint64_t base_offset,
+                            uint32_t revision) {
     pthread_mutex_lock(&files->lock);
-    esk_u64_map_remove(&files->lenders, group_id);
+    bool is_recyclable =
+        esk_u64_map_remove(&files->recyclable, hash_name(group_id, base_offset, revision)) != NULL;
     pthread_mutex_unlock(&files->lock);
+    return is_recyclable;
 }

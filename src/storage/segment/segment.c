@@ -119,6 +119,8 @@ static enum esk_err make(struct esk_segment *segment, struct esk_error *error) {
         eski_segment_close_file(segment);
         /* If this fails, the next create replaces the file. */
         esk_path_remove(segment->storage->platform, segment->path, NULL);
+    } else {
+        eski_segment_mark_recyclable(segment);
     }
     return err;
 }

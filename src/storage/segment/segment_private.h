@@ -144,11 +144,15 @@ struct eski_open_files {
     size_t count;         /* The files that are open or being opened. */
     size_t unsynced;      /* The open files that must stay open until they are synced. */
     size_t count_max;
-    size_t lent;                /* The descriptors currently lent (loan.h). */
-    struct esk_u64_map lenders; /* The groups that have ever lent a descriptor. */
+    size_t lent; /* The descriptors currently lent (loan.h). */
+    /* The files that this process has created and never lent, by the hash of their names. */
+    struct esk_u64_map recyclable;
 };
-bool eski_raft_group_has_lent(struct eski_open_files *files, uint64_t group_id);
-void eski_raft_group_forget_loans(struct eski_open_files *files, uint64_t group_id);
+/* Notes that the segment's file is new, so that no socket refers to its pages. */
+void eski_segment_mark_recyclable(const struct esk_segment *segment);
+/* Forgets a file that is being removed. Returns whether it may be recycled. */
+bool eski_open_files_forget(struct eski_open_files *files, uint64_t group_id, uint64_t base_offset,
+                            uint32_t revision);
 void eski_open_files_init(struct eski_open_files *files);
 void eski_open_files_fini(struct eski_open_files *files);
 /* Closes up to `count` idle files, and returns the number closed. */

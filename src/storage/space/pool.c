@@ -332,6 +332,7 @@ static enum esk_err keep_in_pool(struct esk_pool *pool, struct esk_file *file, c
 
 enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t group_id,
                            uint64_t base_offset, uint32_t revision, struct esk_error *error) {
+    bool is_recyclable = eski_open_files_forget(&pool->files, group_id, base_offset, revision);
     struct esk_file *file = NULL;
     enum esk_err err =
         esk_file_open(pool->platform, path, ESK_FILE_READ | ESK_FILE_WRITE, &file, error);
@@ -346,8 +347,7 @@ enum esk_err esk_pool_give(struct esk_pool *pool, const char *path, uint64_t gro
     }
     bool own = header.group_id == group_id && header.base_offset == base_offset &&
                header.revision == revision;
-    if (err == ESK_OK && header.use == ESKI_USE_SEGMENT && own &&
-        !eski_raft_group_has_lent(&pool->files, group_id)) {
+    if (err == ESK_OK && header.use == ESKI_USE_SEGMENT && own && is_recyclable) {
         err = keep_in_pool(pool, file, path, bytes, &header, error);
     } else if (err == ESK_OK || says_nothing_usable(err)) {
         err = eski_storage_path_remove(pool->platform, path, error);
