@@ -10,7 +10,7 @@ enum esk_search_kind {
     ESK_SEARCH_TIME, /* The first record whose timestamp is at least `value`, which is 0 or more. */
     ESK_SEARCH_LARGEST_TIME, /* The first record with the largest timestamp. */
     /* The end of leader epoch `value`: the first retained offset of a later epoch. A value of -1
-     * therefore finds the epoch of the first batch. */
+     * therefore finds the epoch of the first batch. Epoch 0 ends at the log end. */
     ESK_SEARCH_EPOCH_END,
     ESK_SEARCH_LOCAL_START, /* The first offset in this replica's local files, with its epoch. */
 };

@@ -126,7 +126,8 @@ def test_times_and_epochs_are_found_in_what_the_first_release_stored(data_root, 
             epoch = listed(kafka, time, topic=topic["Name"])["LeaderEpoch"]
             ends = [epoch_end(kafka, one, topic=topic["Name"])["EndOffset"]
                     for one in (epoch - 1, epoch)]
-            assert ends[0] <= place(kafka, time, topic=topic["Name"])[0] < ends[1]
+            begin = ends[0] if epoch > 1 else 0  # Epoch 0 ends at the log end.
+            assert begin <= place(kafka, time, topic=topic["Name"])[0] < ends[1]
             asked += 1
     assert asked > 10
 
@@ -165,7 +166,8 @@ def test_each_start_is_an_epoch_whose_end_is_known(broker, client):
     ends.append(ends[-1] + 1)
     assert one(kafka.call("Metadata", 12, Topics=[{"Name": "t"}]))["LeaderEpoch"] == 5
     for version in versions("OffsetForLeaderEpoch"):
-        assert [epoch_end(kafka, e, version)["EndOffset"] for e in range(-1, 7)] == [-1, *ends, -1]
+        assert [epoch_end(kafka, e, version)["EndOffset"] for e in range(-1, 7)] == [
+            -1, ends[-1], *ends[1:], -1]
     assert [epoch_end(kafka, epoch)["LeaderEpoch"] for epoch in (3, 5, 6)] == [3, 5, -1]
     assert [listed(kafka, time)["LeaderEpoch"] for time in (-2, 2, -1)] == [1, 3, 5]
     for current, code in ((4, Errors.FENCED_LEADER_EPOCH), (5, Errors.NONE),

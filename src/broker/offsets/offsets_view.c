@@ -198,7 +198,7 @@ enum esk_err esk_offsets_view_query(struct esk_broker_shard *shard,
         query->offset = 0;
     } else if (query->kind == ESK_OFFSET_EPOCH_END) {
         query->is_found = query->value <= log->leader_epoch;
-        if (query->value < log->leader_epoch) {
+        if (query->value != 0 && query->value < log->leader_epoch) {
             query->offset = first_offset_of(query->value + 1);
         }
     } else if (query->kind == ESK_OFFSET_TIME || query->kind == ESK_OFFSET_LARGEST_TIME) {

@@ -3,16 +3,23 @@
  * header has its epoch. So a binary search over the log needs no separate epoch file, and is
  * correct after any crash.
  *
- * After a restart, clients mostly query the previous epoch, which is answered from memory. */
+ * After a restart, clients mostly query the previous epoch, which is answered from memory.
+ *
+ * A client rewinds if its epoch ends below its offset, so an epoch that this log did not assign
+ * must not end early. Terms begin at 1, but kafka-go and Sarama commit epoch 0, which therefore
+ * ends at the log end. The consumers of a mirrored partition may hold the epochs of its source, so
+ * no epoch ends within the copied records. Those never differ between leaders. */
 #include "partition/search/job_private.h"
 
 #include "partition/log/tier.h"
+#include "partition/producers/copy.h"
 
 struct epoch_job {
     struct eski_search_job job;
     /* No batch below `low` has a later epoch. From `high` on, the first batch with a later epoch is
      * at search->offset. */
     uint64_t low, high;
+    uint64_t least; /* The lowest result, apart from the log start. */
 };
 
 static void probe_middle(struct eski_search_job *job);
@@ -42,6 +49,7 @@ static void narrow_range(struct eski_search_job *job) {
 static void probe_middle(struct eski_search_job *job) {
     struct epoch_job *range = (struct epoch_job *)job;
     uint64_t start = job->partition->log_start;
+    start = start > range->least ? start : range->least;
     range->low = range->low > start ? range->low : start;
     if (range->low >= range->high) {
         job->search->offset = job->search->offset > start ? job->search->offset : start;
@@ -82,11 +90,14 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
     struct epoch_job *range = esk_alloc_zeroed(1, sizeof(*range));
     int32_t current = esk_partition_leader_epoch(partition);
     search->is_found = search->value <= current;
-    if (search->value < current) {
+    const struct eski_copy *copy = partition->producers.copy;
+    if (search->value != 0 && search->value < current) {
         search->offset = partition->epoch_start;
+        range->high = search->value < current - 1 ? partition->epoch_start : 0;
     }
-    if (search->value < current - 1) {
-        range->high = partition->epoch_start;
+    if (search->value > 0 && copy != NULL) {
+        range->least = copy->state.end_offset < partition->next_offset ? copy->state.end_offset
+                                                                       : partition->next_offset;
     }
     eski_search_begin(&range->job, partition, search, narrow_by_list);
 }
