@@ -32,9 +32,9 @@ def outcome(answer):
     return answer["ErrorCode"], answer["PreferredReadReplica"], values
 
 
-def start_racks(cluster, **more):
+def start_racks(cluster, racks="abc", **more):
     """Nodes 1 to 3 in the racks a to c. Node 1 leads the topic t, which has two records."""
-    for rack in "abc":
+    for rack in racks:
         cluster.add("--rack", rack, **more)
     client = cluster.settle()[1].client()
     client.create_topic("t")

@@ -8,6 +8,7 @@
 #include "broker/browse/partition_cursor_private.h"
 #include "broker/consume/inflate.h"
 #include "broker/core/broker_private.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
 #include "broker/report/topic_stats.h"
 
@@ -24,6 +25,7 @@ struct job {
     struct esk_broker_shard *home;
     struct esk_browse *browse;
     struct esk_topic_stats topic_stats;
+    struct esk_offset_queries ends;  /* One query for each cursor that is beyond its log's end. */
     struct esk_offset_queries times; /* One query for each partition cursor. */
     struct esk_consume consume;
     struct esk_mail mail;
@@ -69,6 +71,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
         browse->records.size = job->size_at_first;
     }
     eski_operation_end(job->home);
+    free(job->ends.items);
     free(job->times.items);
     free(job->heap);
     free(job->cursors);
@@ -164,6 +167,9 @@ static void filter_and_emit(struct esk_mail *mail) {
 
 static void consumed(struct esk_consume *consume, enum esk_err err) {
     struct job *job = ESK_CONTAINER(consume, struct job, consume);
+    if (err == ESK_OK && consume->part_count == 0 && consume->high_watermark < job->heap[0]->high) {
+        err = eski_no_leader(&consume->error); /* A stale replica has served this read. */
+    }
     if (err == ESK_ERR_UNAVAILABLE && job->browse->is_partial) {
         job->unread_at_first -= eski_partition_cursor_unread(job->heap[0]);
         job->heap[0]->is_unavailable = true;
@@ -317,6 +323,57 @@ static void find_times(struct job *job) {
     esk_broker_query_offsets(job->home, &job->times);
 }
 
+static void begin_scan(struct job *job) {
+    if (job->browse->timestamp_ms >= 0 && job->browse->cursor.size == 0) {
+        find_times(job);
+    } else {
+        merge(job);
+    }
+}
+
+static void ends_confirmed(struct esk_offset_queries *ends) {
+    struct job *job = ESK_CONTAINER(ends, struct job, ends);
+    for (const struct esk_offset_query *end = ends->items; end < ends->items + ends->count; end++) {
+        struct eski_partition_cursor *cursor =
+            &job->cursors[end->partition - job->cursors[0].partition];
+        uint64_t high = job->browse->shows_uncommitted ? end->high_watermark : end->stable_offset;
+        if (end->err == ESK_ERR_NOT_LEADER && job->browse->is_partial) {
+            cursor->is_unavailable = true;
+            high = INT64_MAX;
+        } else if (end->err) {
+            finish_browse(job, esk_offset_query_explain(job->home, end, &job->browse->error));
+            return;
+        }
+        cursor->high = high > cursor->low ? high : cursor->low;
+        eski_partition_cursor_advance(cursor, (uint64_t)end->value);
+    }
+    begin_scan(job);
+}
+
+/* The statistics may come from a stale replica, so a position beyond a log's end is moved back only
+ * to a confirmed end (model/offset_range.h). INT64_MAX asks for the end, wherever it is. */
+static void confirm_ends(struct job *job) {
+    struct esk_buffer items = {0};
+    for (uint32_t i = 0; i < job->cursor_count && !esk_broker_is_standalone(job->home); i++) {
+        const struct eski_partition_cursor *cursor = &job->cursors[i];
+        if (cursor->beyond > 0 && cursor->beyond < INT64_MAX) {
+            const struct esk_offset_query query = {.topic = job->browse->topic,
+                                                   .partition = cursor->partition,
+                                                   .kind = ESK_OFFSET_END,
+                                                   .value = (int64_t)cursor->beyond};
+            esk_buffer_append(&items, &query, sizeof query);
+            job->ends.count++;
+        }
+    }
+    job->ends.items = (void *)items.data;
+    job->ends.done = ends_confirmed;
+    if (job->ends.count > 0) {
+        esk_broker_query_offsets(job->home, &job->ends);
+    } else {
+        begin_scan(job);
+    }
+}
+
 static void counted(struct esk_topic_stats *topic_stats) {
     struct job *job = ESK_CONTAINER(topic_stats, struct job, topic_stats);
     struct esk_browse *browse = job->browse;
@@ -333,10 +390,8 @@ static void counted(struct esk_topic_stats *topic_stats) {
     }
     if (err) {
         finish_browse(job, err);
-    } else if (browse->timestamp_ms >= 0 && browse->cursor.size == 0) {
-        find_times(job);
     } else {
-        merge(job);
+        confirm_ends(job);
     }
 }
 

@@ -16,6 +16,7 @@ static uint64_t least(uint64_t one, uint64_t other) {
 }
 
 void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_t position) {
+    cursor->beyond = position > cursor->high ? position : 0;
     position = position < cursor->low ? cursor->low : least(position, cursor->high);
     *(cursor->is_backward ? &cursor->high : &cursor->low) = position;
 }

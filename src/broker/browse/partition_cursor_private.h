@@ -25,11 +25,12 @@ struct eski_match {
 struct eski_partition_cursor {
     uint32_t partition;
     bool is_backward;
-    bool is_preferred;       /* The searched key maps to this partition. */
-    bool is_unavailable;     /* This call cannot read the partition, and only keeps its position. */
-    uint64_t low, high;      /* The unread offsets are [low, high). */
-    uint64_t span;           /* The number of offsets that the next read covers; at least 1. */
-    int64_t reached_ms;      /* The timestamp at the boundary between read and unread offsets. */
+    bool is_preferred;   /* The searched key maps to this partition. */
+    bool is_unavailable; /* This call cannot read the partition, and only keeps its position. */
+    uint64_t low, high;  /* The unread offsets are [low, high). */
+    uint64_t beyond;    /* The position that the client asked for, if it exceeded `high`; else 0. */
+    uint64_t span;      /* The number of offsets that the next read covers; at least 1. */
+    int64_t reached_ms; /* The timestamp at the boundary between read and unread offsets. */
     struct esk_link matches; /* In ascending offset order. */
     uint32_t match_count;
     uint64_t match_bytes;
@@ -44,7 +45,7 @@ static inline uint64_t eski_partition_cursor_position(const struct eski_partitio
     return cursor->is_backward ? cursor->high : cursor->low;
 }
 /* Shrinks the unread range to the offsets at or above `position` in a forward scan, or to those
- * below `position` in a backward scan. Never extends the range. */
+ * below `position` in a backward scan. Never extends the range, but sets `beyond`. */
 void eski_partition_cursor_advance(struct eski_partition_cursor *cursor, uint64_t position);
 
 /* Returns the cursor's next cached match, or NULL if no matches are cached. */

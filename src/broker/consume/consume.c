@@ -12,6 +12,7 @@
 #include "broker/access/quotas.h"
 #include "broker/core/broker_private.h"
 #include "broker/rpc/rpc.h"
+#include "model/offset_range.h"
 #include "partition/replicas.h"
 #include "partition/span.h"
 
@@ -136,8 +137,8 @@ static void serve_read(struct esk_rpc *rpc, struct esk_partition *partition) {
         begin_try(job, rpc->server->loop);
     }
     bool asks_for_end = job->read.offset >= INT64_MAX;
-    if (job->read.offset > esk_partition_end_offset(partition) && !asks_for_end &&
-        !esk_broker_is_standalone(rpc->server)) {
+    if (!asks_for_end && esk_offset_check(job->read.offset, 0, esk_partition_end_offset(partition),
+                                          esk_broker_is_standalone(rpc->server)) == ESK_ERR_AGAIN) {
         job->read_barrier.done = on_read_barrier;
         esk_partition_read_barrier(partition, &job->read_barrier);
     } else {

@@ -40,6 +40,7 @@ struct esk_fetch_item {
     struct eski_shard_fetch *shard_fetch;
     struct esk_fetch_item *next; /* The next item of the same shard fetch. */
     struct esk_watch watch;
+    bool is_confirmed; /* A read barrier has confirmed the log's bounds. */
 };
 
 struct esk_fetch {

@@ -45,6 +45,25 @@ void eski_shard_fetch_run(struct esk_mail *mail);
  * already finished. */
 void eski_shard_fetch_recall(struct eski_shard_fetch *shard_fetch);
 
+/* --- fetch_item.c: adding batches to an item, in the owner's loop --- */
+
+/* Returns how many more bytes fit into the item. */
+uint32_t eski_fetch_room(const struct esk_fetch_item *item);
+/* Returns the offset below which the fetch may see the item's records. */
+uint64_t eski_fetch_end(const struct esk_fetch_item *item);
+/* Adds the leading batches of `part` that are visible and fit, with their transactions from
+ * `aborted`. Returns whether it added all. Borrows memory, and takes a span. */
+bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
+                     const struct esk_aborted *aborted);
+/* Works like eski_fetch_take for batches that are not stored in a log. Takes the block. */
+bool eski_fetch_take_built(struct esk_fetch_item *item, struct esk_block *block);
+/* Works like eski_fetch_take for the batches below the item's end, but leaves out empty ones. */
+bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part,
+                             const struct esk_aborted *aborted);
+/* Moves an item without batches past a gap that extends at least to `offset`. Returns true if the
+ * item must be read again from there. */
+bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset);
+
 /* --- fetch_replica.c: choosing between the leader and a follower, in the owner's loop --- */
 
 /* Returns whether this node is in the client's rack and does not lead. `partition` may be NULL. */

@@ -8,6 +8,7 @@
 #include "broker/consume/fetch_private.h"
 
 #include "broker/metadata/replica_set.h"
+#include "model/offset_range.h"
 #include "partition/follower_reads.h"
 
 static bool may_use_followers(const struct eski_shard_fetch *shard_fetch) {
@@ -50,15 +51,13 @@ enum esk_err eski_fetch_check_follower(struct esk_fetch_item *item,
         return eski_fetch_send_to_leader(item, ESK_ERR_NOT_LEADER);
     }
     enum esk_err err = esk_partition_check_epoch(partition, item->leader_epoch);
-    if (err != ESK_OK) {
+    if (err != ESK_OK ||
+        esk_offset_check(item->offset, item->start_offset, item->high_watermark, false) == ESK_OK) {
         return err;
     }
-    if (item->offset < item->start_offset) {
-        return eski_fetch_send_to_leader(item, ESK_ERR_NOT_LEADER);
-    }
-    return item->offset > item->high_watermark
-               ? eski_fetch_send_to_leader(item, ESK_ERR_OFFSET_NOT_AVAILABLE)
-               : ESK_OK;
+    return eski_fetch_send_to_leader(item, item->offset < item->start_offset
+                                               ? ESK_ERR_NOT_LEADER
+                                               : ESK_ERR_OFFSET_NOT_AVAILABLE);
 }
 
 bool eski_fetch_send_to_follower(struct esk_fetch_item *item, struct esk_partition *partition) {

@@ -2,20 +2,16 @@
 /* Runs a shard fetch in the shard that owns its partitions, examining the items in `due` one at a
  * time. An item that has reached the end of its log watches the partition, and is examined again
  * when the partition changes. An item that fails or has more records than fit ends the wait,
- * because the client can act on it now.
- *
- * Batches without records are left out, because KafkaJS stalls on them, and kafka-go rereads the
- * partition or crashes. Clients advance only by batches, however, and Kafka Streams waits until it
- * has reached the end offset. A client that has only a gap left to read gets a marker. */
+ * because the client can act on it now. */
 #include "broker/consume/fetch_private.h"
 
 #include "broker/offsets/offsets_view.h"
 #include "model/limits.h"
+#include "model/offset_range.h"
 #include "model/record_batch.h"
 #include "partition/prefetch.h"
 #include "partition/tier.h"
 #include "partition/transactions.h"
-#include "storage/segment/loan.h"
 
 #define ITEMS_PER_ITERATION 512
 /* A shard fetch stops reading once it has discarded this many bytes because they exceeded the
@@ -43,69 +39,11 @@ static void on_changed(struct esk_watch *watch) {
     resume(shard_fetch);
 }
 
-static uint32_t room_of(const struct esk_fetch_item *item) {
-    const struct eski_shard_fetch *shard_fetch = item->shard_fetch;
-    uint32_t own = item->bytes_max > item->bytes ? item->bytes_max - item->bytes : 0;
-    uint32_t shared = shard_fetch->bytes_max > shard_fetch->bytes
-                          ? shard_fetch->bytes_max - shard_fetch->bytes
-                          : 0;
-    return own < shared ? own : shared;
-}
-
-static uint64_t end_of(const struct esk_fetch_item *item) {
-    return item->shard_fetch->fetch->ends_at_stable ? item->stable_offset : item->high_watermark;
-}
-
-/* Collects the aborted transactions for the batches that the item received at the offsets [from,
- * item->offset). `is_first` means that the item had no batches before. */
-static void record_aborted(struct esk_fetch_item *item, const struct esk_aborted *aborted,
-                           uint64_t from, bool is_first) {
-    if (item->shard_fetch->fetch->ends_at_stable && item->err == ESK_OK && item->bytes > 0 &&
-        item->offset > from) {
-        esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
-    }
-}
-
-static void count_bytes(struct esk_fetch_item *item, uint32_t bytes) {
-    item->bytes += bytes;
-    item->shard_fetch->bytes += bytes;
-}
-
-static void add_part(struct esk_fetch_item *item, const struct esk_fetch_part *part) {
-    esk_buffer_append(&item->parts, part, sizeof *part);
-    atomic_fetch_add(&item->shard_fetch->fetch->found_bytes, part->memory.size + part->span.size);
-}
-
-/* Adds the batches of `part` that fit to the item. Returns false if some did not fit. */
-static bool take_batches(struct esk_fetch_item *item, const struct esk_read_part *part) {
-    struct esk_fetch_part taken = {.memory = {.position = part->position}};
-    const uint8_t *bytes = part->block->data + part->position;
-    struct esk_batch_header header;
-    while (taken.memory.size < part->size &&
-           esk_batch_parse_stored(bytes + taken.memory.size, part->size - taken.memory.size,
-                                  &header) == NULL &&
-           (uint64_t)header.base_offset < end_of(item) &&
-           (header.size_bytes <= room_of(item) || item->shard_fetch->bytes == 0)) {
-        taken.memory.size += header.size_bytes;
-        count_bytes(item, header.size_bytes);
-        item->offset = (uint64_t)header.base_offset + (uint64_t)header.last_offset_delta + 1;
-    }
-    if (taken.memory.size > 0) {
-        /* Copy a small slice, so that it does not pin a large read buffer in memory. */
-        bool is_copied = taken.memory.size < part->block->size / 4;
-        taken.memory.block = is_copied ? esk_block_copy(esk_slice(bytes, taken.memory.size))
-                                       : esk_block_retain(part->block);
-        taken.memory.position = is_copied ? 0 : part->position;
-        add_part(item, &taken);
-    }
-    return taken.memory.size == part->size;
-}
-
 /* Stops further reads if the remaining room is less than this backlogged partition's limit, because
  * the next partition's batches would probably not fit. */
 static void close_if_nearly_full(struct eski_shard_fetch *shard_fetch,
                                  const struct esk_fetch_item *item) {
-    if (item->offset < end_of(item) && shard_fetch->bytes > shard_fetch->bytes_max / 2 &&
+    if (item->offset < eski_fetch_end(item) && shard_fetch->bytes > shard_fetch->bytes_max / 2 &&
         (uint64_t)shard_fetch->bytes + item->bytes_max > shard_fetch->bytes_max) {
         shard_fetch->bytes_max = shard_fetch->bytes;
     }
@@ -117,52 +55,8 @@ static void watch_or_end(struct esk_fetch_item *item, struct esk_partition *part
     close_if_nearly_full(item->shard_fetch, item);
     item->watch.changed = on_changed;
     item->shard_fetch->may_wait = item->shard_fetch->may_wait && item->err == ESK_OK &&
-                                  item->offset >= end_of(item) &&
+                                  item->offset >= eski_fetch_end(item) &&
                                   esk_partition_watch(partition, &item->watch);
-}
-
-/* Returns whether a batch without records is sent nevertheless. Compaction keeps the log's last
- * batch, and all clients accept it directly after a batch with records. */
-static bool ends_records(const struct esk_fetch_item *item, const struct esk_batch_header *header) {
-    return item->bytes > 0 && (uint64_t)header->base_offset == item->offset &&
-           item->offset + (uint64_t)header->last_offset_delta + 1 == end_of(item);
-}
-
-/* Works like take_batches for the batches below the item's end, but leaves out empty ones. */
-static bool take_records(struct esk_fetch_item *item, const struct esk_read_part *part) {
-    struct esk_read_part run = {part->block, part->position, 0};
-    struct esk_batch_header header;
-    for (uint32_t at = part->position, end = at + part->size;
-         at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == NULL &&
-         (uint64_t)header.base_offset < end_of(item);
-         at += header.size_bytes) {
-        if (header.record_count > 0) {
-            run.size += header.size_bytes;
-        } else if (!take_batches(item, &run)) {
-            return false;
-        } else if (ends_records(item, &header)) {
-            run = (struct esk_read_part){part->block, at, header.size_bytes};
-            item->shard_fetch->may_wait = false;
-        } else {
-            run = (struct esk_read_part){part->block, at + header.size_bytes, 0};
-        }
-    }
-    return take_batches(item, &run);
-}
-
-/* Moves an item without batches past a gap that extends at least to `offset`. Returns true if the
- * item must be read again from there. */
-static bool cross_gap(struct esk_fetch_item *item, uint64_t offset) {
-    if (offset < end_of(item)) {
-        item->offset = offset;
-        return true;
-    }
-    struct esk_block *marker =
-        esk_marker_batch(&(struct esk_marker){.producer_id = ESK_GAP_PRODUCER_ID}, -1);
-    esk_batch_patch(marker->data, (int64_t)end_of(item) - 1, -1);
-    (void)take_batches(item, &(struct esk_read_part){marker, 0, marker->size});
-    esk_block_release(marker);
-    return false;
 }
 
 static void on_read(struct esk_read *read, enum esk_err err) {
@@ -186,14 +80,13 @@ static void on_read(struct esk_read *read, enum esk_err err) {
     }
     uint32_t bytes_before = shard_fetch->bytes;
     uint32_t taken = 0;
-    bool is_first = item->bytes == 0;
-    while (taken < read->part_count && take_records(item, &read->parts[taken])) {
+    while (taken < read->part_count &&
+           eski_fetch_take_records(item, &read->parts[taken], &shard_fetch->aborted)) {
         taken++;
     }
     bool is_in_gap = item->err == ESK_OK && item->bytes == 0 && taken == read->part_count &&
                      read->next_offset > item->offset;
-    bool reads_again = is_in_gap && cross_gap(item, read->next_offset);
-    record_aborted(item, &shard_fetch->aborted, read->offset, is_first);
+    bool reads_again = is_in_gap && eski_fetch_cross_gap(item, read->next_offset);
     esk_aborted_fini(&shard_fetch->aborted);
     item->stable_offset = partition == NULL ? 0 : esk_partition_stable_offset(partition);
     shard_fetch->unfit_bytes += shard_fetch->bytes == bytes_before ? read->bytes : 0;
@@ -217,7 +110,7 @@ static void start_read(struct esk_fetch_item *item, struct esk_partition *partit
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     shard_fetch->current = item;
     shard_fetch->read.offset = item->offset;
-    shard_fetch->read.bytes_max = room_of(item);
+    shard_fetch->read.bytes_max = eski_fetch_room(item);
     shard_fetch->read.records_max = UINT32_MAX;
     shard_fetch->read.as_stored = true;
     shard_fetch->read.done = on_read;
@@ -230,19 +123,30 @@ static void start_read(struct esk_fetch_item *item, struct esk_partition *partit
 static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct eski_shard_fetch *shard_fetch =
         ESK_CONTAINER(read_barrier, struct eski_shard_fetch, read_barrier);
-    shard_fetch->current->err = err == ESK_OK ? ESK_ERR_OUT_OF_RANGE : ESK_ERR_OFFSET_NOT_AVAILABLE;
-    shard_fetch->may_wait = shard_fetch->is_reading = false;
+    struct esk_fetch_item *item = shard_fetch->current;
+    if (err == ESK_OK) {
+        item->is_confirmed = true;
+        esk_list_prepend(&shard_fetch->due, &item->watch.link);
+    } else {
+        item->err = ESK_ERR_OFFSET_NOT_AVAILABLE;
+        shard_fetch->may_wait = false;
+    }
+    shard_fetch->is_reading = false;
     eski_post(shard_fetch->owner, &shard_fetch->mail, eski_shard_fetch_run);
 }
 
-/* Confirms leadership (ReadIndex; Raft thesis, 6.4) before reporting OFFSET_OUT_OF_RANGE. That
- * error makes the client reset its position, and the offset may have come from a newer leader. */
+/* Confirms the log's bounds, and then examines the item again (model/offset_range.h). */
 static void start_read_barrier(struct esk_fetch_item *item, struct esk_partition *partition) {
     struct eski_shard_fetch *shard_fetch = item->shard_fetch;
     shard_fetch->current = item;
     shard_fetch->is_reading = true;
     shard_fetch->read_barrier.done = on_read_barrier;
     esk_partition_read_barrier(partition, &shard_fetch->read_barrier);
+}
+
+static enum esk_err check_offset(const struct esk_fetch_item *item) {
+    return esk_offset_check(item->offset, item->start_offset, item->high_watermark,
+                            item->is_confirmed || item->shard_fetch->owner->transport == NULL);
 }
 
 static enum esk_err check_position(struct esk_fetch_item *item, struct esk_partition *partition) {
@@ -255,35 +159,19 @@ static enum esk_err check_position(struct esk_fetch_item *item, struct esk_parti
         return eski_fetch_check_follower(item, partition);
     }
     enum esk_err err = eski_check_leader(item->shard_fetch->owner, partition, item->leader_epoch);
-    if (err == ESK_OK &&
-        (item->offset < item->start_offset || item->offset > item->high_watermark)) {
-        return ESK_ERR_OUT_OF_RANGE;
-    }
-    return err;
+    return err == ESK_OK ? check_offset(item) : err;
 }
 
 static bool take_span(struct esk_fetch_item *item, struct esk_partition *partition) {
     struct esk_fetch_part part = {0};
-    uint64_t from = item->offset;
-    if (!item->shard_fetch->fetch->takes_spans ||
-        !esk_partition_span(partition, from, room_of(item), &part.span)) {
-        return false;
-    }
-    if (part.span.next_offset > end_of(item)) {
-        esk_segment_return(part.span.segment);
-        return false;
-    }
-    item->offset = part.span.next_offset;
-    bool is_first = item->bytes == 0;
-    count_bytes(item, part.span.size);
-    record_aborted(item, esk_partition_aborted(partition), from, is_first);
-    add_part(item, &part);
-    return true;
+    return item->shard_fetch->fetch->takes_spans &&
+           esk_partition_span(partition, item->offset, eski_fetch_room(item), &part.span) &&
+           eski_fetch_take(item, part, esk_partition_aborted(partition));
 }
 
 static bool is_readable(const struct esk_fetch_item *item) {
-    return item->offset < end_of(item) &&
-           (room_of(item) > ESK_BATCH_HEADER_BYTES || item->shard_fetch->bytes == 0);
+    return item->offset < eski_fetch_end(item) &&
+           (eski_fetch_room(item) > ESK_BATCH_HEADER_BYTES || item->shard_fetch->bytes == 0);
 }
 
 static enum esk_err read_offsets_view(struct esk_fetch_item *item,
@@ -299,12 +187,11 @@ static enum esk_err read_offsets_view(struct esk_fetch_item *item,
     }
     item->high_watermark = item->stable_offset = log->end_offset;
     if (is_readable(item)) {
-        struct esk_block *block = esk_commit_log_read(
-            log, item->offset, room_of(item) < VIEW_BYTES_MAX ? room_of(item) : VIEW_BYTES_MAX);
-        (void)take_batches(item, &(struct esk_read_part){block, 0, (uint32_t)block->size});
-        esk_block_release(block);
+        uint32_t room =
+            eski_fetch_room(item) < VIEW_BYTES_MAX ? eski_fetch_room(item) : VIEW_BYTES_MAX;
+        (void)eski_fetch_take_built(item, esk_commit_log_read(log, item->offset, room));
     }
-    return item->offset > log->end_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK;
+    return check_offset(item);
 }
 
 static void read_item(struct esk_fetch_item *item) {
@@ -312,7 +199,7 @@ static void read_item(struct esk_fetch_item *item) {
     struct esk_partition *partition = esk_shard_find(shard_fetch->owner->log, item->group_id);
     bool is_view = esk_offsets_view_has_group(shard_fetch->owner, item->group_id);
     item->err = is_view ? read_offsets_view(item, partition) : check_position(item, partition);
-    if (item->err == ESK_ERR_OUT_OF_RANGE && shard_fetch->owner->transport != NULL) {
+    if (item->err == ESK_ERR_AGAIN) {
         start_read_barrier(item, partition);
         return;
     }

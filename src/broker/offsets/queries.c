@@ -7,6 +7,8 @@
 #include "broker/core/visits_private.h"
 #include "broker/offsets/offsets_view.h"
 #include "broker/rpc/rpc.h"
+#include "model/offset_range.h"
+#include "partition/replicas.h"
 #include "partition/search.h"
 #include "partition/sequences.h"
 #include "partition/tier.h"
@@ -37,13 +39,16 @@ struct round {
     struct share shares[];
 };
 
-/* A query that waits for the disk. */
+/* A query that waits for a read barrier or for the disk. */
 struct slow_query {
     struct round *round; /* Either `round` or `rpc` is set. */
     struct esk_rpc *rpc;
     struct esk_broker_shard *shard;
     struct esk_offset_query *query;
+    uint64_t group_id;
+    bool is_at_leader;
     union {
+        struct esk_read_barrier read_barrier;
         struct esk_search search;
         struct esk_submit trim;
     };
@@ -86,6 +91,8 @@ static void searched(struct esk_search *search, enum esk_err err) {
         slow->rpc->error = search->error;
     } else if (err == ESK_ERR_COLD_STORAGE) {
         keep_cause(slow->round, slow->query, &search->error);
+    } else if (err == ESK_OK && !search->is_found && !slow->is_at_leader) {
+        err = ESK_ERR_NOT_LEADER; /* The record may lie beyond the end of a stale replica. */
     }
     end_slow_query(slow, err);
 }
@@ -98,16 +105,15 @@ static void trimmed(struct esk_submit *submit, enum esk_err err) {
     end_slow_query(slow, err);
 }
 
-static void begin_slow_query(struct slow_query begun, struct esk_partition *partition) {
+static void trim_or_search(struct slow_query *slow, struct esk_partition *partition) {
     static const enum esk_search_kind searches[] = {
         [ESK_OFFSET_TIME] = ESK_SEARCH_TIME,
         [ESK_OFFSET_LARGEST_TIME] = ESK_SEARCH_LARGEST_TIME,
         [ESK_OFFSET_EPOCH_END] = ESK_SEARCH_EPOCH_END,
         [ESK_OFFSET_LOCAL_START] = ESK_SEARCH_LOCAL_START,
     };
-    struct slow_query *slow = esk_alloc(sizeof(*slow));
-    struct esk_offset_query *query = begun.query;
-    *slow = begun;
+    struct esk_offset_query *query = slow->query;
+    slow->is_at_leader = esk_broker_is_standalone(slow->shard) || esk_partition_leads(partition);
     if (query->kind == ESK_OFFSET_TRIM) {
         uint64_t offset = query->value == -1 ? query->high_watermark : (uint64_t)query->value;
         query->offset = offset > query->start_offset ? offset : query->start_offset;
@@ -143,6 +149,52 @@ static bool is_slow(enum esk_offset_kind kind) {
            kind < ESK_OFFSET_REMOTE_LAST;
 }
 
+/* Returns whether the answer could tell the client that its offset lies beyond the log. The end of
+ * an epoch always could, because the client does not name its offset. */
+static bool needs_read_barrier(const struct esk_broker_shard *shard,
+                               const struct esk_offset_query *query) {
+    if (esk_broker_is_standalone(shard) || query->value < 0) {
+        return false;
+    }
+    if (query->kind == ESK_OFFSET_END || query->kind == ESK_OFFSET_TRIM) {
+        return esk_offset_check((uint64_t)query->value, 0, query->stable_offset, false) != ESK_OK;
+    }
+    return query->kind == ESK_OFFSET_EPOCH_END;
+}
+
+static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
+    struct slow_query *slow = ESK_CONTAINER(read_barrier, struct slow_query, read_barrier);
+    struct esk_partition *partition = esk_shard_find(slow->shard->log, slow->group_id);
+    if (err != ESK_OK || partition == NULL) {
+        end_slow_query(slow, ESK_ERR_NOT_LEADER);
+        return;
+    }
+    record_bounds(slow->query, partition);
+    if (is_slow(slow->query->kind)) {
+        trim_or_search(slow, partition);
+    } else {
+        end_slow_query(slow, ESK_OK);
+    }
+}
+
+/* Answers the query from memory, or returns true and ends it later with end_slow_query. */
+static bool begins_slow_query(struct slow_query begun, struct esk_partition *partition) {
+    record_bounds(begun.query, partition);
+    bool waits_for_barrier = needs_read_barrier(begun.shard, begun.query);
+    if (!waits_for_barrier && !is_slow(begun.query->kind)) {
+        return false;
+    }
+    struct slow_query *slow = esk_alloc(sizeof(*slow));
+    *slow = begun;
+    if (waits_for_barrier) {
+        slow->read_barrier.done = on_read_barrier;
+        esk_partition_read_barrier(partition, &slow->read_barrier);
+    } else {
+        trim_or_search(slow, partition);
+    }
+    return true;
+}
+
 static void begin_query(struct round *round, struct esk_broker_shard *shard,
                         struct esk_offset_query *query) {
     struct esk_partition *partition = esk_shard_find(shard->log, query->group_id);
@@ -159,15 +211,14 @@ static void begin_query(struct round *round, struct esk_broker_shard *shard,
         query->err = esk_offsets_view_query(shard, query);
         return;
     }
-    record_bounds(query, partition);
-    if (query->kind == ESK_OFFSET_PRODUCERS) {
+    const struct slow_query slow = {
+        .round = round, .shard = shard, .query = query, .group_id = query->group_id};
+    if (begins_slow_query(slow, partition)) {
+        share->under_way++;
+    } else if (query->kind == ESK_OFFSET_PRODUCERS) {
         esk_partition_producer_states(partition, PRODUCERS_MAX - share->producers,
                                       &query->producers);
         share->producers += query->producers.size / sizeof(struct esk_producer_state_view);
-    } else if (is_slow(query->kind)) {
-        share->under_way++;
-        begin_slow_query((struct slow_query){.round = round, .shard = shard, .query = query},
-                         partition);
     }
 }
 
@@ -235,11 +286,9 @@ static void serde_result(struct esk_serde *serde, struct esk_rpc *rpc) {
 static void serve_query(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_offset_query *query = query_of(rpc);
     query->timestamp_ms = -1;
-    record_bounds(query, partition);
-    if (is_slow(query->kind)) {
-        begin_slow_query((struct slow_query){.rpc = rpc, .shard = rpc->server, .query = query},
-                         partition);
-    } else {
+    const struct slow_query slow = {
+        .rpc = rpc, .shard = rpc->server, .query = query, .group_id = rpc->group_id};
+    if (!begins_slow_query(slow, partition)) {
         esk_rpc_respond(rpc, ESK_OK);
     }
 }

@@ -14,6 +14,8 @@ struct esk_rpc;
 
 enum esk_offset_kind {
     ESK_OFFSET_START,
+    /* The log end. If the client holds an offset, `value` names it. Bounds that end below `value`
+     * are confirmed first (model/offset_range.h). */
     ESK_OFFSET_END,
     ESK_OFFSET_TIME,         /* The first record whose timestamp is at least `value`. */
     ESK_OFFSET_LARGEST_TIME, /* The first record with the largest timestamp. */

@@ -121,9 +121,10 @@ static void described(struct esk_group_request *request, enum esk_err err) {
         finish_seek(job, err);
         return;
     }
-    for (size_t i = 0; seek->target == ESK_SEEK_TIME && i < job->bounds.queries.count; i++) {
-        job->bounds.queries.items[i].kind = ESK_OFFSET_TIME;
-        job->bounds.queries.items[i].value = seek->value;
+    for (size_t i = 0; seek->target != ESK_SEEK_START && i < job->bounds.queries.count; i++) {
+        struct esk_offset_query *query = &job->bounds.queries.items[i];
+        query->kind = seek->target == ESK_SEEK_TIME ? ESK_OFFSET_TIME : ESK_OFFSET_END;
+        query->value = seek->target == ESK_SEEK_END ? INT64_MAX : seek->value;
     }
     eski_log_bounds_query(&job->bounds, on_bounds);
 }

@@ -260,7 +260,7 @@ static void begin_round(struct take_job *job) {
             .topic = take->items[i].topic,
             .partition = take->items[i].partition,
             .kind = job->searches_start ? ESK_OFFSET_TIME : ESK_OFFSET_END,
-            .value = since_ms > 0 ? since_ms : 0,
+            .value = job->searches_start && since_ms > 0 ? since_ms : 0,
             .err = take->items[i].err,
         };
     }

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "model/offset_range.h"
 #include "model/record_batch.h"
 #include "partition/copy.h"
 
@@ -235,9 +236,10 @@ void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
     if (eski_submit_refuse_mirrored(submit)) {
         return;
     }
-    if (offset > partition->next_offset || offset <= partition->log_start) {
-        esk_partition_refuse(partition, submit,
-                             offset > partition->next_offset ? ESK_ERR_OUT_OF_RANGE : ESK_OK);
+    /* A caller whose offset is beyond the log end has awaited a read barrier. */
+    enum esk_err err = esk_offset_check(offset, 0, partition->next_offset, true);
+    if (err != ESK_OK || offset <= partition->log_start) {
+        esk_partition_refuse(partition, submit, err);
         return;
     }
     ESK_REACHED(TRIM);

@@ -4,6 +4,7 @@
  * batches converted to message sets, which a helper thread does. */
 #include "server/kafka/records/handlers.h"
 
+#include "base/time_units.h"
 #include "broker/access/client_quotas.h"
 #include "broker/access/quotas.h"
 #include "broker/consume/fetch.h"
@@ -29,10 +30,13 @@
 /* Once a Fetch has decompressed this many bytes to convert batches to message sets, its remaining
  * partitions are left for the next Fetch. */
 #define CONVERTED_BYTES_MAX (128u << 20)
+/* The longest wait of a repeated read. A request to end the wait may have come before the read. */
+#define REPEATED_WAIT_MS_MAX 500
 
 struct row {
     struct eski_fetch_entry *entry;
-    int16_t code; /* An error found before reading the log, or NONE. */
+    int16_t code;   /* An error found before reading the log, or NONE. */
+    int64_t offset; /* Where the read begins. */
 };
 
 struct fetch {
@@ -41,6 +45,8 @@ struct fetch {
     struct row *rows; /* Parallel to broker_fetch.items. */
     struct esk_fetch broker_fetch;
     uint64_t acl_version; /* The version of the ACLs that authorized the request. */
+    uint64_t deadline_ns;
+    bool reads_again; /* The conversion has skipped batches without messages for the client. */
 };
 
 static bool is_same_topic(const struct eski_fetch_entry *a, const struct eski_fetch_entry *b) {
@@ -233,18 +239,22 @@ static void answer_fetch(struct esk_kafka_call *call) {
 }
 
 /* Converts the fetched batches to message sets, on a helper thread. Decompressed records can be far
- * larger than the batches, so the byte limits are applied again. */
+ * larger than the batches, so the byte limits are applied again.
+ *
+ * Markers yield no messages, and neither does a compacted batch beyond its last record. The client
+ * cannot advance past them, and they would take the place of the one batch that may be oversized in
+ * every Fetch. If the response would begin with such batches, the read is repeated after them. */
 static void convert_items(struct esk_kafka_call *call) {
     struct fetch *fetch = call->state;
     size_t total = 0;
     size_t converted_bytes = 0;
-    for (size_t i = 0; i < fetch->list.count; i++) {
+    for (size_t i = 0; i < fetch->list.count && !(fetch->reads_again && total > 0); i++) {
         struct esk_fetch_item *item = &fetch->broker_fetch.items[i];
         size_t room =
             fetch->broker_fetch.bytes_max > total ? fetch->broker_fetch.bytes_max - total : 0;
         struct esk_message_set_writer writer = {
             .magic = (int8_t)(call->version >= TIMESTAMP_VERSION),
-            .offset = fetch->rows[i].entry->offset,
+            .offset = fetch->rows[i].offset,
             .bytes_max = room < item->bytes_max ? room : item->bytes_max,
             .is_full = converted_bytes > CONVERTED_BYTES_MAX,
         };
@@ -256,6 +266,11 @@ static void convert_items(struct esk_kafka_call *call) {
                 esk_slice(part->memory.block->data + part->memory.position, part->memory.size));
         }
         converted_bytes += writer.inflated_bytes;
+        if (total == 0 && item->bytes > 0 && item->err == ESK_OK && writer.set.size == 0 &&
+            !writer.is_full) {
+            fetch->rows[i].offset = (int64_t)item->offset;
+            fetch->reads_again = true;
+        }
         esk_fetch_item_release(item);
         if (item->err == ESK_OK && writer.set.size > 0 &&
             (total == 0 || writer.set.size <= writer.bytes_max)) {
@@ -285,6 +300,28 @@ static void authorize_again(struct fetch *fetch) {
     }
 }
 
+static void start_fetch(struct fetch *fetch, uint32_t wait_ms);
+
+static void on_converted(struct esk_kafka_call *call) {
+    struct fetch *fetch = call->state;
+    if (!fetch->reads_again) {
+        answer_fetch(call);
+        return;
+    }
+    fetch->reads_again = false;
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        esk_fetch_item_release(&fetch->broker_fetch.items[i]);
+    }
+    if (!esk_connection_is_open(call->session->connection)) {
+        esk_kafka_answer(call, NULL);
+        return;
+    }
+    uint64_t now_ns = esk_loop_now_ns(esk_broker_shard_loop(call->broker));
+    uint64_t left_ms =
+        fetch->deadline_ns > now_ns ? (fetch->deadline_ns - now_ns) / ESK_NS_PER_MS : 0;
+    start_fetch(fetch, left_ms < REPEATED_WAIT_MS_MAX ? (uint32_t)left_ms : REPEATED_WAIT_MS_MAX);
+}
+
 static void on_fetched(struct esk_fetch *broker_fetch) {
     struct esk_kafka_call *call = ESK_CONTAINER(broker_fetch, struct fetch, broker_fetch)->call;
     struct fetch *fetch = call->state;
@@ -293,7 +330,7 @@ static void on_fetched(struct esk_fetch *broker_fetch) {
         authorize_again(fetch);
     }
     if (call->version < BATCH_VERSION) {
-        esk_kafka_defer(call, convert_items, answer_fetch);
+        esk_kafka_defer(call, convert_items, on_converted);
     } else {
         answer_fetch(call);
     }
@@ -315,13 +352,14 @@ static void fill_items(struct fetch *fetch) {
     struct esk_topic_view topic;
     int16_t code = ESK_KAFKA_ERR_NONE;
     for (size_t i = 0; i < fetch->list.count; i++) {
-        struct eski_fetch_entry *entry = fetch->list.entries[i];
         struct esk_fetch_item *item = &fetch->broker_fetch.items[i];
         struct row *row = &fetch->rows[i];
+        const struct eski_fetch_entry *entry = row->entry;
         if (i == 0 || !is_same_topic(row[-1].entry, entry)) {
             code = open_for_reading(fetch->call, entry, &topic);
         }
-        *row = (struct row){entry, code};
+        *item = (struct esk_fetch_item){0};
+        row->code = code;
         if (code == ESK_KAFKA_ERR_NONE && (uint32_t)entry->partition >= topic.partition_count) {
             row->code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION;
         }
@@ -330,7 +368,7 @@ static void fill_items(struct fetch *fetch) {
             continue;
         }
         item->group_id = esk_partition_group(&topic.groups, (uint32_t)entry->partition);
-        item->offset = (uint64_t)entry->offset; /* A negative offset wraps and is out of range. */
+        item->offset = (uint64_t)row->offset; /* A negative offset wraps and is out of range. */
         item->bytes_max = not_negative(entry->bytes_max);
         item->leader_epoch = entry->leader_epoch;
     }
@@ -339,6 +377,28 @@ static void fill_items(struct fetch *fetch) {
 static void expedite_fetch(struct esk_kafka_call *call) {
     struct fetch *fetch = call->state;
     esk_fetch_expedite(&fetch->broker_fetch);
+}
+
+static void start_fetch(struct fetch *fetch, uint32_t wait_ms) {
+    struct esk_kafka_call *call = fetch->call;
+    const struct esk_kafka_fetch_request *request = call->request;
+    fetch->broker_fetch = (struct esk_fetch){
+        .items = fetch->broker_fetch.items,
+        .count = fetch->list.count,
+        .bytes_min = esk_client_quota_bound_consume(call->broker, call->caller, call->client_id,
+                                                    not_negative(request->min_bytes)),
+        .bytes_max = esk_client_quota_bound_consume(call->broker, call->caller, call->client_id,
+                                                    not_negative(request->max_bytes)),
+        .wait_ms = wait_ms,
+        .takes_spans =
+            call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection),
+        .ends_at_stable = request->isolation_level == READ_COMMITTED,
+        .rack_nodes = fetch->broker_fetch.rack_nodes,
+        .done = on_fetched,
+    };
+    fill_items(fetch);
+    call->expedite = expedite_fetch;
+    esk_broker_fetch(call->broker, &fetch->broker_fetch);
 }
 
 void esk_kafka_fetch(struct esk_kafka_call *call) {
@@ -360,21 +420,15 @@ void esk_kafka_fetch(struct esk_kafka_call *call) {
                       .session_id = fetch->list.is_incremental ? fetch->list.session_id : 0});
         return;
     }
-    struct esk_fetch *broker_fetch = &fetch->broker_fetch;
-    broker_fetch->count = fetch->list.count;
-    broker_fetch->bytes_min = esk_client_quota_bound_consume(
-        call->broker, call->caller, call->client_id, not_negative(request->min_bytes));
-    broker_fetch->bytes_max = esk_client_quota_bound_consume(
-        call->broker, call->caller, call->client_id, not_negative(request->max_bytes));
-    broker_fetch->wait_ms = not_negative(request->max_wait_ms);
-    broker_fetch->takes_spans =
-        call->version >= BATCH_VERSION && esk_connection_sends_files(call->session->connection);
-    broker_fetch->ends_at_stable = request->isolation_level == READ_COMMITTED;
-    broker_fetch->rack_nodes = esk_kafka_nodes_in_rack(call, request->rack_id);
-    broker_fetch->done = on_fetched;
-    ESK_KAFKA_NEW(call, broker_fetch->items, broker_fetch->count);
-    ESK_KAFKA_NEW(call, fetch->rows, broker_fetch->count);
-    fill_items(fetch);
-    call->expedite = expedite_fetch;
-    esk_broker_fetch(call->broker, broker_fetch);
+    ESK_KAFKA_NEW(call, fetch->broker_fetch.items, fetch->list.count);
+    ESK_KAFKA_NEW(call, fetch->rows, fetch->list.count);
+    for (size_t i = 0; i < fetch->list.count; i++) {
+        struct eski_fetch_entry *entry = fetch->list.entries[i];
+        fetch->rows[i] = (struct row){.entry = entry, .offset = entry->offset};
+    }
+    fetch->broker_fetch.rack_nodes = esk_kafka_nodes_in_rack(call, request->rack_id);
+    uint32_t wait_ms = not_negative(request->max_wait_ms);
+    fetch->deadline_ns =
+        esk_loop_now_ns(esk_broker_shard_loop(call->broker)) + wait_ms * ESK_NS_PER_MS;
+    start_fetch(fetch, wait_ms);
 }

@@ -132,7 +132,7 @@ void eski_topic_trim_run(struct esk_request *request) {
             .topic = request->target,
             .partition = call->partition < 0 ? i : (uint32_t)call->partition,
             .kind = call->timestamp_ms >= 0 ? ESK_OFFSET_TIME : ESK_OFFSET_END,
-            .value = call->timestamp_ms,
+            .value = call->timestamp_ms >= 0 ? call->timestamp_ms : call->offset,
         };
     }
     request->clean = clean_trim;

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which batches enter a fetch's response. Whatever their source, they pass through
+ * eski_fetch_take, which applies the visible end and the byte limits, and lists the aborted
+ * transactions.
+ *
+ * Batches without records are left out, because KafkaJS stalls on them, and kafka-go rereads the
+ * partition or crashes. Clients advance only by batches, however, and Kafka Streams waits until it
+ * has reached the end offset. A client that has only a gap left to read gets a marker. */
+#include "broker/consume/fetch_private.h"
+
+#include "model/batch_cursor.h"
+#include "model/record_batch.h"
+#include "partition/transactions.h"
+#include "storage/segment/loan.h"
+
+uint32_t eski_fetch_room(const struct esk_fetch_item *item) {
+    const struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    uint32_t own = item->bytes_max > item->bytes ? item->bytes_max - item->bytes : 0;
+    uint32_t shared = shard_fetch->bytes_max > shard_fetch->bytes
+                          ? shard_fetch->bytes_max - shard_fetch->bytes
+                          : 0;
+    return own < shared ? own : shared;
+}
+
+uint64_t eski_fetch_end(const struct esk_fetch_item *item) {
+    return item->shard_fetch->fetch->ends_at_stable ? item->stable_offset : item->high_watermark;
+}
+
+/* The least that can be taken from a part: one batch from memory, or a whole span. */
+struct piece {
+    uint32_t size;
+    uint64_t end_offset;
+};
+
+/* Finds the piece that begins `at` bytes into the part. Returns false if there is none. */
+static bool find_piece(const struct esk_fetch_part *part, uint32_t at, struct piece *piece) {
+    const struct esk_read_part *memory = &part->memory;
+    struct esk_batch_header header;
+    if (memory->block == NULL) {
+        *piece = (struct piece){part->span.size, part->span.next_offset};
+        return at == 0;
+    }
+    if (at == memory->size || esk_batch_parse_stored(memory->block->data + memory->position + at,
+                                                     memory->size - at, &header) != NULL) {
+        return false;
+    }
+    *piece = (struct piece){header.size_bytes, esk_batch_end_offset(&header)};
+    return true;
+}
+
+/* Returns a reference to the first `size` bytes. A small slice is copied, so that it does not pin a
+ * large read buffer in memory. */
+static struct esk_read_part keep_memory(struct esk_read_part memory, uint32_t size) {
+    if (size < memory.block->size / 4) {
+        struct esk_slice bytes = esk_slice(memory.block->data + memory.position, size);
+        return (struct esk_read_part){esk_block_copy(bytes), 0, size};
+    }
+    return (struct esk_read_part){esk_block_retain(memory.block), memory.position, size};
+}
+
+bool eski_fetch_take(struct esk_fetch_item *item, struct esk_fetch_part part,
+                     const struct esk_aborted *aborted) {
+    struct eski_shard_fetch *shard_fetch = item->shard_fetch;
+    uint32_t offered = part.memory.size + part.span.size, taken = 0;
+    uint64_t from = item->offset;
+    bool is_first = item->bytes == 0;
+    struct piece piece;
+    while (find_piece(&part, taken, &piece) && piece.end_offset <= eski_fetch_end(item) &&
+           (piece.size <= eski_fetch_room(item) || shard_fetch->bytes == 0)) {
+        taken += piece.size;
+        item->bytes += piece.size;
+        shard_fetch->bytes += piece.size;
+        item->offset = piece.end_offset;
+    }
+    if (taken == 0) {
+        if (part.span.segment != NULL) {
+            esk_segment_return(part.span.segment);
+        }
+        return offered == 0;
+    }
+    if (shard_fetch->fetch->ends_at_stable) {
+        esk_aborted_collect(aborted, from, item->offset, is_first, &item->aborted);
+    }
+    if (part.memory.block != NULL) {
+        part.memory = keep_memory(part.memory, taken);
+    }
+    esk_buffer_append(&item->parts, &part, sizeof part);
+    atomic_fetch_add(&shard_fetch->fetch->found_bytes, taken);
+    return taken == offered;
+}
+
+bool eski_fetch_take_built(struct esk_fetch_item *item, struct esk_block *block) {
+    bool is_whole = eski_fetch_take(
+        item, (struct esk_fetch_part){.memory = {block, 0, block->size}}, &(struct esk_aborted){0});
+    esk_block_release(block);
+    return is_whole;
+}
+
+/* --- Leaving out empty batches, and crossing gaps --- */
+
+/* Returns whether a batch without records is sent nevertheless. Compaction keeps the log's last
+ * batch, and all clients accept it directly after a batch with records. */
+static bool ends_records(const struct esk_fetch_item *item, const struct esk_batch_header *header) {
+    return item->bytes > 0 && (uint64_t)header->base_offset == item->offset &&
+           esk_batch_end_offset(header) == eski_fetch_end(item);
+}
+
+bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part,
+                             const struct esk_aborted *aborted) {
+    struct esk_fetch_part run = {.memory = {part->block, part->position, 0}};
+    struct esk_batch_header header;
+    for (uint32_t at = part->position, end = at + part->size;
+         at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == NULL &&
+         (uint64_t)header.base_offset < eski_fetch_end(item);
+         at += header.size_bytes) {
+        if (header.record_count > 0) {
+            run.memory.size += header.size_bytes;
+        } else if (!eski_fetch_take(item, run, aborted)) {
+            return false;
+        } else if (ends_records(item, &header)) {
+            run.memory = (struct esk_read_part){part->block, at, header.size_bytes};
+            item->shard_fetch->may_wait = false;
+        } else {
+            run.memory = (struct esk_read_part){part->block, at + header.size_bytes, 0};
+        }
+    }
+    return eski_fetch_take(item, run, aborted);
+}
+
+bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset) {
+    if (offset < eski_fetch_end(item)) {
+        item->offset = offset;
+        return true;
+    }
+    struct esk_block *marker =
+        esk_marker_batch(&(struct esk_marker){.producer_id = ESK_GAP_PRODUCER_ID}, -1);
+    esk_batch_patch(marker->data, (int64_t)eski_fetch_end(item) - 1, -1);
+    (void)eski_fetch_take_built(item, marker);
+    return false;
+}
