@@ -203,6 +203,11 @@ static enum esk_err make_file(struct esk_journal *journal, const struct head *he
         prepare.spare = 0; /* The first attempt already renamed the spare to ESKI_NEXT_NAME. */
         err = eski_prepare_run(journal, &prepare, error);
     }
+    const struct esk_journal_options *options = &journal->options;
+    for (unsigned tries = 0; options->make_room != NULL &&
+                             options->make_room(options->room_context, &tries, &err, error);) {
+        err = eski_prepare_run(journal, &prepare, error);
+    }
     return err;
 }
 

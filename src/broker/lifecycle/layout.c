@@ -154,6 +154,24 @@ char *eski_layout_journal(const char *folder, uint64_t layout, uint32_t shard) {
     return esk_text_format("%s/journal/%llu-%u", folder, (unsigned long long)layout, shard);
 }
 
+enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *folder,
+                                    uint64_t bytes, struct esk_error *error) {
+    char *holder = eski_layout_journal(folder, 0, 0); /* No layout has the number 0. */
+    char *path = esk_text_format("%s/space", holder);
+    struct esk_file *file = NULL;
+    enum esk_err err = esk_folder_make(platform, holder, error);
+    if (err == ESK_OK) {
+        err = esk_file_open(platform, path, ESK_FILE_WRITE | ESK_FILE_CREATE, &file, error);
+    }
+    if (err == ESK_OK) {
+        err = esk_file_allocate(file, 0, bytes, error);
+    }
+    esk_file_close(file);
+    free(path);
+    free(holder);
+    return err == ESK_ERR_UNSUPPORTED ? ESK_OK : err;
+}
+
 /* --- Checking that a data directory without esker.meta is new --- */
 
 static enum esk_err stop_at_entry(void *context, uint64_t group_id, const struct esk_entry *entry,

@@ -48,5 +48,9 @@ char *eski_layout_journal(const char *folder, uint64_t layout, uint32_t shard);
  * a layout change may have left. */
 enum esk_err eski_layout_clean(struct esk_platform *platform, const char *folder, uint64_t layout,
                                struct esk_error *error);
+/* Allocates disk space that the next eski_layout_clean frees. Does nothing on a file system without
+ * fallocate. */
+enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *folder,
+                                    uint64_t bytes, struct esk_error *error);
 
 #endif

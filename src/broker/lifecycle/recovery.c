@@ -502,17 +502,24 @@ static uint32_t segment_files_max(const struct esk_broker_options *options) {
                : esk_descriptors_divide(esk_descriptors_limit(), options->shard_count).segments;
 }
 
+static void create_ballast(struct esk_broker *broker) {
+    const struct esk_broker_options *options = &broker->options;
+    char *path = esk_text_format("%s/ballast", broker->data_folder);
+    broker->storage.ballast = esk_ballast_create(
+        options->platform, path, options->reserve_step_bytes, options->reserve_bytes_max);
+    esk_ballast_keep_headroom(broker->storage.ballast);
+    free(path);
+}
+
 static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *error) {
     const struct esk_broker_options *options = &broker->options;
     char *pool = esk_text_format("%s/pool", broker->data_folder);
-    char *ballast = esk_text_format("%s/ballast", broker->data_folder);
     broker->groups_folder = esk_text_format("%s/groups", broker->data_folder);
     broker->storage.platform = options->platform;
     broker->storage.folder = broker->groups_folder;
     broker->storage.log = options->log;
     broker->storage.feature_level = &broker->feature_level;
-    broker->storage.ballast = esk_ballast_create(
-        options->platform, ballast, options->reserve_step_bytes, options->reserve_bytes_max);
+    create_ballast(broker);
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(options->platform, broker->data_folder, error);
@@ -525,17 +532,17 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
         esk_pool_limit_files(broker->storage.pool, segment_files_max(options));
     }
     free(pool);
-    free(ballast);
     return err;
 }
 
 /* --- Recovering the whole data directory --- */
 
 /* Recovers everything into shards of this layout and opens their journals. */
-static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool founded,
-                                const struct carried *carried, struct esk_error *error) {
+static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, uint32_t count,
+                                  bool founded, const struct carried *carried,
+                                  struct esk_error *error) {
     broker->layout = layout;
-    eski_shards_create(broker, journals_wanted(&broker->options));
+    eski_shards_create(broker, count);
     enum esk_err err = recover(broker, founded, carried, error);
     if (err == ESK_OK && eski_trusts_catalogue(broker)) {
         err = set_leftovers_aside(broker, error);
@@ -559,6 +566,12 @@ static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool
     return err;
 }
 
+static enum esk_err open_layout(struct esk_broker *broker, uint64_t layout, bool founded,
+                                const struct carried *carried, struct esk_error *error) {
+    return open_journals(broker, layout, journals_wanted(&broker->options), founded, carried,
+                         error);
+}
+
 static enum esk_err found_layout(struct esk_broker *broker, struct esk_error *error) {
     enum esk_err err = open_layout(broker, 1, false, NULL, error);
     err = err == ESK_OK ? eski_node_identity_store(broker, error) : err;
@@ -569,10 +582,47 @@ static enum esk_err found_layout(struct esk_broker *broker, struct esk_error *er
     return err;
 }
 
+/* Goes on with the old journals after a change of layout has run out of space, as a start after a
+ * crash at that point could. `error` holds the cause. */
+static enum esk_err keep_layout(struct esk_broker *broker, const struct eski_layout *old,
+                                struct esk_error *error) {
+    struct eski_layout stored = {0};
+    eski_shards_destroy(broker);
+    esk_ballast_destroy(broker->storage.ballast); /* It still counts the tails of those shards. */
+    create_ballast(broker);
+    if (eski_layout_load_or_restore(broker, &stored, &(struct esk_error){0}) != ESK_OK ||
+        stored.layout != old->layout) {
+        return ESK_ERR_NO_SPACE;
+    }
+    enum esk_err err =
+        eski_layout_clean(broker->options.platform, broker->data_folder, old->layout, error);
+    if (err == ESK_OK && old->journal_count > broker->options.shard_count) {
+        return esk_fail(error, ESK_ERR_NO_SPACE,
+                        "%s has no room to convert its %u journals, and each needs a shard: free "
+                        "some space, or start with --shards %u",
+                        broker->data_folder, old->journal_count, old->journal_count);
+    }
+    if (err == ESK_OK) {
+        ESK_LOG(broker->options.log, ESK_LOG_WARN, "layout-kept",
+                "the disk has no room to change the number of journals, so the broker keeps the "
+                "old ones; free some space, and the next start tries again",
+                esk_field_u64("journals", old->journal_count),
+                esk_field_text("detail", error->text));
+        err = open_journals(broker, old->layout, old->journal_count, true, NULL, error);
+    }
+    return err;
+}
+
 static enum esk_err change_layout(struct esk_broker *broker, const struct eski_layout *old,
                                   struct esk_error *error) {
     struct carried carried = {0};
-    enum esk_err err = checkpoint_layout(broker, old, &carried, error);
+    /* The checkpoints may use up the disk, and the old journals then need room for a file each. */
+    uint64_t held_bytes = old->journal_count * broker->options.reserve_step_bytes / 16;
+    enum esk_err err =
+        eski_layout_hold_space(broker->options.platform, broker->data_folder, held_bytes, error);
+    if (err == ESK_OK) {
+        err = checkpoint_layout(broker, old, &carried, error);
+    }
     if (err == ESK_OK) {
         err = open_layout(broker, old->layout + 1, false, &carried, error);
     }
@@ -580,6 +630,9 @@ static enum esk_err change_layout(struct esk_broker *broker, const struct eski_l
     esk_buffer_fini(&carried.entries);
     if (err == ESK_OK) {
         err = eski_node_identity_store(broker, error);
+    }
+    if (err == ESK_ERR_NO_SPACE) {
+        return keep_layout(broker, old, error);
     }
     if (err == ESK_OK) { /* The old journals are obsolete now. */
         err =

@@ -25,7 +25,8 @@ struct esk_ballast {
     char *path;
     uint64_t step_bytes;
     uint64_t bytes_max;
-    atomic_uint_fast64_t admitted;
+    uint64_t headroom_bytes;
+    atomic_uint_fast64_t admitted; /* Includes headroom_bytes. */
     /* The most bytes to admit: `allocated`, or one step before the first growth. */
     atomic_uint_fast64_t limit;
     atomic_bool refused; /* The last growth failed, or the ballast was spent. */
@@ -54,8 +55,13 @@ void esk_ballast_destroy(struct esk_ballast *ballast) {
     }
 }
 
+void esk_ballast_keep_headroom(struct esk_ballast *ballast) {
+    ballast->headroom_bytes = ballast->step_bytes / 4;
+    atomic_fetch_add(&ballast->admitted, ballast->headroom_bytes);
+}
+
 enum esk_err esk_ballast_take(struct esk_ballast *ballast, uint64_t bytes) {
-    ESK_ASSERT(bytes <= ballast->bytes_max);
+    ESK_ASSERT(bytes <= ballast->bytes_max - ballast->headroom_bytes);
     uint64_t admitted = atomic_fetch_add(&ballast->admitted, bytes) + bytes;
     if (admitted <= atomic_load(&ballast->limit)) {
         return ESK_OK;
@@ -71,14 +77,15 @@ void esk_ballast_give(struct esk_ballast *ballast, uint64_t bytes) {
 
 uint64_t esk_ballast_unclaimed(struct esk_ballast *ballast) {
     uint64_t limit = atomic_load(&ballast->limit);
-    uint64_t admitted = atomic_load(&ballast->admitted);
+    uint64_t admitted = atomic_load(&ballast->admitted) - ballast->headroom_bytes;
     return limit > admitted ? limit - admitted : 0;
 }
 
 uint64_t esk_ballast_wanted(struct esk_ballast *ballast) {
     uint64_t limit = atomic_load(&ballast->limit);
     uint64_t admitted = atomic_load(&ballast->admitted);
-    if (admitted <= limit / 2 || limit >= ballast->bytes_max || atomic_load(&ballast->refused)) {
+    if (admitted - ballast->headroom_bytes <= limit / 2 || limit >= ballast->bytes_max ||
+        atomic_load(&ballast->refused)) {
         return 0;
     }
     uint64_t most = AHEAD_STEPS * ballast->step_bytes;

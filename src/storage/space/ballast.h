@@ -20,6 +20,10 @@ struct esk_ballast;
 struct esk_ballast *esk_ballast_create(struct esk_platform *platform, const char *path,
                                        uint64_t step_bytes, uint64_t bytes_max);
 void esk_ballast_destroy(struct esk_ballast *ballast);
+/* Keeps a quarter of a step from batches. Once the ballast is spent, that space remains for
+ * indexes, snapshots and a small journal file, so that checkpoints still recycle the journal. Call
+ * it once, before any other use. */
+void esk_ballast_keep_headroom(struct esk_ballast *ballast);
 
 /* Admits `bytes`, at most bytes_max, on any loop. Returns ESK_ERR_AGAIN if the ballast is too
  * small, in which case the caller waits for a worker to run esk_ballast_grow. Returns
