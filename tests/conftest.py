@@ -14,6 +14,7 @@ import pytest
 from harness import Broker, namespaces
 from harness.broker import has_test_hooks
 from harness.cluster import Cluster
+from harness.small_disks import SmallDisk
 from harness.tmpfs import usable_tmpfs
 
 # A broker's default is one shard for each core, and tests must behave alike on every machine. The
@@ -54,6 +55,19 @@ def data_root(request):
         print(f"data kept in {root}")
     else:
         shutil.rmtree(root, ignore_errors=True)
+
+
+@pytest.fixture
+def make_disk(request, data_root):
+    """make_disk(mib) -> SmallDisk. List it before the fixtures whose brokers use the disks."""
+    disks = []
+
+    def make(mib):
+        disks.append(SmallDisk(data_root / f"disk-{len(disks)}", mib))
+        request.addfinalizer(disks[-1].close)
+        return disks[-1]
+
+    return make
 
 
 @pytest.fixture

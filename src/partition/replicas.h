@@ -59,6 +59,7 @@ struct esk_node_health {
     /* A number that changes each time the node restarts. */
     uint64_t start;
     bool is_on_probation; /* The node is the last choice for a leadership transfer. */
+    bool is_full;         /* The node's disk is full, so the node refuses batches. */
 };
 /* Records a change in another node's health. A node that was never reported counts as dead. */
 void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,

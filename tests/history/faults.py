@@ -23,6 +23,7 @@ from typing import Any
 from harness.broker import pause
 from harness.damage import journal_files
 from harness.name_server import NAME, NameServer
+from harness.small_disks import MIB, SmallDisk, write, write_until
 from harness.waiting import until
 from history.clients import DRIVERS
 
@@ -185,6 +186,51 @@ def delayed_disk(how: str) -> Fault:
     return fault
 
 
+@contextlib.contextmanager
+def on_a_small_disk(broker: Any) -> Iterator[SmallDisk]:
+    """Moves the node's data to a file system of its own, and back."""
+    def move_to(data_dir: pathlib.Path) -> None:
+        assert broker.stop() == 0
+        subprocess.run(["mv", broker.data_dir, data_dir], check=True)
+        broker.data_dir = data_dir
+        broker.start(ready=False).esk("cluster", "ready", "--wait")
+
+    home = broker.data_dir
+    with contextlib.closing(SmallDisk(home.with_suffix(".disk"), 2048)) as disk:
+        move_to(disk.data_dir)
+        yield disk
+        move_to(home)
+    disk.folder.rmdir()
+
+
+def full_disks(count: int) -> Fault:
+    """One topic fills the disks of that many nodes. Clients must be served beside one full disk,
+    and otherwise as soon as the topic's retention is lowered."""
+    def fault(victim: Any, others: list[Any], _advance: Advance) -> Iterator[None]:
+        brokers = [victim, *others][:count]
+        with contextlib.ExitStack() as stack:
+            disks = [stack.enter_context(on_a_small_disk(broker)) for broker in brokers]
+            client = others[-1].client()
+            client.create_topic("filler", segment_bytes=4 * MIB)
+            for _ in range(128):
+                write_until(client, "filler", 200)
+            for disk in disks:
+                disk.leave(32 * MIB)
+            if count == 1:
+                until(lambda: write(client, "filler", quarters=4)
+                      and victim.events("produce_no_space"))
+                yield
+            else:
+                write_until(client, "filler", 507)
+            until(lambda: client.put("/topics/filler/config", {"retention_bytes": 1}).status == 200)
+            until(lambda: all(broker.client().post("/admin/run-retention")
+                              for broker in (victim, *others))
+                  and all(shutil.disk_usage(disk.folder).free > 32 * MIB for disk in disks))
+            yield
+            assert client.delete("/topics/filler").status in {200, 202}
+    return fault
+
+
 def journal_lost(damage: Callable[[pathlib.Path], None]) -> Fault:
     """The victim loses records that only it and one other node have. It then starts together with
     the node that lacks them, before the node that has them."""
@@ -315,6 +361,9 @@ FAULTS: dict[str, Fault] = {
     "slow_name": slow_name,
     "hung_disk": delayed_disk("stall"),
     "slow_disk": delayed_disk("slow"),
+    "one_disk_full": full_disks(1),
+    "two_disks_full": full_disks(2),
+    "all_disks_full": full_disks(3),
     "journal_truncated": journal_lost(lambda file: os.truncate(file, 8192)),
     "journal_zeroed": journal_lost(zero_the_tail),
     "journal_deleted": journal_lost(pathlib.Path.unlink),

@@ -12,6 +12,7 @@
 #define CLUSTER_ACTORS 20
 #define CLUSTER_LOGS 5
 #define CLUSTER_SHRINKING_LOG 2 /* The log whose replica count shrinks; it has its own topic. */
+#define CLUSTER_RETAINED_LOG 2  /* The log with a limited retention. */
 #define CLUSTER_SINGLE_LOG 4    /* The log with one replica. */
 
 struct cluster_node {
@@ -139,6 +140,12 @@ void cluster_await_direct_routes(struct cluster *cluster);
  */
 void cluster_impair(struct cluster *cluster);
 
+/* cluster_full_disks.c. Lets one log fill the disks of some or all of three converged nodes, and
+ * checks what must go on meanwhile. */
+void cluster_fill_disks(struct cluster *cluster);
+/* Lowers that log's retention, after which all clients must be served. */
+void cluster_free_disks(struct cluster *cluster);
+
 /* cluster_losses.c. Both functions need a converged cluster in which every log is replicated. */
 void cluster_lose_data(struct cluster *cluster);
 /* Also needs three members and paused clients. */
@@ -147,6 +154,10 @@ void cluster_vote_without_witness(struct cluster *cluster);
 /* cluster_operator.c. Each function retries until it succeeds. */
 void cluster_create_topics(struct cluster *cluster);
 void cluster_set_replicas(struct cluster *cluster, struct history_log *log, uint32_t count);
+void cluster_set_retention(struct cluster *cluster, struct history_log *log, int64_t bytes);
+void cluster_trim(struct cluster *cluster);
+/* Moves the first log to the nodes 2, 3 and 4, and waits until the move has ended. */
+void cluster_move_to_newest(struct cluster *cluster);
 void cluster_remove_node(struct cluster *cluster, uint32_t id);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/time_units.h"
 #include "broker/cluster/placement/admin.h"
+#include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
 
 #define RETRY_LIMIT_NS (90 * ESK_NS_PER_S)
@@ -14,6 +15,7 @@
 
 enum { KEPT, TRIMMED, RETAINED, COMPACTED, SINGLE };
 _Static_assert(SINGLE == CLUSTER_SINGLE_LOG, "it is the last one");
+_Static_assert(RETAINED == CLUSTER_RETAINED_LOG, "other files name it");
 
 struct admin {
     struct cluster_actor actor;
@@ -134,6 +136,41 @@ static void run_random_admin_op(struct cluster_actor *actor) {
     operations[sim_below(actor->cluster->random, 3)]((struct admin *)actor);
 }
 
+static void ask_for_trim(struct cluster_actor *actor) {
+    trim_log((struct admin *)actor);
+}
+
+void cluster_trim(struct cluster *cluster) {
+    retry_until_done(cluster, ask_for_trim, "a trim");
+}
+
+static void take_unfinished_move(struct esk_move *move, enum esk_err err) {
+    (void)err;
+    cluster_actor_done(&ESK_CONTAINER(move, struct admin, move)->actor, ESK_ERR_AGAIN);
+}
+
+static void ask_for_move(struct cluster_actor *actor) {
+    struct admin *admin = (struct admin *)actor;
+    uint64_t group_id;
+    if (!cluster_actor_find_group(actor, &group_id)) {
+        return;
+    }
+    const struct esk_replica_set set = esk_broker_replica_set(actor->shard, group_id);
+    if (!esk_node_set_has(&set.replicas, ESK_FIRST_NODE)) {
+        cluster_actor_done(actor, ESK_OK);
+        return;
+    }
+    admin->move = (struct esk_move){.topic = esk_slice_text(actor->log->topic),
+                                    .nodes = {.count = 3, .nodes = {2, 3, 4}},
+                                    .done = take_unfinished_move};
+    esk_broker_move(actor->shard, &admin->move);
+}
+
+void cluster_move_to_newest(struct cluster *cluster) {
+    cluster->admin->log = &cluster->logs[KEPT];
+    retry_until_done(cluster, ask_for_move, "a move");
+}
+
 void cluster_create_topics(struct cluster *cluster) {
     static const char *const names[CLUSTER_LOGS] = {"orders", "orders", "clicks", "latest",
                                                     "single"};
@@ -153,7 +190,7 @@ void cluster_create_topics(struct cluster *cluster) {
                              400u << sim_below(cluster->random, 3));
 }
 
-/* --- the number of replicas --- */
+/* --- settings --- */
 
 static void take_setting(struct esk_topic_operation *operation, enum esk_err err) {
     cluster_actor_done(&ESK_CONTAINER(operation, struct admin, topic)->actor, err);
@@ -172,6 +209,14 @@ void cluster_set_replicas(struct cluster *cluster, struct history_log *log, uint
     esk_setting_give(&admin->config.values, ESK_SETTING_REPLICAS, count);
     admin->actor.log = log;
     retry_until_done(cluster, configure_topic, "a change of the number of replicas");
+}
+
+void cluster_set_retention(struct cluster *cluster, struct history_log *log, int64_t bytes) {
+    struct admin *admin = (struct admin *)cluster->admin;
+    memset(&admin->config, 0, sizeof(admin->config));
+    esk_setting_give(&admin->config.values, ESK_SETTING_RETENTION_BYTES, bytes);
+    admin->actor.log = log;
+    retry_until_done(cluster, configure_topic, "a change of the retention");
 }
 
 /* --- nodes --- */

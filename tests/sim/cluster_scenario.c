@@ -484,3 +484,29 @@ void sim_impaired_scenario(struct sim_run *run) {
     }
     end_run(cluster);
 }
+
+void sim_full_scenario(struct sim_run *run) {
+    struct cluster *cluster = begin_run(run);
+    cluster->log_count = CLUSTER_SINGLE_LOG;
+    for (int i = 0; i < 3; i++) {
+        await_node(add_node(cluster));
+    }
+    cluster_create_topics(cluster);
+    cluster->random_admin->is_client = false; /* A new topic needs space. */
+    cluster_add_writers(cluster);
+    cluster_add_readers(cluster);
+    cluster_add_members(cluster);
+    stop_faults(cluster);
+    if (!run->failed) {
+        cluster_fill_disks(cluster);
+    }
+    if (!run->failed && sim_one_in(cluster->random, 3)) {
+        await_node(add_node(cluster));
+        cluster_move_to_newest(cluster);
+    }
+    if (!run->failed) {
+        cluster_free_disks(cluster);
+        stop_faults(cluster);
+    }
+    end_run(cluster);
+}

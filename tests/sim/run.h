@@ -56,6 +56,7 @@ void sim_raft_scenario(struct sim_run *run);
 void sim_clock_scenario(struct sim_run *run);
 void sim_witness_scenario(struct sim_run *run);
 void sim_impaired_scenario(struct sim_run *run);
+void sim_full_scenario(struct sim_run *run);
 void sim_cluster_scenario(struct sim_run *run);
 void sim_broker_scenario(struct sim_run *run);
 

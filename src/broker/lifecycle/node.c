@@ -61,6 +61,7 @@ static void node_changed(void *context, uint32_t node) {
         (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
                                  .can_lead = status.can_lead,
                                  .is_on_probation = status.is_on_probation,
+                                 .is_full = status.is_full,
                                  .start = status.start});
     eski_leader_reconciler_mark_all(shard);
     eski_leader_watches_call(shard);

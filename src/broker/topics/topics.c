@@ -390,7 +390,7 @@ static void submit_job(struct esk_broker_shard *shard, struct esk_topic_operatio
     *job = (struct topic_job){
         .change = {.decide = decide_job,
                    .done = job_changed,
-                   .frees_room = decide == decide_deletion},
+                   .frees_room = decide == decide_deletion || decide == decide_configuration},
         .home = shard,
         .shard0 = &shard->broker->shards[0],
         .asked = operation,

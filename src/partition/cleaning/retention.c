@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
 #include "partition/copy.h"
+#include "partition/log/raft/raft.h"
 
 #include <stdlib.h>
 
@@ -313,9 +314,25 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     return is_overdue || open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
 }
 
+/* Tells full followers what has expired, without an entry. If another voter is dead, no entry
+ * commits until such a follower has made room. The log start of a tiered partition must follow its
+ * manifest, so it always waits for the entry. */
+static void announce_expired(struct esk_partition *partition) {
+    bool unsettled = false;
+    bool is_due = esk_raft_group_role(partition->group) == ESK_ROLE_LEADER &&
+                  eski_majority_lacks_room(partition) && eski_manifest_of(partition) == NULL;
+    if (partition->replica != NULL) {
+        partition->replica->expired_offset =
+            is_due ? wanted_start(partition, esk_partition_time_ms(partition), &unsettled) : 0;
+    }
+}
+
 static void check_partition(struct eski_retention *retention, struct esk_partition *partition) {
-    if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
-        !eski_partition_takes_entries(partition)) {
+    if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE)) {
+        return;
+    }
+    announce_expired(partition);
+    if (!eski_partition_takes_entries(partition)) {
         return;
     }
     bool unsettled = false;

@@ -103,6 +103,13 @@ void eski_election_drop_leader(struct esk_partition *partition);
 void eski_election_process_ready(struct esk_partition *partition);
 bool eski_election_tick(struct esk_partition *partition);
 
+/* --- full_majority.c: dropping entries that a majority has no room for --- */
+
+/* Resigns if full voters block this leader's last entries. Returns true while they do. */
+bool eski_full_majority_tick(struct esk_partition *partition);
+/* Returns whether this replica leaves the election to the full voters. */
+bool eski_full_majority_abstains(const struct esk_partition *partition);
+
 /* --- lost.c: detecting a replica whose committed entries the leader lacks --- */
 
 /* Checks an incoming message before any other handler does. Returns true if the message shows that

@@ -187,6 +187,7 @@ static bool tick_replica(struct esk_partition *partition) {
         partition->shard->cleaner->log_start_applied(partition);
     }
     is_awake |= eski_is_elected(partition) && eski_leader_tick(partition);
+    is_awake |= eski_full_majority_tick(partition);
     is_awake |= eski_election_tick(partition);
     is_awake |= eski_members_tick(partition);
     is_awake |= eski_in_sync_waits_poll(partition);
@@ -273,7 +274,7 @@ void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
     health.can_lead &= health.is_alive;
     bool is_gone = !health.is_alive || (known->start != 0 && health.start != known->start);
     bool has_changed = health.is_alive != known->is_alive || health.start != known->start ||
-                       health.can_lead != known->can_lead ||
+                       health.can_lead != known->can_lead || health.is_full != known->is_full ||
                        health.is_on_probation != known->is_on_probation;
     struct esk_partition *partition;
     size_t position = 0;

@@ -115,10 +115,14 @@ void notify_health(void) {
         for (uint32_t other = 1; other <= NODES; other++) {
             bool lives = !net.is_dead[node] && !net.is_dead[other];
             if (other != node) {
-                esk_shard_set_node_health(on_node(node)->shard, other,
-                                          (struct esk_node_health){lives, lives,
-                                                                   1 + net.starts[other],
-                                                                   net.is_on_probation[other]});
+                const struct esk_node_health health = {
+                    .is_alive = lives,
+                    .can_lead = lives && !net.is_full[other],
+                    .start = 1 + net.starts[other],
+                    .is_on_probation = net.is_on_probation[other],
+                    .is_full = net.is_full[other],
+                };
+                esk_shard_set_node_health(on_node(node)->shard, other, health);
             }
         }
     }

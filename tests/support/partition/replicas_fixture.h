@@ -26,7 +26,8 @@ struct network {
     bool is_dead[NODES + 1]; /* The node and the other nodes consider each other dead. */
     bool is_mute[NODES + 1]; /* The node's messages are dropped, but it is considered alive. */
     bool is_on_probation[NODES + 1];
-    uint64_t mute_group; /* A group whose messages are dropped; 0 for none. */
+    bool is_full[NODES + 1]; /* What the other nodes are told about the node's disk. */
+    uint64_t mute_group;     /* A group whose messages are dropped; 0 for none. */
     uint64_t starts[NODES + 1];
     unsigned messages, chunks, membership_changed, lost;
     uint64_t chunk_bytes;

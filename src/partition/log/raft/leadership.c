@@ -37,20 +37,41 @@ struct esk_node_health eski_replica_health(const struct esk_shard *shard, uint64
     return (struct esk_node_health){.is_alive = false};
 }
 
-bool eski_majority_lives(const struct esk_partition *partition) {
+bool eski_majority_passes(const struct esk_partition *partition,
+                          bool (*test)(const struct esk_partition *partition, uint64_t replica)) {
     const struct eski_replica *replica = partition->replica;
     int old_margin = 0, new_margin = 0;
-    for (uint32_t i = 0; replica != NULL && i < replica->peer_count; i++) {
+    for (uint32_t i = 0; i < replica->peer_count; i++) {
         const struct eski_replica_peer *peer = &replica->peers[i];
         if (peer->votes) {
-            uint64_t id = peer->replica;
-            int weight =
-                id == replica->id || eski_replica_health(partition->shard, id).is_alive ? 1 : -1;
+            int weight = test(partition, peer->replica) ? 1 : -1;
             old_margin += peer->votes_in_old ? weight : 0;
             new_margin += peer->votes_in_new ? weight : 0;
         }
     }
-    return replica == NULL || (old_margin > 0 && new_margin > 0);
+    return old_margin > 0 && new_margin > 0;
+}
+
+static bool lives(const struct esk_partition *partition, uint64_t replica) {
+    return replica == partition->replica->id ||
+           eski_replica_health(partition->shard, replica).is_alive;
+}
+
+bool eski_majority_lives(const struct esk_partition *partition) {
+    return partition->replica == NULL || eski_majority_passes(partition, lives);
+}
+
+static bool has_room(const struct esk_partition *partition, uint64_t replica) {
+    if (replica == partition->replica->id) {
+        return esk_counter_get(&partition->shard->metrics.is_full) == 0;
+    }
+    const struct esk_node_health health = eski_replica_health(partition->shard, replica);
+    return health.is_alive && !health.is_full;
+}
+
+bool eski_majority_lacks_room(const struct esk_partition *partition) {
+    return partition->replica != NULL && !eski_majority_passes(partition, has_room) &&
+           eski_majority_lives(partition);
 }
 
 bool esk_partition_leads(const struct esk_partition *partition) {

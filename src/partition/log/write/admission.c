@@ -9,7 +9,9 @@
  *
  * A group with several replicas has its own queue before the shard's, for submits that wait for a
  * majority or for a leadership transfer. Its uncommitted entries have a separate limit, so they do
- * not take tail memory from other partitions. */
+ * not take tail memory from other partitions. Its leader refuses batches while a majority of the
+ * voters lacks room, because all later entries would wait for them, including those that free
+ * space. */
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
@@ -32,6 +34,13 @@
 /* The most uncommitted bytes of a group. A single entry may exceed this limit. */
 #define OPEN_BYTES_MAX (4u << 20)
 
+static void count_tail_bytes(struct esk_shard *shard, uint64_t size) {
+    shard->admission.tail_bytes += size;
+    shard->admission.admitted++;
+    esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
+    eski_batch_cache_trim(shard);
+}
+
 /* Reserves space for a batch of `size` bytes, or for an entry without a batch if `size` is 0.
  * Returns ESK_OK if the entry is admitted and ESK_ERR_AGAIN if it must wait. */
 static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool frees_room) {
@@ -52,11 +61,8 @@ static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool fr
     }
     err = esk_ballast_take(shard->options.storage->ballast, size);
     if (err == ESK_OK) {
-        shard->admission.tail_bytes += size;
         shard->admission.reserved_bytes += size;
-        shard->admission.admitted++;
-        esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
-        eski_batch_cache_trim(shard);
+        count_tail_bytes(shard, size);
         uint64_t ahead = esk_ballast_wanted(shard->options.storage->ballast);
         if (ahead > 0) {
             eski_ballast_change(shard, false, ahead);
@@ -145,13 +151,34 @@ static void wait_for_room(struct esk_shard *shard) {
     eski_segment_writer_kick(shard);
 }
 
+/* Returns whether a follower takes a batch into its journal although it cannot reserve space in a
+ * segment. In a joint configuration, the full voters cannot elect a leader that drops the batch
+ * (replication/full_majority.c), so the move could never end. The leader refuses further batches by
+ * now, so at most the group's uncommitted bytes follow. */
+static bool must_overdraw(const struct esk_partition *partition) {
+    const struct eski_replica *replica = partition->replica;
+    bool is_joint = false;
+    enum esk_err err;
+    for (uint32_t i = 0; i < replica->peer_count; i++) {
+        is_joint |= replica->peers[i].votes_in_old != replica->peers[i].votes_in_new;
+    }
+    return is_joint && eski_majority_lacks_room(partition) &&
+           esk_journal_has_room(partition->shard->journal, &err);
+}
+
 enum esk_err eski_admit_arrived(const struct eski_pending_entry *pending) {
     const struct esk_partition *partition = pending->partition;
+    uint8_t kind = pending->entry.entry.kind;
     bool may_free_room =
-        pending->batch_bytes == 0 && (partition->machine == NULL || partition->applies_durably);
-    enum esk_err err = pending->entry.entry.kind == ESK_ENTRY_TERM
+        pending->batch_bytes == 0 && (partition->machine == NULL || partition->applies_durably ||
+                                      kind == ESK_ENTRY_CONFIGURATION);
+    enum esk_err err = kind == ESK_ENTRY_TERM
                            ? ESK_OK
                            : try_to_admit(partition->shard, pending->batch_bytes, may_free_room);
+    if (err == ESK_ERR_NO_SPACE && must_overdraw(partition)) {
+        count_tail_bytes(partition->shard, pending->batch_bytes);
+        return ESK_OK;
+    }
     if (err != ESK_OK) {
         log_no_space(partition->shard, err);
         partition->shard->admission.refused_leader_ns = esk_loop_now_ns(partition->shard->loop);
@@ -210,9 +237,18 @@ void eski_waiting_drop_refused(struct esk_shard *shard) {
     }
 }
 
+static bool majority_cannot_store(const struct esk_submit *submit) {
+    return esk_entry_has_batch(submit->kind) && eski_majority_lacks_room(submit->partition);
+}
+
 static void enter_shard(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
     struct esk_shard *shard = partition->shard;
+    if (majority_cannot_store(submit)) {
+        esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
+        eski_submit_fail(submit, ESK_ERR_NO_SPACE);
+        return;
+    }
     enum esk_err err =
         esk_list_empty(&shard->admission.waiting) ? admit(shard, submit) : ESK_ERR_AGAIN;
     if (err != ESK_ERR_AGAIN) {
@@ -235,8 +271,10 @@ static bool group_has_room(const struct esk_partition *partition, const struct e
     if (partition->replica->transferee != 0 || !eski_majority_lives(partition)) {
         return false;
     }
+    /* A batch that will be refused does not wait for its turn. */
     return bytes == 0 || ESK_MUTATED(OPEN_ENTRIES_UNBOUNDED) ||
-           (bytes + weight_bytes(submit) <= group_max && shard->replicas.open_bytes < shard_max);
+           (bytes + weight_bytes(submit) <= group_max && shard->replicas.open_bytes < shard_max) ||
+           majority_cannot_store(submit);
 }
 
 void eski_submit_queue_kick(struct esk_partition *partition) {

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests groups in which a majority of the disks is full. */
+#include "support/partition/replicas_fixture.h"
+
+#define WRITTEN 200
+
+static bool is_full(uint32_t node) {
+    return esk_counter_get(&on_node(node)->shard->metrics.is_full) != 0;
+}
+
+/* Runs the cluster, and tells each node whose disks are full, as heartbeats do. */
+static void pass_with_heartbeats(unsigned ms) {
+    for (unsigned passed = 0; passed < ms; passed += 100) {
+        for (uint32_t node = 1; node <= NODES; node++) {
+            net.is_full[node] = is_full(node);
+        }
+        notify_health();
+        pass_ms(100);
+    }
+}
+
+/* Fills the disks of the nodes 2 and 3 before node 1 hears of it, so that its log ends in a batch
+ * that neither can store. Returns the number of committed records. */
+static uint64_t block_the_log(struct write *blocked) {
+    write_numbers(0, WRITTEN);
+    pass_ms(3000);
+    for (uint32_t node = 2; node <= NODES; node++) {
+        on_node(node)->fake.disk.capacity = on_node(node)->fake.disk.used;
+    }
+    for (uint64_t count = WRITTEN;; count++) {
+        assert_true(count < 2000);
+        write_begin(on_node(1), RECORDS, blocked, count, 400);
+        for (int i = 0; i < 100 && records_at(1)->next_offset == count; i++) {
+            pass_ms(10);
+        }
+        if (records_at(1)->next_offset == count) {
+            return count;
+        }
+    }
+}
+
+static void a_trim_frees_a_majority_that_cannot_store_the_last_batch(void **state) {
+    (void)state;
+    static struct write blocked;
+    uint64_t count = block_the_log(&blocked);
+    pass_with_heartbeats(4000);
+    assert_int_equal(blocked.err, ESK_ERR_OUTCOME_UNKNOWN);
+    assert_int_equal(leader_of(RECORDS), 1);
+    trim_to(WRITTEN - 10);
+    pass_with_heartbeats(5000);
+    write_numbers(count, count + 5);
+    expect_everywhere(WRITTEN - 10, count + 5);
+}
+
+static void a_leader_refuses_what_a_majority_cannot_store(void **state) {
+    (void)state;
+    struct write write;
+    net.is_full[2] = true;
+    notify_health();
+    write_numbers(0, 1);
+    net.is_full[3] = true;
+    notify_health();
+    write_begin(on_node(1), RECORDS, &write, 1, 400);
+    assert_int_equal(outcome_of(&write), ESK_ERR_NO_SPACE);
+    assert_false(is_full(1));
+    net.is_full[3] = false;
+    set_dead(3, true);
+    write_begin(on_node(1), RECORDS, &write, 1, 400);
+    assert_int_equal(outcome_of(&write), ESK_ERR_NO_SPACE);
+    set_dead(3, false);
+    write_numbers(1, 2);
+    expect_everywhere(0, 2);
+}
+
+static void retained(struct esk_retention_pass *pass) {
+    pass->done = NULL;
+}
+
+static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
+    (void)state;
+    static struct write blocked;
+    static struct esk_retention_pass pass;
+    set_dead(3, true);
+    uint64_t count = block_the_log(&blocked);
+    pass_with_heartbeats(15000);
+    assert_int_equal(records_at(1)->next_offset, count);
+    records_at(1)->settings.retention_bytes = 1000;
+    pass = (struct esk_retention_pass){.done = retained};
+    esk_shard_run_retention(on_node(1)->shard, &pass);
+    pass_with_heartbeats(8000);
+    assert_null(pass.done);
+    write_numbers(count + 1, count + 5);
+}
+
+/* Node 1 is alone in the new set, so the nodes 2 and 3 cannot elect a leader without it. */
+static void a_joint_configuration_ends_although_the_old_majority_is_full(void **state) {
+    (void)state;
+    static atomic_uint level = ESK_LEVEL_4;
+    static struct write blocked;
+    struct esk_configuration alone = all_nodes();
+    alone.count = 1;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        on_node(node)->shard->options.feature_level = &level;
+    }
+    block_the_log(&blocked);
+    pass_with_heartbeats(4000);
+    net.is_full[2] = net.is_full[3] = false;
+    notify_health();
+    esk_partition_change_membership(records_at(1), &alone);
+    while (records_at(1)->unapplied == NULL) {
+        if (!happen()) {
+            step_clocks();
+        }
+    }
+    write_begin(on_node(1), RECORDS, &blocked, records_at(1)->next_offset, 400);
+    pass_with_heartbeats(5000);
+    assert_true(esk_partition_has_membership(records_at(1)));
+}
+
+#define ON_THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop_nodes)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        ON_THREE(a_trim_frees_a_majority_that_cannot_store_the_last_batch),
+        ON_THREE(a_leader_refuses_what_a_majority_cannot_store),
+        ON_THREE(retention_frees_a_full_follower_beside_a_dead_one),
+        ON_THREE(a_joint_configuration_ends_although_the_old_majority_is_full),
+    };
+    int failed = cmocka_run_group_tests_name("through the journal", tests, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("written once", tests, enable_direct_writes,
+                                                disable_direct_writes);
+}

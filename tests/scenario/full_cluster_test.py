@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster in which a majority of the disks is full can always be freed."""
+import pytest
+
+from harness.releases import released_broker
+from harness.small_disks import MIB, write, write_until
+from harness.waiting import until
+
+pytestmark = pytest.mark.root
+
+
+def fill(make_disk, make_cluster, sizes_mib, program=None):
+    """Returns a cluster that refuses writes to its topic, and the cluster's disks."""
+    cluster, disks = make_cluster(0), [make_disk(mib) for mib in sizes_mib]
+    for disk in disks:
+        cluster.add(data_dir=disk.data_dir, program=program)
+    client = cluster.settle()[1].client()
+    client.create_topic("t", segment_bytes=MIB)
+    cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
+    commit(client, 0)
+    until(lambda: write(client, "t", quarters=4) != 200)
+    return cluster, disks
+
+
+def commit(client, offset):
+    body = {"topic": "t", "partition": 0, "offset": offset}
+    until(lambda: client.post("/groups/g/commit", body).status == 200)
+
+
+def end_of(client):
+    return until(lambda: client.get("/topics/t").json.get("partitions"))[0]["high_watermark"]
+
+
+def lower_the_retention(client, disks):
+    until(lambda: client.put("/topics/t/config", {"retention_bytes": MIB}).status == 200)
+    until(lambda: client.post("/admin/run-retention")
+          and max(disk.used_percent for disk in disks) < 80)
+    write_until(client, "t", 200)
+
+
+@pytest.mark.parametrize("sizes_mib", [
+    pytest.param((160, 64, 64), id="two"),
+    pytest.param((64, 64, 64), id="all", marks=pytest.mark.slow)])
+def test_writes_resume_after_lowering_the_retention(make_disk, make_cluster, sizes_mib):
+    cluster, disks = fill(make_disk, make_cluster, sizes_mib)
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    commit(client, 1)
+    lower_the_retention(client, disks)
+    cluster.settle()
+
+
+@pytest.mark.slow
+def test_commits_go_on_for_longer_than_the_journals_last(make_disk, make_cluster):
+    cluster, _ = fill(make_disk, make_cluster, (64, 64, 64))
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    for offset in range(4000):  # Each takes a block of 4 KiB in a journal file of 4 MiB.
+        commit(client, offset % 10)
+
+
+@pytest.mark.slow
+def test_a_trim_frees_two_full_disks(make_disk, make_cluster):
+    cluster, _ = fill(make_disk, make_cluster, (160, 64, 64))
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    cluster[1].esk("topic", "trim", "t", "--before", str(end_of(client) - 1))
+    write_until(client, "t", 200)
+
+
+@pytest.mark.slow
+def test_a_partition_moves_off_full_disks(make_disk, make_cluster):
+    cluster, _ = fill(make_disk, make_cluster, (160, 64, 64, 160, 160, 160))
+    client = cluster[4].client()
+    write_until(client, "t", 507)
+    end = end_of(client)
+    cluster[4].esk("cluster", "move", "t", "0", "4", "5", "6")
+    until(lambda: client.get("/cluster/topics/t").json["partitions"][0]["replicas"] == [4, 5, 6])
+    write_until(client, "t", 200)
+    assert client.consume("t", 0, end - 1)["records"][0]["offset"] == end - 1
+
+
+@pytest.mark.slow
+def test_an_upgrade_frees_a_cluster_that_release_0_4_left_blocked(make_disk, make_cluster):
+    cluster, disks = fill(make_disk, make_cluster, (160, 64, 64), released_broker("136b56b"))
+    for node in cluster:
+        node.kill9()
+        node.program = None
+        node.start(ready=False).wait_for_event("listening", door="http")
+    lower_the_retention(cluster[1].client(), disks)
+
+
+def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, make_broker):
+    disk = make_disk(64)
+    broker = make_broker(data_dir=disk.data_dir, start=False).start("--journals", "3")
+    client = broker.client()
+    client.create_topic("t", 30)
+    for partition in range(30):
+        client.produce("t", {"value": "kept", "partition": partition})
+    until((disk.data_dir / "ballast").exists)
+    until(lambda: (disk.data_dir / "ballast").stat().st_size > 0)
+    broker.kill9()
+    disk.leave(0)
+
+    broker.start("--shards", "2", ready=False)
+    assert broker.wait_exit() != 0 and "start with --shards 3" in broker.log_text()
+
+    broker.start()
+    warning = broker.wait_for_event("layout-kept")
+    assert (warning["level"], int(warning["journals"])) == ("warn", 3)
+    assert [broker.client().values("t", partition) for partition in range(30)] == 30 * [["kept"]]
+
+    disk.give_back()
+    until(lambda: write(broker.client(), "t") == 200)
+    broker.restart()
+    assert not broker.events("layout-kept")
+    assert len(list((disk.data_dir / "journal").glob("*-*/"))) == 2
+    assert broker.client().values("t", 29) == ["kept"]
+
+
+@pytest.mark.hooks
+@pytest.mark.parametrize("file", ["*.segment*", "*/journal/2-1/*", "*/esker.meta*"])
+def test_a_conversion_that_runs_out_of_space_is_undone(make_broker, file):
+    broker = make_broker(start=False, environment={"ESKER_FAULTS": "write:1-:ENOSPC:*.segment*"})
+    client = broker.start("--journals", "3").client()
+    client.create_topic("t", 3)
+    for partition in range(3):
+        client.produce("t", {"value": "kept", "partition": partition})
+    broker.kill9()
+    broker.environment = {"ESKER_FAULTS": f"write:1-:ENOSPC:{file}"}
+    broker.start().wait_for_event("layout-kept")
+    assert sorted(path.name for path in (broker.data_dir / "journal").glob("*-*/")) == [
+        "1-0", "1-1", "1-2"]
+    broker.kill9()
+    broker.environment = {}
+    client = broker.start().client()
+    assert [client.values("t", partition) for partition in range(3)] == 3 * [["kept"]]
