@@ -63,6 +63,11 @@ static bool should_retry(unsigned *pauses) {
     return true;
 }
 
+/* Only the files of a tmpfs have seals. Unlike fstatfs, this call never waits for a server. */
+static bool is_in_memory(const struct runtime_file *f) {
+    return fcntl(f->fd, F_GET_SEALS) >= 0;
+}
+
 static enum esk_err read_cached(struct runtime_file *f, void *buffer, size_t size,
                                 uint64_t position, size_t *got, struct esk_error *error) {
     struct iovec iov = {buffer, size};
@@ -70,14 +75,19 @@ static enum esk_err read_cached(struct runtime_file *f, void *buffer, size_t siz
     do {
         count = preadv2(f->fd, &iov, 1, (off_t)position, RWF_NOWAIT);
     } while (count < 0 && errno == EINTR);
+    int number = errno;
+    if (count < 0 && number == EOPNOTSUPP && is_in_memory(f)) {
+        count = pread(f->fd, buffer, size, (off_t)position); /* A tmpfs has no disk to wait for. */
+        number = errno;
+    }
     if (count >= 0) {
         *got = (size_t)count;
         return ESK_OK;
     }
-    if (errno == EAGAIN || errno == EOPNOTSUPP) { /* A file system may not support RWF_NOWAIT. */
+    if (number == EAGAIN || number == EOPNOTSUPP) { /* A file system may lack RWF_NOWAIT. */
         return ESK_ERR_AGAIN; /* This is frequent and not a failure, so no message is formatted. */
     }
-    return fail_at(f, "read", position, errno, error);
+    return fail_at(f, "read", position, number, error);
 }
 
 static enum esk_err file_read(struct esk_file *file, void *buffer, size_t size, uint64_t position,

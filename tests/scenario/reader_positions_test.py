@@ -148,7 +148,7 @@ def test_an_unread_response_is_not_changed_by_the_reuse_of_files_after_a_restart
     client, kafka = broker.restart().client(), broker.kafka()
     client.put("/topics/t/config", {"retention_bytes": 1})
     assert client.post("/admin/run-retention").json["segments_deleted"] == 1
-    assert not list((broker.data_dir / "pool").iterdir())  # On tmpfs, nothing uses sendfile.
+    assert not list((broker.data_dir / "pool").iterdir())
     for _ in range(60):
         kafka.produce("secret", new)
     broker.restart()  # which writes the records to files

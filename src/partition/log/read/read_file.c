@@ -221,6 +221,11 @@ static void reader_returned(struct esk_mail *mail) {
  * continues now. */
 static bool copied(struct esk_read *read, struct eski_segment_read *io) {
     read->io = NULL;
+    if (io->err != ESK_ERR_AGAIN) {
+        struct esk_shard *shard = read->away ? read->reader : io->shard;
+        enum esk_read_path path = read->away ? ESK_READ_PATH_OTHER_SHARD : ESK_READ_PATH_PAGE_CACHE;
+        esk_counter_add(&shard->metrics.reads[path], 1);
+    }
     if (!read->away) {
         if (io->err != ESK_ERR_AGAIN) {
             return take_result(io);
@@ -289,10 +294,8 @@ bool eski_read_from_segment(struct esk_read *read) {
     esk_list_append(&shard->files.recent, &segment->recent);
     read->io = io;
     if (read->reader == NULL || read->reader == shard || io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
-        esk_counter_add(&shard->metrics.reads[ESK_READ_PATH_PAGE_CACHE], 1);
         return eski_read_copy(read);
     }
-    esk_counter_add(&shard->metrics.reads[ESK_READ_PATH_OTHER_SHARD], 1);
     send_to_reader(read);
     return false;
 }
