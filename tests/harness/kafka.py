@@ -21,6 +21,7 @@ FORMATS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": "
 TEXTS = ("string", "bytes", "records")
 
 
+@functools.cache
 def within(span, version):
     if span in (None, "none"):
         return False

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Every reader agrees with a model of the log, whatever a seed does to the brokers.
+
+ESKER_MODEL_SEEDS=17 or ESKER_MODEL_SEEDS=1-300 replaces the seeds. A failed case prints its steps.
+"""
+
+import collections
+import os
+
+import pytest
+
+from log_model import readers
+from log_model.run import Run
+
+QUICK_SEEDS = [15, 33]
+SLOW_SEEDS = [seed for seed in range(1, 41) if seed not in QUICK_SEEDS]
+
+READ_PATHS = "tail", "batch_cache", "sendfile", "page_cache", "other_shard", "helper", "tier"
+# The counters of the brokers and of the model that the quick seeds together must raise.
+PATHS = {
+    *(f'storage_reads_total{{path="{path}"}}' for path in READ_PATHS),
+    "storage_remote_reads_total", "storage_repaired_files_total", "journaled_bytes",
+    "storage_written_once_bytes_total", 'storage_written_bytes_total{to="segments"}',
+    'cleanup_removed_bytes_total{policy="delete"}', 'cleanup_removed_bytes_total{policy="compact"}',
+    "tier_uploads_total", "mirror_copied_bytes_total", "snapshots_installed", "follower_reads",
+    *(reader.pages.__name__ for reader in readers.READERS), "list_offsets", "tls", "restarts",
+    "kills", "trims", "moves", "restores",
+}
+# Those that only the slow seeds must raise.
+RARE_PATHS = {"refused_damage", "new_clusters", "tier_restores", "switches"}
+
+first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")
+CHOSEN_SEEDS = range(int(first), int(last or first) + 1) if first else None
+paths_by_seed = {}
+
+
+def cases(quick, slow):
+    return [*quick, *(pytest.param(each, marks=pytest.mark.slow) for each in slow)]
+
+
+@pytest.fixture
+def run_seed(make_broker, make_cluster, data_root):
+    def run(seed):
+        paths = collections.Counter()
+        (data_root / str(seed)).mkdir()
+        Run(seed, make_broker, make_cluster, data_root / str(seed), paths).run()
+        print("paths:", dict(+paths))
+        paths_by_seed[seed] = paths
+
+    return run
+
+
+@pytest.mark.parametrize("seed", CHOSEN_SEEDS or cases(QUICK_SEEDS, SLOW_SEEDS))
+def test_every_reader_agrees_with_the_model(run_seed, seed):
+    run_seed(seed)
+
+
+@pytest.mark.parametrize("is_quick", cases([True], [False]))
+def test_the_seeds_take_every_path(run_seed, is_quick):
+    seeds = CHOSEN_SEEDS or (QUICK_SEEDS if is_quick else SLOW_SEEDS)
+    for seed in seeds:
+        if seed not in paths_by_seed:
+            run_seed(seed)
+    taken = sum((paths_by_seed[seed] for seed in seeds), collections.Counter())
+    assert not (PATHS if is_quick else PATHS | RARE_PATHS) - {*taken}
