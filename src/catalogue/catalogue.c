@@ -86,7 +86,8 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_GROUP_SETTINGS:
         return esk_group_settings_apply(&catalogue->group_settings, &change->group_settings, error);
     case ESK_CATALOGUE_CLIENT_QUOTA:
-        return esk_client_quotas_apply(&catalogue->client_quotas, &change->client_quota, error);
+    case ESK_CATALOGUE_CLIENT_QUOTA_EXTENDED:
+        return esk_client_quotas_apply(&catalogue->client_quotas, change, error);
     case ESK_CATALOGUE_METRICS_SUBSCRIBED:
         return esk_subscriptions_apply(&catalogue->subscriptions, change, error);
     case ESK_CATALOGUE_PRODUCER_BLOCK:

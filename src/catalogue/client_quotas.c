@@ -10,6 +10,9 @@
 #define KEY_HEAD_BYTES 4
 #define KEY_BYTES_MAX (KEY_HEAD_BYTES + 2 * ESK_QUOTA_NAME_BYTES_MAX)
 
+const char *const esk_unenforced_quota_names[ESK_UNENFORCED_COUNT + 1] = {
+    "request_percentage", "controller_mutation_rate", NULL};
+
 struct stored_quota {
     struct esk_client_quota quota; /* The entity's names point into `key`. */
     uint8_t key[];
@@ -89,21 +92,58 @@ struct esk_client_quota *esk_client_quotas_sorted(const struct esk_client_quotas
     return sorted;
 }
 
+void esk_client_quotas_move_unenforced(struct esk_client_quota *sorted, size_t count,
+                                       struct esk_client_quota *of_key) {
+    struct esk_client_quota *found =
+        is_valid(&of_key->entity)
+            ? bsearch(of_key, sorted, count, sizeof(*sorted), compare_entities)
+            : NULL;
+    if (found != NULL && !esk_client_quota_has_rates(found)) {
+        memcpy(of_key->unenforced, found->unenforced, sizeof(found->unenforced));
+        memset(found->unenforced, 0, sizeof(found->unenforced));
+    }
+}
+
 struct esk_catalogue_change esk_client_quota_entry(const struct esk_client_quota *quota) {
     const struct esk_quota_entity *entity = &quota->entity;
+    const struct esk_slice user = matched_name(entity->user_match, entity->user);
+    const struct esk_slice client_id = matched_name(entity->client_match, entity->client_id);
+    if (!esk_client_quota_has_unenforced(quota)) {
+        return (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_CLIENT_QUOTA,
+            .client_quota = {(uint8_t)entity->user_match, (uint8_t)entity->client_match,
+                             quota->rates[0], quota->rates[1], user, client_id}};
+    }
+    uint64_t bits[ESK_UNENFORCED_COUNT];
+    memcpy(bits, quota->unenforced, sizeof(bits));
     return (struct esk_catalogue_change){
-        .kind = ESK_CATALOGUE_CLIENT_QUOTA,
-        .client_quota = {(uint8_t)entity->user_match, (uint8_t)entity->client_match,
-                         quota->rates[0], quota->rates[1],
-                         matched_name(entity->user_match, entity->user),
-                         matched_name(entity->client_match, entity->client_id)}};
+        .kind = ESK_CATALOGUE_CLIENT_QUOTA_EXTENDED,
+        .client_quota_extended = {(uint8_t)entity->user_match, (uint8_t)entity->client_match,
+                                  quota->rates[0], quota->rates[1], bits[0], bits[1], user,
+                                  client_id}};
+}
+
+static struct esk_client_quota quota_of_entry(const struct esk_catalogue_change *change) {
+    if (change->kind == ESK_CATALOGUE_CLIENT_QUOTA) {
+        const struct esk_catalogue_client_quota *entry = &change->client_quota;
+        return (struct esk_client_quota){
+            .entity = {entry->user_match, entry->client_match, entry->user, entry->client_id},
+            .rates = {entry->produce_bytes_per_sec, entry->consume_bytes_per_sec}};
+    }
+    const struct esk_catalogue_client_quota_extended *entry = &change->client_quota_extended;
+    const uint64_t bits[] = {entry->request_percentage, entry->controller_mutation_rate};
+    struct esk_client_quota quota = {
+        .entity = {entry->user_match, entry->client_match, entry->user, entry->client_id},
+        .rates = {entry->produce_bytes_per_sec, entry->consume_bytes_per_sec}};
+    memcpy(quota.unenforced, bits, sizeof(bits));
+    return quota;
 }
 
 enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
-                                     const struct esk_catalogue_client_quota *entry,
+                                     const struct esk_catalogue_change *change,
                                      struct esk_error *error) {
-    struct esk_quota_entity entity = {entry->user_match, entry->client_match, entry->user,
-                                      entry->client_id};
+    const struct esk_client_quota quota = quota_of_entry(change);
+    struct esk_quota_entity entity = quota.entity;
     if (!is_valid(&entity)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "a quota has no valid user or client id");
     }
@@ -113,7 +153,7 @@ enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
     struct stored_quota *stored = esk_map_remove(&quotas->by_entity, key);
     *count -= stored != NULL;
     free(stored);
-    if (entry->produce_bytes_per_sec == 0 && entry->consume_bytes_per_sec == 0) {
+    if (!esk_client_quota_has_rates(&quota) && !esk_client_quota_has_unenforced(&quota)) {
         return ESK_OK;
     }
     stored = esk_alloc(sizeof(*stored) + key.size);
@@ -121,8 +161,8 @@ enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
     entity.user = esk_slice(stored->key + KEY_HEAD_BYTES, esk_load_u16(bytes + 2));
     entity.client_id = esk_slice(entity.user.data + entity.user.size,
                                  key.size - KEY_HEAD_BYTES - entity.user.size);
-    stored->quota = (struct esk_client_quota){
-        entity, {entry->produce_bytes_per_sec, entry->consume_bytes_per_sec}};
+    stored->quota = quota;
+    stored->quota.entity = entity;
     esk_map_put(&quotas->by_entity, key, stored);
     (*count)++;
     return ESK_OK;

@@ -24,10 +24,22 @@ struct esk_quota_entity {
     struct esk_slice user, client_id; /* Each is ignored unless its match is by name. */
 };
 
+/* Kafka's names of the quotas that are stored and listed, but not enforced; NULL-terminated. */
+#define ESK_UNENFORCED_COUNT 2
+extern const char *const esk_unenforced_quota_names[ESK_UNENFORCED_COUNT + 1];
+
 struct esk_client_quota {
     struct esk_quota_entity entity;
     uint64_t rates[2]; /* Bytes per second, indexed by enum esk_quota; 0 if not set. */
+    double unenforced[ESK_UNENFORCED_COUNT]; /* 0 if not set. */
 };
+
+static inline bool esk_client_quota_has_rates(const struct esk_client_quota *quota) {
+    return (quota->rates[0] | quota->rates[1]) != 0;
+}
+static inline bool esk_client_quota_has_unenforced(const struct esk_client_quota *quota) {
+    return quota->unenforced[0] > 0 || quota->unenforced[1] > 0;
+}
 
 /* A zeroed struct is empty. */
 struct esk_client_quotas {
@@ -45,12 +57,16 @@ const struct esk_client_quota *esk_client_quotas_find(const struct esk_client_qu
                                                       const struct esk_quota_entity *entity);
 /* Returns all by_entity.count quotas, sorted by entity. The caller frees the array. */
 struct esk_client_quota *esk_client_quotas_sorted(const struct esk_client_quotas *quotas);
+/* Moves the unenforced quotas of a key's user from the `count` sorted quotas to `of_key`, so that a
+ * listing shows the user once. */
+void esk_client_quotas_move_unenforced(struct esk_client_quota *sorted, size_t count,
+                                       struct esk_client_quota *of_key);
 /* Returns the entry that stores the quota. The entry borrows the entity's names. */
 struct esk_catalogue_change esk_client_quota_entry(const struct esk_client_quota *quota);
 
 /* Applies an entry. Returns ESK_ERR_CORRUPT for an invalid entity. */
 enum esk_err esk_client_quotas_apply(struct esk_client_quotas *quotas,
-                                     const struct esk_catalogue_client_quota *entry,
+                                     const struct esk_catalogue_change *change,
                                      struct esk_error *error);
 void esk_client_quotas_snapshot(const struct esk_client_quotas *quotas,
                                 void (*emit)(void *context, struct esk_slice payload),

@@ -55,16 +55,30 @@ void esk_budget_refund(struct esk_budget *budget, uint64_t rate, uint64_t bytes)
                                                     memory_order_relaxed, memory_order_relaxed));
 }
 
-void esk_budget_charge(struct esk_budget *budget, uint64_t rate, uint64_t bytes, uint64_t now_ns) {
+void esk_budget_charge_within(struct esk_budget *budget, uint64_t rate, uint64_t bytes,
+                              uint64_t now_ns, uint64_t within_ns) {
     uint64_t now = now_ns * UNITS_PER_NS;
+    uint64_t end_max = now + within_ns * UNITS_PER_NS;
     uint64_t price = cost(rate, bytes);
     uint64_t paid = atomic_load_explicit(&budget->paid_until, memory_order_relaxed);
     uint64_t end;
     do {
         end = later(paid, now) + price;
-        end = end < now + DEBT_MAX ? end : later(paid, now + DEBT_MAX);
+        end = end < end_max ? end : later(paid, end_max);
     } while (!atomic_compare_exchange_weak_explicit(&budget->paid_until, &paid, end,
                                                     memory_order_relaxed, memory_order_relaxed));
+}
+
+void esk_budget_charge(struct esk_budget *budget, uint64_t rate, uint64_t bytes, uint64_t now_ns) {
+    esk_budget_charge_within(budget, rate, bytes, now_ns, DEBT_MAX / UNITS_PER_NS);
+}
+
+void esk_budget_forgive_beyond(struct esk_budget *budget, uint64_t rate, uint64_t bytes,
+                               uint64_t now_ns) {
+    uint64_t end_max = now_ns * UNITS_PER_NS + cost(rate, bytes);
+    if (atomic_load_explicit(&budget->paid_until, memory_order_relaxed) > end_max) {
+        atomic_store_explicit(&budget->paid_until, end_max, memory_order_relaxed);
+    }
 }
 
 uint64_t esk_budget_spent_percent(const struct esk_budget *budget, uint64_t now_ns) {

@@ -28,6 +28,12 @@ bool esk_budget_take(struct esk_budget *budget, uint64_t rate, uint64_t bytes, u
 void esk_budget_refund(struct esk_budget *budget, uint64_t rate, uint64_t bytes);
 /* Takes `bytes` unconditionally, which may put the bucket into debt. */
 void esk_budget_charge(struct esk_budget *budget, uint64_t rate, uint64_t bytes, uint64_t now_ns);
+/* Like esk_budget_charge, but adds only the debt that is repaid within `within_ns`. */
+void esk_budget_charge_within(struct esk_budget *budget, uint64_t rate, uint64_t bytes,
+                              uint64_t now_ns, uint64_t within_ns);
+/* Forgives all that is spent beyond `bytes`. No other thread may use the bucket meanwhile. */
+void esk_budget_forgive_beyond(struct esk_budget *budget, uint64_t rate, uint64_t bytes,
+                               uint64_t now_ns);
 /* Returns the percentage of the bucket that is spent. A value above 100 means debt. */
 uint64_t esk_budget_spent_percent(const struct esk_budget *budget, uint64_t now_ns);
 /* Returns whether any budget is left. If not, sets *wait_ns to the time until some is available. */

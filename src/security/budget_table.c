@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/time_units.h"
 #include "security/budget.h"
 
 #include <pthread.h>
@@ -14,6 +15,10 @@
 struct bucket {
     struct esk_budget budget;
     uint64_t rate;
+    bool forgets;
+    /* If the bucket forgets: the bytes of each of the latest seconds, up to `second`. */
+    uint64_t second;
+    uint64_t bytes[ESK_BUDGET_WINDOW_S];
 };
 
 struct esk_budget_table {
@@ -46,6 +51,21 @@ void esk_budget_table_destroy(struct esk_budget_table *table) {
     free(table);
 }
 
+/* Forgives the debt that the bytes within the window cannot account for. */
+static void forget_old_bytes(struct bucket *bucket, uint64_t now_ns) {
+    uint64_t second = now_ns / ESK_NS_PER_S, recent_bytes = 0;
+    if (!bucket->forgets || second <= bucket->second) {
+        return;
+    }
+    for (uint64_t age = 0; age < ESK_BUDGET_WINDOW_S && age <= second; age++) {
+        uint64_t *bytes = &bucket->bytes[(second - age) % ESK_BUDGET_WINDOW_S];
+        *bytes = second - age > bucket->second ? 0 : *bytes;
+        recent_bytes += *bytes;
+    }
+    bucket->second = second;
+    esk_budget_forgive_beyond(&bucket->budget, bucket->rate, recent_bytes, now_ns);
+}
+
 static void drop_full_buckets(struct esk_budget_table *table, uint64_t now_ns) {
     struct esk_u64_map kept;
     size_t position = 0;
@@ -53,6 +73,7 @@ static void drop_full_buckets(struct esk_budget_table *table, uint64_t now_ns) {
     void *bucket;
     esk_u64_map_init(&kept);
     while (esk_u64_map_next(&table->buckets, &position, &id, &bucket)) {
+        forget_old_bytes(bucket, now_ns);
         if (esk_budget_spent_percent(&((struct bucket *)bucket)->budget, now_ns) > 0) {
             esk_u64_map_put(&kept, id, bucket);
         } else {
@@ -64,8 +85,8 @@ static void drop_full_buckets(struct esk_budget_table *table, uint64_t now_ns) {
     table->sweep_count = SWEEP_COUNT_MIN + 2 * kept.count;
 }
 
-uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, uint64_t rate,
-                                 uint64_t bytes, uint64_t now_ns) {
+static uint64_t charge(struct esk_budget_table *table, uint64_t id, uint64_t rate, uint64_t bytes,
+                       uint64_t now_ns, bool forgets) {
     uint64_t wait_ns = 0;
     pthread_mutex_lock(&table->lock);
     struct bucket *bucket = esk_u64_map_get(&table->buckets, id);
@@ -77,13 +98,24 @@ uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, ui
         esk_u64_map_put(&table->buckets, id, bucket);
     }
     if (bucket->rate != rate) {
-        bucket->rate = rate;
-        atomic_store(&bucket->budget.paid_until, 0);
+        *bucket = (struct bucket){.rate = rate, .forgets = forgets};
     }
+    forget_old_bytes(bucket, now_ns);
+    bucket->bytes[bucket->second % ESK_BUDGET_WINDOW_S] += bytes;
     esk_budget_charge(&bucket->budget, rate, bytes, now_ns);
     (void)esk_budget_has(&bucket->budget, now_ns, &wait_ns);
     pthread_mutex_unlock(&table->lock);
     return wait_ns;
+}
+
+uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, uint64_t rate,
+                                 uint64_t bytes, uint64_t now_ns) {
+    return charge(table, id, rate, bytes, now_ns, false);
+}
+
+uint64_t esk_budget_table_charge_in_window(struct esk_budget_table *table, uint64_t id,
+                                           uint64_t rate, uint64_t bytes, uint64_t now_ns) {
+    return charge(table, id, rate, bytes, now_ns, true);
 }
 
 size_t esk_budget_table_count(struct esk_budget_table *table) {

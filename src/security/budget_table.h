@@ -8,6 +8,9 @@
 
 #include "base/bytes.h"
 
+/* How long Kafka counts a request against a quota, with its default of 11 samples of 1 s. */
+#define ESK_BUDGET_WINDOW_S 11
+
 struct esk_budget_table;
 
 struct esk_budget_table *esk_budget_table_create(void);
@@ -18,6 +21,10 @@ void esk_budget_table_destroy(struct esk_budget_table *table); /* Does nothing f
  * out of debt, or 0 if it has none. */
 uint64_t esk_budget_table_charge(struct esk_budget_table *table, uint64_t id, uint64_t rate,
                                  uint64_t bytes, uint64_t now_ns);
+/* Like esk_budget_table_charge, but the bucket forgets the bytes after ESK_BUDGET_WINDOW_S. The
+ * sender must still serve the whole wait. A bucket is used with only one of the two functions. */
+uint64_t esk_budget_table_charge_in_window(struct esk_budget_table *table, uint64_t id,
+                                           uint64_t rate, uint64_t bytes, uint64_t now_ns);
 size_t esk_budget_table_count(struct esk_budget_table *table); /* The buckets in memory. */
 
 #endif

@@ -39,10 +39,41 @@ static void refilled_buckets_are_dropped_and_debts_are_kept(void **state) {
     esk_budget_table_destroy(table);
 }
 
+static uint64_t window_wait_ms(struct esk_budget_table *table, uint64_t bytes, uint64_t after_ms) {
+    return esk_budget_table_charge_in_window(table, 1, 1000, bytes,
+                                             START_NS + after_ms * ESK_NS_PER_MS) /
+           ESK_NS_PER_MS;
+}
+
+static void a_burst_is_forgotten_after_the_window(void **state) {
+    struct esk_budget_table *table = esk_budget_table_create();
+    (void)state;
+    assert_int_equal(window_wait_ms(table, 201000, 0), 200000);
+    assert_int_equal(window_wait_ms(table, 3000, 10000), 193000);
+    assert_int_equal(window_wait_ms(table, 0, 11000), 2000);
+    assert_int_equal(window_wait_ms(table, 0, 14000), 0);
+    esk_budget_table_destroy(table);
+}
+
+static void senders_that_serve_their_waits_keep_to_the_rate(void **state) {
+    (void)state;
+    for (uint64_t bytes = 500; bytes <= 50000; bytes *= 10) {
+        struct esk_budget_table *table = esk_budget_table_create();
+        uint64_t now_ms = 0;
+        for (int i = 0; i < 100; i++) {
+            now_ms += window_wait_ms(table, bytes, now_ms);
+        }
+        assert_in_range(now_ms, 97 * bytes, 100 * bytes);
+        esk_budget_table_destroy(table);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_id_has_its_own_bucket_and_a_new_rate_refills_it),
         cmocka_unit_test(refilled_buckets_are_dropped_and_debts_are_kept),
+        cmocka_unit_test(a_burst_is_forgotten_after_the_window),
+        cmocka_unit_test(senders_that_serve_their_waits_keep_to_the_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

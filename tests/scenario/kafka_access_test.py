@@ -339,7 +339,7 @@ def test_quotas_are_those_of_the_key(guarded, admin):
     for rate in (0, -1, 1.5, 1e30, float("nan")):
         assert set_quotas(admin, producer_byte_rate=rate) == Errors.INVALID_REQUEST
     assert [set_quotas(admin, ""), set_quotas(admin, "127.0.0.1", kind="ip"),
-            set_quotas(admin, request_percentage=5)] == [Errors.INVALID_REQUEST] * 3
+            set_quotas(admin, colour=5)] == [Errors.INVALID_REQUEST] * 3
     assert set_quotas(admin, "keyless", producer_byte_rate=5) == Errors.NONE
     assert quotas(admin, ("user", 0, "keyless")) == {"keyless": {"producer_byte_rate": 5}}
     for user in ("alice", "keyless"):  # Strimzi sets one rate and removes the three others.

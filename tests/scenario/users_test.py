@@ -94,8 +94,8 @@ def test_quotas_are_set_listed_and_deleted(guarded):
     others = ("--user", "<default>", "--client-id", "app")
     esk(guarded, "quota", "set", *others, "--consume-rate", "5")
     assert [line.split() for line in esk(guarded, "quota", "list").stdout.splitlines()[1:]] == [
-        ["ann", "-", "100", "1024"], ["<default>", "app", "-", "5"]]
-    entity = admin.kafka.call("DescribeClientQuotas", 1)["Entries"][0]["Entity"]
+        ["ann", "-", "100", "1024", "-"], ["<default>", "app", "-", "5", "-"]]
+    entity = admin.kafka.call("DescribeClientQuotas", 1)["Entries"][-1]["Entity"]
     assert [part["EntityName"] for part in entity] == [None, "app"]
     assert ann.post("/topics/orders/produce", body).status == 413
     esk(guarded, "quota", "set", "--user", "ann", "--produce-rate", "0")

@@ -62,11 +62,11 @@ uint32_t esk_client_quota_charge(const struct esk_broker_shard *shard,
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     const struct esk_client_quota *found = find_quota(shard, caller, client_id, quota);
     if (found == NULL) {
-        return esk_quota_charge_wire(caller, quota, bytes, now_ns);
+        return esk_quota_charge_wire(shard->broker->quota_budgets, caller, quota, bytes, now_ns);
     }
     uint64_t id = budget_id(&found->entity, esk_caller_name(caller), client_id, quota);
-    uint64_t wait_ns = esk_budget_table_charge(shard->broker->quota_budgets, id,
-                                               found->rates[quota], bytes, now_ns);
+    uint64_t wait_ns = esk_budget_table_charge_in_window(shard->broker->quota_budgets, id,
+                                                         found->rates[quota], bytes, now_ns);
     if (caller->key != NULL) {
         struct esk_usage *usage = caller->key->usage;
         atomic_fetch_add_explicit(quota == ESK_QUOTA_PRODUCE ? &usage->produced_bytes
@@ -92,10 +92,12 @@ uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
 
 bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
                                 const struct esk_quota_entity *entity) {
+    const struct esk_client_quota *stored =
+        esk_client_quotas_find(&shard->catalogue.client_quotas, entity);
     struct esk_key *key;
     return entity->user_match == ESK_QUOTA_MATCH_NAME &&
            entity->client_match == ESK_QUOTA_MATCH_NONE &&
-           esk_client_quotas_find(&shard->catalogue.client_quotas, entity) == NULL &&
+           (stored == NULL || !esk_client_quota_has_rates(stored)) &&
            esk_broker_key_find(shard, entity->user, &key, NULL) != ESK_ERR_NOT_FOUND;
 }
 
@@ -115,8 +117,19 @@ static enum esk_err decide_quota(struct esk_change *change, const struct esk_cat
         quota.rates[i] = quota.rates[i] == ESK_QUOTA_UNCHANGED ? before : quota.rates[i];
         differs |= quota.rates[i] != before;
     }
+    for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
+        double before = old != NULL ? old->unenforced[i] : 0;
+        quota.unenforced[i] = operation->changes_unenforced[i] ? quota.unenforced[i] : before;
+        differs |= quota.unenforced[i] != before;
+    }
     if (!differs) {
         return ESK_OK;
+    }
+    if (esk_client_quota_has_unenforced(&quota) &&
+        !esk_broker_has_level(operation->broker, ESK_LEVEL_4)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "request_percentage and controller_mutation_rate can be stored only after "
+                        "every node has been upgraded");
     }
     if (!esk_broker_has_level(operation->broker, ESK_LEVEL_DEPLOYMENT)) {
         return esk_fail(error, ESK_ERR_INVALID,

@@ -23,8 +23,9 @@ uint32_t esk_client_quota_bound_consume(const struct esk_broker_shard *shard,
 /* Returns this shard's copy of the quotas, borrowed for this loop iteration. */
 const struct esk_client_quotas *esk_broker_client_quotas(const struct esk_broker_shard *shard);
 
-/* Returns whether the entity's quotas are stored with an API key. A quota that was set before the
- * user had a key stays a client quota until it is removed. */
+/* Returns whether the entity's byte rates are stored with an API key. A rate that was set before
+ * the user had a key stays a client quota until it is removed. Unenforced quotas are always client
+ * quotas. */
 bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
                                 const struct esk_quota_entity *entity);
 
@@ -32,6 +33,7 @@ bool esk_broker_quota_is_of_key(const struct esk_broker_shard *shard,
 struct esk_client_quota_change {
     /* The entity and its new rates. A rate may be ESK_QUOTA_UNCHANGED, and 0 removes it. */
     struct esk_client_quota quota;
+    bool changes_unenforced[ESK_UNENFORCED_COUNT]; /* The others keep their values. */
     bool is_dry_run;
     /* The caller sets change.done, which receives ESK_ERR_INVALID for an invalid entity, for too
      * many quotas, or if the cluster has not reached the feature level. */

@@ -2,9 +2,11 @@
 /* Enforces and counts the byte-rate quotas of API keys; see quotas.h. */
 #include "broker/access/quotas.h"
 
+#include "base/hash.h"
 #include "base/time_units.h"
 #include "catalogue/keys.h"
 #include "observe/limits.h"
+#include "security/budget_table.h"
 #include "security/usage.h"
 
 #include <inttypes.h>
@@ -104,8 +106,8 @@ void esk_quota_charge_consume(const struct esk_caller *caller, uint64_t bytes, u
     count_bytes(caller, &usage->consumed_bytes, bytes);
 }
 
-uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota quota,
-                               uint64_t bytes, uint64_t now_ns) {
+uint32_t esk_quota_charge_wire(struct esk_budget_table *windows, const struct esk_caller *caller,
+                               enum esk_quota quota, uint64_t bytes, uint64_t now_ns) {
     struct esk_usage *usage = usage_of(caller, quota);
     if (usage == NULL) {
         return 0;
@@ -113,13 +115,18 @@ uint32_t esk_quota_charge_wire(const struct esk_caller *caller, enum esk_quota q
     bool produces = quota == ESK_QUOTA_PRODUCE;
     struct esk_budget *budget = produces ? &usage->produce : &usage->consume;
     uint64_t rate = produces ? usage->produce_rate : usage->consume_rate;
-    uint64_t wait_ns;
     count_bytes(caller, produces ? &usage->produced_bytes : &usage->consumed_bytes, bytes);
     if (rate == 0) {
         return 0;
     }
-    esk_budget_charge(budget, rate, bytes, now_ns);
-    if (esk_budget_has(budget, now_ns, &wait_ns)) {
+    const uint64_t parts[] = {quota, usage->key_id};
+    uint64_t wait_ns = 0;
+    uint64_t own_ns = esk_budget_table_charge_in_window(windows, esk_hash64(parts, sizeof(parts)),
+                                                        rate, bytes, now_ns);
+    esk_budget_charge_within(budget, rate, bytes, now_ns, ESK_BUDGET_WINDOW_S * ESK_NS_PER_S);
+    (void)esk_budget_has(budget, now_ns, &wait_ns);
+    wait_ns = own_ns > wait_ns ? own_ns : wait_ns;
+    if (wait_ns == 0) {
         return 0;
     }
     count(&usage->throttled, 1);

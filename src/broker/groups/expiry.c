@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Expires the commits of Kafka clients, and deletes groups that have nothing else left. Each time
- * the timer fires, the shard scans one offset partition. Only idle groups are considered, so the
- * resulting entry precedes any commit that the scan did not see.
+ * the timer fires, the shard scans one offset partition. A group without members is considered only
+ * while it is idle, so the resulting entry precedes any commit that the scan did not see. A running
+ * group loses only the commits of topics that no member subscribes to, by an entry that spares
+ * newer commits. Releases below ESK_LEVEL_4 kept those, so their age counts from a stored time.
  *
  * Times come from the offset partition's clock, so changing the system clock expires nothing. A
  * failed removal is retried by the next scan. */
 #include "base/time_units.h"
 #include "broker/groups/coordinator_private.h"
+#include "groups/consumer_protocol.h"
+#include "groups/member_state.h"
 
 #include <stdlib.h>
 
@@ -33,13 +37,18 @@ static uint64_t round_ms(const struct esk_broker_shard *shard) {
     return retention_ms < ROUND_MS_MAX ? retention_ms : ROUND_MS_MAX;
 }
 
-static bool is_expired(const struct sweep *sweep, const struct esk_consumer_group_state *state,
-                       const struct esk_committed *commit) {
-    if (commit->retention_ms != ESK_COMMIT_EXPIRES) {
-        return commit->retention_ms > 0 && sweep->now_ms - commit->time_ms >= commit->retention_ms;
-    }
-    int64_t since_ms = state->metadata_ms > commit->time_ms ? state->metadata_ms : commit->time_ms;
-    return sweep->now_ms - since_ms >= (int64_t)sweep->shard->broker->options.offsets_retention_ms;
+static bool can_expire(const struct esk_committed *commit) {
+    return commit->retention_ms == ESK_COMMIT_EXPIRES || commit->retention_ms > 0;
+}
+
+/* Returns whether the commit has expired, if its age counts from `earliest_ms` at the earliest. */
+static bool is_expired(const struct sweep *sweep, const struct esk_committed *commit,
+                       int64_t earliest_ms) {
+    int64_t since_ms = earliest_ms > commit->time_ms ? earliest_ms : commit->time_ms;
+    int64_t retention_ms = commit->retention_ms > 0
+                               ? commit->retention_ms
+                               : (int64_t)sweep->shard->broker->options.offsets_retention_ms;
+    return can_expire(commit) && sweep->now_ms - since_ms >= retention_ms;
 }
 
 static void removed(struct esk_submit *submit, enum esk_err err) {
@@ -51,38 +60,96 @@ static void removed(struct esk_submit *submit, enum esk_err err) {
     free(removal);
 }
 
-static void remove_commits(const struct sweep *sweep, struct eski_consumer_group *group,
-                           const struct esk_committed *changes, size_t count) {
+/* Submits an entry on behalf of the group, and takes the payload. */
+static void submit_entry(struct sweep *sweep, struct esk_slice name, struct esk_block *payload) {
+    struct eski_consumer_group *group =
+        eski_consumer_group_obtain(sweep->shard, name, sweep->partition);
     struct removal *removal = esk_alloc(sizeof(*removal));
     removal->group = group;
     removal->submit = (struct esk_submit){
         .kind = ESK_ENTRY_OFFSETS,
         .strict = true,
-        .block = esk_offsets_commit_payload(eski_consumer_group_name(group), changes, count),
+        .block = payload,
         .done = removed,
     };
     group->commits_out++;
+    sweep->acted++;
     eski_operation_begin(sweep->shard);
     esk_partition_submit(eski_offsets_log(sweep->shard, sweep->partition), &removal->submit);
 }
 
-static void sweep_group(void *context, const struct esk_consumer_group_state *state) {
-    struct sweep *sweep = context;
-    struct esk_slice name = esk_consumer_group_name(state);
-    const struct eski_consumer_group *group = eski_consumer_group_find(sweep->shard, name);
-    bool was_http_last = state->generation > 0 && state->classic_metadata == NULL &&
-                         state->membership.group_metadata == NULL;
-    if (was_http_last || state->is_queue || state->membership.member_count > 0 ||
-        (group != NULL && !eski_consumer_group_is_idle(group)) ||
-        sweep->acted == GROUPS_PER_ITERATION) {
-        return;
+/* Returns whether the group has members, and their subscriptions are known and not changing. */
+static bool has_settled_members(const struct esk_consumer_group_state *state,
+                                const struct eski_consumer_group *group) {
+    if (group == NULL || group->busy || group->deleting || group->is_converting) {
+        return false;
     }
+    if (!eski_has_classic_members(group)) {
+        return state->membership.member_count > 0 &&
+               esk_group_metadata_of(&state->membership).streams_status == ESK_STREAMS_STATUS_NONE;
+    }
+    bool is_settled = group->classic->phase == ESK_GROUP_STABLE &&
+                      esk_slice_equal(esk_buffer_slice(&group->classic->protocol_type),
+                                      esk_slice_text(ESK_CONSUMER_PROTOCOL_TYPE));
+    ESK_CLASSIC_EACH(member, group->classic) {
+        is_settled =
+            is_settled && esk_consumer_subscription_is_valid(member->about.protocols[0].metadata);
+    }
+    return is_settled;
+}
+
+/* Adds the topics that members name but are not assigned, because they may not read them now. */
+static void add_named_topics(const struct esk_broker_shard *shard,
+                             const struct esk_membership *membership, struct esk_u64_map *topics) {
+    for (uint32_t m = 0; m < membership->member_count; m++) {
+        struct esk_slice names =
+            esk_member_state_of(&membership->members[m]).attributes[ESK_ATTRIBUTE_TOPICS];
+        for (struct esk_slice name; esk_texts_next(&names, &name);) {
+            struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
+            if (topic != NULL) {
+                esk_u64_map_put(topics, topic->first_group, topic);
+            }
+        }
+    }
+}
+
+static void sweep_running_group(struct sweep *sweep, const struct esk_consumer_group_state *state,
+                                const struct eski_consumer_group *group) {
+    int64_t started_ms = sweep->shard->offsets[sweep->partition]->expiry_started_ms;
+    struct esk_u64_map subscribed;
+    struct esk_buffer expired = {0};
+    size_t count = 0;
+    esk_u64_map_init(&subscribed);
+    eski_consumer_group_subscribed_topics(sweep->shard, state, group, &subscribed);
+    add_named_topics(sweep->shard, &state->membership, &subscribed);
+    for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
+        struct esk_committed commit = state->commits.items[i];
+        if (esk_u64_map_get(&subscribed, commit.topic) == NULL &&
+            (started_ms == 0 ? can_expire(&commit) : is_expired(sweep, &commit, started_ms))) {
+            commit.metadata = esk_slice("", 0);
+            esk_buffer_append(&expired, &commit, sizeof(commit));
+            count++;
+        }
+    }
+    struct esk_slice name = esk_consumer_group_name(state);
+    if (count > 0) {
+        submit_entry(sweep, name,
+                     started_ms == 0
+                         ? esk_offsets_expiry_started_payload(sweep->now_ms)
+                         : esk_offsets_expired_payload(name, (const void *)expired.data, count));
+    }
+    esk_buffer_fini(&expired);
+    esk_u64_map_fini(&subscribed);
+}
+
+static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_group_state *state) {
+    struct esk_slice name = esk_consumer_group_name(state);
     struct esk_buffer changes;
     esk_buffer_init(&changes);
     size_t count = 0;
     for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
         const struct esk_committed *commit = &state->commits.items[i];
-        if (is_expired(sweep, state, commit)) {
+        if (is_expired(sweep, commit, commit->retention_ms > 0 ? 0 : state->metadata_ms)) {
             const struct esk_committed change = {
                 .topic = commit->topic, .partition = commit->partition, .offset = ESK_NO_COMMIT};
             esk_buffer_append(&changes, &change, sizeof(change));
@@ -95,11 +162,28 @@ static void sweep_group(void *context, const struct esk_consumer_group_state *st
         eski_consumer_group_delete_idle(
             eski_consumer_group_obtain(sweep->shard, name, sweep->partition));
     } else if (count > 0) {
-        sweep->acted++;
-        remove_commits(sweep, eski_consumer_group_obtain(sweep->shard, name, sweep->partition),
-                       (const void *)changes.data, count);
+        submit_entry(sweep, name,
+                     esk_offsets_commit_payload(name, (const void *)changes.data, count));
     }
     esk_buffer_fini(&changes);
+}
+
+static void sweep_group(void *context, const struct esk_consumer_group_state *state) {
+    struct sweep *sweep = context;
+    const struct eski_consumer_group *group =
+        eski_consumer_group_find(sweep->shard, esk_consumer_group_name(state));
+    bool was_http_last = state->generation > 0 && state->classic_metadata == NULL &&
+                         state->membership.group_metadata == NULL;
+    if (was_http_last || state->is_queue || sweep->acted == GROUPS_PER_ITERATION) {
+        return;
+    }
+    if (state->membership.member_count == 0 &&
+        (group == NULL || eski_consumer_group_is_idle(group))) {
+        sweep_empty_group(sweep, state);
+    } else if (esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_4) &&
+               has_settled_members(state, group)) {
+        sweep_running_group(sweep, state, group);
+    }
 }
 
 static void sweep_next(struct esk_timer *timer) {

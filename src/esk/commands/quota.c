@@ -86,6 +86,7 @@ int esk_quota_list(struct esk_session *session) {
         {"CLIENT ID", "client_id", false},
         {">PRODUCE B/S", "produce_bytes_per_sec", false},
         {">CONSUME B/S", "consume_bytes_per_sec", false},
+        {"NOT ENFORCED", "not_enforced", false},
         {0},
     };
     return esk_listing_get(session, "/admin/quotas", "quotas", columns);

@@ -265,10 +265,17 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("offsets.queue_patched");
     check("offsets.queue_counted");
     check("catalogue.broker_settings");
-    check("catalogue.client_quota");
     check("catalogue.metrics_subscribed");
     check("offsets.group_deleted");
     check("offsets.commits_reset");
+}
+
+static void the_entries_of_quotas_and_expiry_round_trip(void **state) {
+    (void)state;
+    check("catalogue.client_quota");
+    check("catalogue.client_quota_extended");
+    check("offsets.expiry_started");
+    check("offsets.offsets_expired");
 }
 
 static void the_entries_of_mirrors_round_trip(void **state) {
@@ -288,6 +295,7 @@ int main(void) {
         cmocka_unit_test(offset_committed_has_its_golden_bytes),
         cmocka_unit_test(a_window_has_its_golden_bytes),
         cmocka_unit_test(a_patch_changes_only_the_window_that_it_was_made_for),
+        cmocka_unit_test(the_entries_of_quotas_and_expiry_round_trip),
         cmocka_unit_test(the_entries_of_mirrors_round_trip),
         cmocka_unit_test(every_kind_round_trips_and_malformed_payloads_are_rejected),
     };

@@ -211,6 +211,33 @@ static enum esk_err apply_copied(struct esk_offsets *offsets,
     return err;
 }
 
+/* A running group may have committed again since the entry was submitted, and such a commit stays.
+ */
+static enum esk_err apply_expired(struct esk_offsets *offsets,
+                                  const struct esk_offsets_offsets_expired *change,
+                                  struct esk_error *error) {
+    const struct esk_consumer_group_state *group = esk_offsets_group(offsets, change->group);
+    struct esk_committed *listed;
+    size_t count, removed = 0;
+    enum esk_err err = esk_commits_decode(change->commits, &listed, &count, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    for (size_t i = 0; group != NULL && i < count; i++) {
+        const struct esk_committed *stored =
+            esk_commits_find(&group->commits, listed[i].topic, listed[i].partition);
+        if (stored != NULL && stored->offset == listed[i].offset &&
+            stored->time_ms == listed[i].time_ms &&
+            stored->retention_ms == listed[i].retention_ms) {
+            listed[removed++] = (struct esk_committed){
+                .topic = stored->topic, .partition = stored->partition, .offset = ESK_NO_COMMIT};
+        }
+    }
+    err = removed > 0 ? change_commits(offsets, change->group, listed, removed, error) : ESK_OK;
+    free(listed);
+    return err;
+}
+
 static enum esk_err apply_topic_started(struct esk_offsets *offsets,
                                         const struct esk_offsets_share_topic_started *change,
                                         struct esk_error *error) {
@@ -498,6 +525,13 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
         return apply_override(offsets, &change.offsets_overridden, error);
     case ESK_OFFSETS_OFFSETS_COPIED:
         return apply_copied(offsets, &change.offsets_copied, error);
+    case ESK_OFFSETS_OFFSETS_EXPIRED:
+        return apply_expired(offsets, &change.offsets_expired, error);
+    case ESK_OFFSETS_EXPIRY_STARTED:
+        if (offsets->expiry_started_ms == 0) {
+            offsets->expiry_started_ms = change.expiry_started.time_ms;
+        }
+        return ESK_OK;
     case ESK_OFFSETS_SHARE_TOPIC_STARTED:
         return apply_topic_started(offsets, &change.share_topic_started, error);
     case ESK_OFFSETS_COMMITS_RESET:
@@ -510,15 +544,6 @@ static int compare_groups(const void *a, const void *b) {
     const struct esk_consumer_group_state *const *left = a;
     const struct esk_consumer_group_state *const *right = b;
     return esk_slice_compare(esk_consumer_group_name(*left), esk_consumer_group_name(*right));
-}
-
-static struct esk_block *payload_of(const struct esk_offsets_change *change) {
-    struct esk_buffer payload;
-    esk_buffer_init(&payload);
-    esk_offsets_encode(&payload, change);
-    struct esk_block *block = esk_block_copy(esk_buffer_slice(&payload));
-    esk_buffer_fini(&payload);
-    return block;
 }
 
 /* Emits the block as a payload and releases it. */
@@ -601,6 +626,9 @@ static void machine_snapshot(struct esk_state_machine *machine,
     free(groups);
     esk_transaction_table_snapshot(&offsets->transactions, emit, context);
     esk_staged_snapshot(&offsets->staged, emit, context);
+    if (offsets->expiry_started_ms != 0) {
+        emit_block(esk_offsets_expiry_started_payload(offsets->expiry_started_ms), emit, context);
+    }
     if (offsets->feature_level != NULL && atomic_load(offsets->feature_level) >= ESK_LEVEL_3) {
         esk_tombstones_snapshot(&offsets->tombstones, emit, context);
     }
@@ -673,127 +701,4 @@ bool esk_consumer_group_reads(const struct esk_consumer_group_state *group, uint
 
 uint32_t esk_offsets_partition(struct esk_slice group, uint32_t count) {
     return (uint32_t)esk_partition_for_key(ESK_PARTITIONER_FNV1A, group, (int32_t)count);
-}
-
-struct esk_block *esk_offsets_commit_payload(struct esk_slice group,
-                                             const struct esk_committed *changes, size_t count) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
-    esk_commits_encode(changes, count, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_OFFSETS_COMMITTED,
-        .offsets_committed = {group, esk_buffer_slice(&bytes)},
-    });
-    esk_buffer_fini(&bytes);
-    return block;
-}
-
-struct esk_block *esk_offsets_override_payload(struct esk_slice group,
-                                               const struct esk_committed *changes, size_t count) {
-    struct esk_buffer bytes = {0};
-    esk_commits_encode(changes, count, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_OFFSETS_OVERRIDDEN,
-        .offsets_overridden = {group, esk_buffer_slice(&bytes)},
-    });
-    esk_buffer_fini(&bytes);
-    return block;
-}
-
-struct esk_block *esk_offsets_topic_started_payload(struct esk_slice group, uint64_t topic,
-                                                    uint32_t partition_count) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_SHARE_TOPIC_STARTED,
-        .share_topic_started = {topic, partition_count, group},
-    });
-}
-
-struct esk_block *esk_offsets_classic_metadata_payload(struct esk_slice group, uint32_t generation,
-                                                       int64_t time_ms,
-                                                       struct esk_slice classic_metadata) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_CLASSIC_STORED,
-        .classic_stored = {generation, time_ms, group, classic_metadata},
-    });
-}
-
-struct esk_block *esk_offsets_drop_payload(uint64_t topic) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_TOPIC_DROPPED,
-        .topic_dropped = {topic},
-    });
-}
-
-struct esk_block *esk_offsets_named_drop_payload(uint64_t topic, struct esk_slice name) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_NAMED_TOPIC_DROPPED,
-        .named_topic_dropped = {topic, name},
-    });
-}
-
-struct esk_block *esk_offsets_assign_payload(struct esk_slice group, uint64_t generation,
-                                             const struct esk_membership *membership) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
-    esk_membership_encode(membership, &bytes);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_GROUP_ASSIGNED,
-        .group_assigned = {generation, group, esk_buffer_slice(&bytes)},
-    });
-    esk_buffer_fini(&bytes);
-    return block;
-}
-
-struct esk_block *esk_offsets_server_assigned_payload(struct esk_slice group, uint64_t generation,
-                                                      int64_t time_ms,
-                                                      const struct esk_membership *membership,
-                                                      const struct esk_membership *before,
-                                                      bool is_new_generation) {
-    const struct esk_block *group_metadata = membership->group_metadata;
-    struct esk_buffer target = {0};
-    struct esk_buffer member_states = {0};
-    if (is_new_generation) {
-        esk_membership_encode(membership, &target);
-    }
-    esk_member_states_encode(membership, before, &member_states);
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_SERVED_CHANGED,
-        .served_changed = {generation, time_ms, group, esk_buffer_slice(&target),
-                           esk_slice(group_metadata->data, group_metadata == before->group_metadata
-                                                               ? 0
-                                                               : group_metadata->size),
-                           esk_buffer_slice(&member_states)},
-    });
-    esk_buffer_fini(&target);
-    esk_buffer_fini(&member_states);
-    return block;
-}
-
-struct esk_block *esk_offsets_delete_payload(struct esk_slice group) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_GROUP_DELETED,
-        .group_deleted = {group},
-    });
-}
-
-struct esk_block *esk_offsets_purge_payload(struct esk_slice group) {
-    return payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_GROUP_PURGED,
-        .group_purged = {group},
-    });
-}
-
-struct esk_block *esk_offsets_reset_payload(uint64_t topic, const uint64_t *starts,
-                                            uint32_t count) {
-    struct esk_buffer bytes;
-    esk_buffer_init(&bytes);
-    for (uint32_t i = 0; i < count; i++) {
-        esk_buffer_u64(&bytes, starts[i]);
-    }
-    struct esk_block *block = payload_of(&(struct esk_offsets_change){
-        .kind = ESK_OFFSETS_COMMITS_RESET,
-        .commits_reset = {topic, esk_buffer_slice(&bytes)},
-    });
-    esk_buffer_fini(&bytes);
-    return block;
 }

@@ -67,6 +67,9 @@ struct esk_offsets {
     struct esk_transaction_table transactions;
     struct esk_staged staged;
     struct esk_tombstones tombstones;
+    /* The offsets of topics that running groups no longer read age from this time at the earliest.
+     * It is 0 until the first such offset is found. */
+    int64_t expiry_started_ms;
     /* The cluster's feature level, which decides what snapshots hold. Borrowed; may be NULL. */
     const _Atomic uint32_t *feature_level;
     struct esk_offsets_observer *observer; /* Owned; may be NULL. */
@@ -136,6 +139,11 @@ struct esk_block *esk_offsets_override_payload(struct esk_slice group,
                                                const struct esk_committed *changes, size_t count);
 struct esk_block *esk_offsets_topic_started_payload(struct esk_slice group, uint64_t topic,
                                                     uint32_t partition_count);
+
+/* The next two entries require ESK_LEVEL_4. */
+struct esk_block *esk_offsets_expiry_started_payload(int64_t time_ms);
+struct esk_block *esk_offsets_expired_payload(struct esk_slice group,
+                                              const struct esk_committed *commits, size_t count);
 
 struct esk_block *esk_offsets_reset_payload(uint64_t topic, const uint64_t *starts, uint32_t count);
 

@@ -280,6 +280,32 @@ static void a_group_without_a_valid_name_is_refused(void **state) {
         apply(offsets, esk_offsets_commit_payload(esk_slice(name, 200), &committed, 1)), ESK_OK);
 }
 
+static void expiry_spares_a_commit_that_was_repeated_meanwhile(void **state) {
+    struct esk_offsets *offsets = *state;
+    const struct esk_slice group = esk_slice_text("g");
+    const struct esk_committed seen[] = {{.topic = 20, .partition = 0, .offset = 5, .time_ms = 1},
+                                         {.topic = 20, .partition = 1, .offset = 6, .time_ms = 1}};
+    const struct esk_committed repeated = {.topic = 20, .partition = 1, .offset = 6, .time_ms = 2};
+    assert_int_equal(apply(offsets, esk_offsets_commit_payload(group, seen, 2)), ESK_OK);
+    assert_int_equal(apply(offsets, esk_offsets_commit_payload(group, &repeated, 1)), ESK_OK);
+    assert_int_equal(apply(offsets, esk_offsets_expired_payload(group, seen, 2)), ESK_OK);
+    expect(offsets, "g", &(struct topic_partition){20, 1, 6}, 1);
+}
+
+static void apply_emitted(void *offsets, struct esk_slice payload) {
+    assert_int_equal(apply(offsets, esk_block_copy(payload)), ESK_OK);
+}
+
+static void the_first_start_of_expiry_counts_and_survives_a_snapshot(void **state) {
+    struct esk_offsets *offsets = *state, copy;
+    assert_int_equal(apply(offsets, esk_offsets_expiry_started_payload(7)), ESK_OK);
+    assert_int_equal(apply(offsets, esk_offsets_expiry_started_payload(9)), ESK_OK);
+    esk_offsets_init(&copy);
+    offsets->machine.ops->snapshot(&offsets->machine, apply_emitted, &copy);
+    assert_int_equal(copy.expiry_started_ms, 7);
+    esk_offsets_fini(&copy);
+}
+
 /* Stored data depends on the mapping of groups to partitions, so the mapping must never change. It
  * is FNV-1a of the name, computed as Sarama does. */
 static void a_group_lives_where_fnv1a_of_its_name_says(void **state) {
@@ -309,6 +335,8 @@ int main(void) {
         TEST(a_rebalance_replaces_the_membership_and_generations_only_grow),
         TEST(a_dropped_topic_leaves_memberships_and_raises_the_generation),
         TEST(a_reset_moves_the_commits_of_one_topic),
+        TEST(expiry_spares_a_commit_that_was_repeated_meanwhile),
+        TEST(the_first_start_of_expiry_counts_and_survives_a_snapshot),
         TEST(a_malformed_membership_is_refused),
         TEST(a_group_without_a_valid_name_is_refused),
         TEST(a_group_lives_where_fnv1a_of_its_name_says),

@@ -8,6 +8,7 @@
 #include "broker/access/client_quotas.h"
 #include "server/kafka/access/users_private.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 enum { MATCH_EXACT, MATCH_DEFAULT, MATCH_ANY };
@@ -86,14 +87,14 @@ static bool matches_filter(const struct esk_kafka_describe_client_quotas_request
                                             (entity->client_match != ESK_QUOTA_MATCH_NONE);
 }
 
-/* Fills in `entry` with the quota. Returns 1, or 0 if it has no rate or the filter excludes it. */
+/* Fills in `entry` with the quota. Returns 1, or 0 if it has no value or the filter excludes it. */
 static int32_t describe_quota(struct esk_kafka_call *call, const struct esk_client_quota *quota,
                               described_entry *entry) {
     const enum esk_quota_match matches[] = {quota->entity.user_match, quota->entity.client_match};
     const struct esk_slice names[] = {quota->entity.user, quota->entity.client_id};
     struct esk_kafka_describe_client_quotas_response_entity_data *parts;
     struct esk_kafka_describe_client_quotas_response_value_data *values;
-    if ((quota->rates[0] | quota->rates[1]) == 0 ||
+    if (!(esk_client_quota_has_rates(quota) || esk_client_quota_has_unenforced(quota)) ||
         !matches_filter(call->request, &quota->entity)) {
         return 0;
     }
@@ -105,11 +106,17 @@ static int32_t describe_quota(struct esk_kafka_call *call, const struct esk_clie
                 matches[type] == ESK_QUOTA_MATCH_NAME ? names[type] : esk_slice(NULL, 0);
         }
     }
-    entry->values.items = ESK_KAFKA_NEW(call, values, 2);
+    entry->values.items = ESK_KAFKA_NEW(call, values, 2 + ESK_UNENFORCED_COUNT);
     for (size_t i = 0; i < 2; i++) {
         if (quota->rates[i] != 0) {
             values[entry->values.count].key = esk_slice_text(rate_names[i]);
             values[entry->values.count++].value = (double)quota->rates[i];
+        }
+    }
+    for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
+        if (quota->unenforced[i] > 0) {
+            values[entry->values.count].key = esk_slice_text(esk_unenforced_quota_names[i]);
+            values[entry->values.count++].value = quota->unenforced[i];
         }
     }
     return 1;
@@ -124,9 +131,10 @@ static struct esk_client_quota quota_of_key(struct esk_kafka_call *call,
         !esk_slice_equal(request->components.items->match, user)) {
         user = eski_user_name(call, key);
     }
-    return (struct esk_client_quota){{.user_match = ESK_QUOTA_MATCH_NAME, .user = user},
-                                     {[ESK_QUOTA_PRODUCE] = key->about.produce_bytes_per_sec,
-                                      [ESK_QUOTA_CONSUME] = key->about.consume_bytes_per_sec}};
+    return (struct esk_client_quota){
+        .entity = {.user_match = ESK_QUOTA_MATCH_NAME, .user = user},
+        .rates = {[ESK_QUOTA_PRODUCE] = key->about.produce_bytes_per_sec,
+                  [ESK_QUOTA_CONSUME] = key->about.consume_bytes_per_sec}};
 }
 
 void esk_kafka_describe_client_quotas(struct esk_kafka_call *call) {
@@ -143,17 +151,18 @@ void esk_kafka_describe_client_quotas(struct esk_kafka_call *call) {
     described_entry *entries;
     esk_broker_key_list(call->broker, &keys);
     response.entries.items = ESK_KAFKA_NEW(call, entries, stored->by_entity.count + keys.count);
-    for (size_t i = 0; i < stored->by_entity.count; i++) {
-        response.entries.count +=
-            describe_quota(call, &quotas[i], &entries[response.entries.count]);
-    }
     for (size_t i = 0; i < keys.count; i++) {
         const struct esk_key *key = keys.keys[i];
         if ((key->about.produce_bytes_per_sec | key->about.consume_bytes_per_sec) != 0) {
-            const struct esk_client_quota quota = quota_of_key(call, key);
+            struct esk_client_quota quota = quota_of_key(call, key);
+            esk_client_quotas_move_unenforced(quotas, stored->by_entity.count, &quota);
             response.entries.count +=
                 describe_quota(call, &quota, &entries[response.entries.count]);
         }
+    }
+    for (size_t i = 0; i < stored->by_entity.count; i++) {
+        response.entries.count +=
+            describe_quota(call, &quotas[i], &entries[response.entries.count]);
     }
     esk_key_list_fini(&keys);
     free(quotas);
@@ -176,6 +185,8 @@ struct alteration {
     altered_result *results;
     int32_t index; /* The current entry. */
     struct esk_client_quota_change operation;
+    struct esk_key_edit key_edit; /* The current entry's rates, if they belong to a key. */
+    bool edits_key;
 };
 
 /* Reads a request entry's entity. Returns NULL, or the reason why it is invalid. */
@@ -197,17 +208,39 @@ static const char *read_entity(const altered_entry *entry, struct esk_quota_enti
     return NULL;
 }
 
+/* Reads an operation on an unenforced quota. Returns NULL, or the reason why it is invalid. */
+static const char *read_unenforced(const struct esk_kafka_alter_client_quotas_request_op_data *op,
+                                   struct esk_client_quota_change *change) {
+    int quota = index_of_name(esk_unenforced_quota_names, op->key);
+    if (quota < 0) {
+        return op->remove ? NULL
+                          : "the quota must be producer_byte_rate, consumer_byte_rate, "
+                            "request_percentage or controller_mutation_rate";
+    }
+    if (change->changes_unenforced[quota]) {
+        return "a quota is given twice";
+    }
+    if (!op->remove && !(op->value > 0 && isfinite(op->value))) {
+        return "a quota must be a number above 0";
+    }
+    change->changes_unenforced[quota] = true;
+    change->quota.unenforced[quota] = op->remove ? 0 : op->value;
+    return NULL;
+}
+
 /* Reads a request entry's operations. Returns NULL, or the reason why one is invalid. */
-static const char *read_rates(const altered_entry *entry, uint64_t rates[2]) {
+static const char *read_rates(const altered_entry *entry, struct esk_client_quota_change *change) {
+    uint64_t *rates = change->quota.rates;
     rates[ESK_QUOTA_PRODUCE] = rates[ESK_QUOTA_CONSUME] = ESK_QUOTA_UNCHANGED;
     for (int32_t i = 0; i < entry->ops.count; i++) {
         const struct esk_kafka_alter_client_quotas_request_op_data *op = &entry->ops.items[i];
         int quota = index_of_name(rate_names, op->key);
-        if (quota < 0 && op->remove) {
-            continue; /* Strimzi removes each of Kafka's quotas that it does not set. */
-        }
         if (quota < 0) {
-            return "the quota must be producer_byte_rate or consumer_byte_rate";
+            const char *problem = read_unenforced(op, change);
+            if (problem != NULL) {
+                return problem;
+            }
+            continue;
         }
         if (rates[quota] != ESK_QUOTA_UNCHANGED) {
             return "a quota is given twice";
@@ -228,27 +261,33 @@ static void alter_next(struct alteration *own) {
     for (; own->index < request->entries.count; own->index++) {
         const altered_entry *entry = &request->entries.items[own->index];
         struct eski_entry_result entry_result = ESKI_ENTRY_RESULT(&own->results[own->index]);
-        struct esk_client_quota quota = {0};
+        struct esk_client_quota_change *operation = &own->operation;
+        struct esk_client_quota *quota = &operation->quota;
+        *operation = (struct esk_client_quota_change){.is_dry_run = request->validate_only,
+                                                      .change.done = quota_changed};
         eski_entry_result_require_admin(call, entry_result);
-        const char *problem = read_entity(entry, &quota.entity);
-        problem = problem != NULL ? problem : read_rates(entry, quota.rates);
+        const char *problem = read_entity(entry, &quota->entity);
+        problem = problem != NULL ? problem : read_rates(entry, operation);
         if (problem != NULL) {
             eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_INVALID_REQUEST, problem);
         }
         if (*entry_result.code != 0) {
             continue;
         }
-        if (!esk_broker_quota_is_of_key(call->broker, &quota.entity)) {
-            own->operation = (struct esk_client_quota_change){
-                .quota = quota, .is_dry_run = request->validate_only, .change.done = quota_changed};
-            esk_broker_client_quota_change(call->broker, &own->operation);
+        own->edits_key = esk_broker_quota_is_of_key(call->broker, &quota->entity);
+        if (own->edits_key) {
+            own->key_edit = (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
+                                                  .user = quota->entity.user,
+                                                  .is_dry_run = request->validate_only,
+                                                  .rates = {quota->rates[0], quota->rates[1]}};
+            quota->rates[0] = quota->rates[1] = ESK_QUOTA_UNCHANGED;
+        }
+        if (!own->edits_key || operation->changes_unenforced[0] ||
+            operation->changes_unenforced[1]) {
+            esk_broker_client_quota_change(call->broker, operation);
             return;
         }
-        *eski_edits_add(call, entry_result) =
-            (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
-                                  .user = quota.entity.user,
-                                  .is_dry_run = request->validate_only,
-                                  .rates = {quota.rates[0], quota.rates[1]}};
+        *eski_edits_add(call, entry_result) = own->key_edit;
     }
     eski_edits_run(call, &own->response);
 }
@@ -282,7 +321,9 @@ static void quota_changed(struct esk_change *change, enum esk_err err) {
         result->error_code = esk_kafka_fail(own->call, err, change->error.text);
         result->error_message = esk_kafka_format(own->call, "%s", change->error.text);
     }
-    if (!own->operation.is_dry_run) {
+    if (err == ESK_OK && own->edits_key) {
+        *eski_edits_add(own->call, ESKI_ENTRY_RESULT(result)) = own->key_edit;
+    } else if (!own->operation.is_dry_run) {
         audit_quota(own->call, &own->operation.quota.entity, err);
     }
     alter_next(own);

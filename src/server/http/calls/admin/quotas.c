@@ -9,11 +9,13 @@
 
 #define DEFAULT_NAME "<default>" /* As Kafka's tools print it. */
 
-static const char *const members[] = {[ESK_QUOTA_PRODUCE] = "produce_bytes_per_sec",
-                                      [ESK_QUOTA_CONSUME] = "consume_bytes_per_sec",
-                                      "user",
-                                      "client_id",
-                                      NULL};
+static const char *const members[] = {
+    [ESK_QUOTA_PRODUCE] = "produce_bytes_per_sec",
+    [ESK_QUOTA_CONSUME] = "consume_bytes_per_sec",
+    "user",
+    "client_id",
+    "not_enforced", /* Ignored, so that a listed quota can be sent back. */
+    NULL};
 
 static void write_part(struct esk_json_writer *writer, const char *member,
                        enum esk_quota_match match, struct esk_slice name) {
@@ -24,8 +26,23 @@ static void write_part(struct esk_json_writer *writer, const char *member,
     }
 }
 
+static void write_unenforced(struct esk_json_writer *writer, const struct esk_client_quota *quota) {
+    struct esk_buffer text = {0};
+    for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
+        if (quota->unenforced[i] > 0) {
+            esk_buffer_format(&text, "%s%s=%.15g", text.size > 0 ? "," : "",
+                              esk_unenforced_quota_names[i], quota->unenforced[i]);
+        }
+    }
+    if (text.size > 0) {
+        esk_json_write_key(writer, "not_enforced");
+        esk_json_write_string(writer, esk_buffer_slice(&text));
+    }
+    esk_buffer_fini(&text);
+}
+
 static void write_quota(struct esk_json_writer *writer, const struct esk_client_quota *quota) {
-    if ((quota->rates[0] | quota->rates[1]) == 0) {
+    if (!esk_client_quota_has_rates(quota) && !esk_client_quota_has_unenforced(quota)) {
         return;
     }
     esk_json_open_object(writer);
@@ -34,17 +51,21 @@ static void write_quota(struct esk_json_writer *writer, const struct esk_client_
     for (size_t i = 0; i < 2; i++) {
         eski_write_quota(writer, members[i], quota->rates[i]);
     }
+    write_unenforced(writer, quota);
     esk_json_close_object(writer);
 }
 
 /* Names the key by its id if other keys have the same name. */
-static void write_key_quota(struct esk_json_writer *writer, const struct esk_key *key) {
+static void write_key_quota(struct esk_json_writer *writer, const struct esk_key *key,
+                            struct esk_client_quota *sorted, size_t count) {
     char id[ESK_KEY_ID_BYTES];
     esk_key_id_format(key->about.id, id);
-    const struct esk_client_quota quota = {
-        {.user_match = ESK_QUOTA_MATCH_NAME,
-         .user = esk_list_empty(&key->same_name_link) ? key->about.name : esk_slice_text(id)},
-        {key->about.produce_bytes_per_sec, key->about.consume_bytes_per_sec}};
+    struct esk_client_quota quota = {
+        .entity = {.user_match = ESK_QUOTA_MATCH_NAME,
+                   .user =
+                       esk_list_empty(&key->same_name_link) ? key->about.name : esk_slice_text(id)},
+        .rates = {key->about.produce_bytes_per_sec, key->about.consume_bytes_per_sec}};
+    esk_client_quotas_move_unenforced(sorted, count, &quota);
     write_quota(writer, &quota);
 }
 
@@ -58,7 +79,7 @@ void eski_quota_list_run(struct esk_request *request) {
     esk_json_write_key(&writer, "quotas");
     esk_json_open_array(&writer);
     for (size_t i = 0; i < keys.count; i++) {
-        write_key_quota(&writer, keys.keys[i]);
+        write_key_quota(&writer, keys.keys[i], quotas, stored->by_entity.count);
     }
     for (size_t i = 0; i < stored->by_entity.count; i++) {
         write_quota(&writer, &quotas[i]);
@@ -111,17 +132,25 @@ enum esk_err eski_quota_put_read(struct esk_request *request, const struct esk_j
         }
         call->operation.quota.rates[i] = is_given ? (uint64_t)rate : ESK_QUOTA_UNCHANGED;
     }
+    for (size_t i = 0; i < ESK_UNENFORCED_COUNT; i++) {
+        const uint64_t *rates = call->operation.quota.rates;
+        call->operation.changes_unenforced[i] = rates[0] == 0 && rates[1] == 0;
+    }
     return err ? err : esk_quota_entity_check(entity, error);
-}
-
-static void on_changed(struct esk_change *change, enum esk_err err) {
-    eski_respond_to_change(ESK_CONTAINER(change, struct put_call, operation.change)->request,
-                           change, err);
 }
 
 static void on_key_edited(struct esk_key_editing *editing, enum esk_err err) {
     eski_respond_to_change(ESK_CONTAINER(editing, struct put_call, editing)->request,
                            &editing->change, err);
+}
+
+static void on_changed(struct esk_change *change, enum esk_err err) {
+    struct put_call *call = ESK_CONTAINER(change, struct put_call, operation.change);
+    if (err == ESK_OK && call->editing.edit != NULL) {
+        esk_broker_key_edit(call->request->broker, &call->editing);
+    } else {
+        eski_respond_to_change(call->request, change, err);
+    }
 }
 
 /* Names the entity for the audit trail, as in "user=ann,client-id=app". */
@@ -141,16 +170,19 @@ static void set_target(struct esk_request *request, const struct esk_quota_entit
 
 void eski_quota_put_run(struct esk_request *request) {
     struct put_call *call = esk_request_call(request, sizeof *call);
-    const struct esk_client_quota *quota = &call->operation.quota;
+    struct esk_client_quota *quota = &call->operation.quota;
     set_target(request, &quota->entity);
-    if (!esk_broker_quota_is_of_key(request->broker, &quota->entity)) {
-        call->operation.change.done = on_changed;
-        esk_broker_client_quota_change(request->broker, &call->operation);
-        return;
+    if (esk_broker_quota_is_of_key(request->broker, &quota->entity)) {
+        call->edit = (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
+                                           .user = quota->entity.user,
+                                           .rates = {quota->rates[0], quota->rates[1]}};
+        call->editing = (struct esk_key_editing){.edit = &call->edit, .done = on_key_edited};
+        quota->rates[0] = quota->rates[1] = ESK_QUOTA_UNCHANGED;
     }
-    call->edit = (struct esk_key_edit){.kind = ESK_KEY_SET_QUOTAS,
-                                       .user = quota->entity.user,
-                                       .rates = {quota->rates[0], quota->rates[1]}};
-    call->editing = (struct esk_key_editing){.edit = &call->edit, .done = on_key_edited};
-    esk_broker_key_edit(request->broker, &call->editing);
+    call->operation.change.done = on_changed;
+    if (call->editing.edit == NULL || call->operation.changes_unenforced[0]) {
+        esk_broker_client_quota_change(request->broker, &call->operation);
+    } else {
+        on_changed(&call->operation.change, ESK_OK);
+    }
 }

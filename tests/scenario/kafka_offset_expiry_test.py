@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A running group loses the committed offsets of the topics that it no longer reads."""
+import time
+
+import pytest
+
+from harness import served
+from harness.kafka_errors import Errors
+from harness.members import Member, commit, committed, settle
+from harness.waiting import until
+
+OPTIONS = ("--offsets-retention", "1s", "--group-initial-delay", "0ms")
+
+
+def commit_all(broker, group, member_id, generation):
+    for topic in "orders", "dropped":
+        assert commit(broker.kafka(), group, {0: 1}, topic=topic, MemberId=member_id,
+                      GenerationIdOrMemberEpoch=generation) == [Errors.NONE]
+
+
+def start_classic(broker, group, **fields):
+    [member] = settle(Member(broker.kafka(), group, **fields))
+    commit_all(broker, group, member.id, member.generation)
+
+
+def create_topics(broker):
+    for topic in "orders", "dropped", "of_http":
+        broker.client().create_topic(topic)
+
+
+def topics_of(broker, group):
+    return sorted(topic for topic, _ in committed(broker.kafka(), group))
+
+
+def test_only_what_kafka_clients_committed_for_a_dropped_topic_expires(make_broker):
+    broker = make_broker(*OPTIONS)
+    create_topics(broker)
+    body = {"topic": "of_http", "partition": 0, "offset": 0}
+    assert broker.client().post("/groups/classic/commit", body).status == 200
+    start_classic(broker, "opaque", ProtocolType="connect")
+    start_classic(broker, "malformed", Protocols=[{"Name": "range", "Metadata": b"?"}])
+    start_classic(broker, "classic")
+    [member] = served.settle(
+        served.Consumer(broker.kafka(), "consumer", SubscribedTopicNames=["orders", "dropped"]))
+    commit_all(broker, "consumer", member.id, member.epoch)
+    until(lambda: topics_of(broker, "classic") == ["of_http", "orders"])
+    assert topics_of(broker, "consumer") == ["dropped", "orders"]
+    assert member.beat(SubscribedTopicNames=["orders"]) == Errors.NONE
+    until(lambda: member.beat() == Errors.NONE and topics_of(broker, "consumer") == ["orders"])
+    broker.kill9()
+    broker.start()
+    assert [topics_of(broker, group) for group in ("classic", "opaque", "malformed")] == [
+        ["of_http", "orders"], ["dropped", "orders"], ["dropped", "orders"]]
+
+
+@pytest.mark.hooks
+def test_the_age_counts_from_the_upgrade(make_cluster):
+    broker = make_cluster(0, *OPTIONS).add(environment={"ESKER_PREVIOUS_RELEASE": "3"})
+    create_topics(broker)
+    start_classic(broker, "g")
+    assert commit(broker.kafka(), "without members", {0: 1}) == [Errors.NONE]
+    until(lambda: not topics_of(broker, "without members"))
+    assert topics_of(broker, "g") == ["dropped", "orders"]
+    broker.stop()
+    broker.environment.clear()
+    upgraded_s = time.monotonic()
+    kafka = broker.start().kafka()
+    asked = [{"Name": "dropped", "PartitionIndexes": [0]}]
+
+    def has_expired():
+        answer = kafka.call("OffsetFetch", 7, GroupId="g", Topics=asked)
+        return answer["ErrorCode"] == Errors.NONE and \
+            answer["Topics"][0]["Partitions"][0]["CommittedOffset"] < 0
+
+    until(has_expired)
+    assert time.monotonic() - upgraded_s >= 1

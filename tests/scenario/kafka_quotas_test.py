@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Kafka's quotas forget a burst, and those that Esker does not enforce are stored and listed."""
+import pytest
+
+from harness.kafka import batch
+from harness.kafka_errors import Errors
+from harness.waiting import until
+
+WRITE = {"action": "write", "topic_prefix": "*"}
+
+
+def set_quotas(kafka, kind, name, **values):
+    ops = [{"Key": key, "Value": value or 0, "Remove": value is None}
+           for key, value in values.items()]
+    entry = {"Entity": [{"EntityType": kind, "EntityName": name}], "Ops": ops}
+    return kafka.call("AlterClientQuotas", 1, Entries=[entry])["Entries"][0]["ErrorCode"]
+
+
+def quotas(kafka):
+    return [{row["Key"]: row["Value"] for row in entry["Values"]}
+            for entry in kafka.call("DescribeClientQuotas", 1)["Entries"]]
+
+
+def log_in(broker, secret):
+    kafka = broker.kafka()
+    kafka.call("SaslHandshake", 1, Mechanism="PLAIN")
+    answer = kafka.call("SaslAuthenticate", 2, AuthBytes=b"\0any\0" + secret.encode())
+    assert answer["ErrorCode"] == Errors.NONE
+    return kafka
+
+
+def throttle_ms(kafka, size):
+    data = [{"Name": "t", "PartitionData": [{"Index": 0, "Records": batch(b"x" * size)}]}]
+    answer = kafka.call("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=data)
+    kafka.close()
+    return answer["ThrottleTimeMs"]
+
+
+@pytest.fixture
+def guarded(make_broker):
+    broker = make_broker("--auth", "required")
+    broker.admin().create_topic("t")
+    key = broker.admin().post("/admin/keys", {"name": "ann", "acls": [WRITE]})
+    broker.secret = key.json["secret"]
+    return broker
+
+
+def test_a_burst_delays_its_sender_in_full_and_the_key_only_briefly(guarded):
+    admin = log_in(guarded, guarded.bootstrap_key())
+    assert set_quotas(admin, "user", "ann", producer_byte_rate=100) == Errors.NONE
+    assert throttle_ms(log_in(guarded, guarded.secret), 50000) > 490_000
+    answer = guarded.client(key=guarded.secret).post("/topics/t/produce",
+                                                     {"records": [{"value": "v"}]})
+    assert int(answer.headers.get("retry-after", 0)) <= 11
+
+
+@pytest.mark.slow
+def test_a_burst_is_forgotten(guarded):
+    admin = log_in(guarded, guarded.bootstrap_key())
+    assert set_quotas(admin, "user", "ann", producer_byte_rate=10000) == Errors.NONE
+    assert set_quotas(admin, "client-id", "test", producer_byte_rate=10000) == Errors.NONE
+    secrets = guarded.secret, guarded.bootstrap_key()
+    for secret in secrets * 3:
+        assert throttle_ms(log_in(guarded, secret), 900_000) > 80_000
+    for secret in secrets:
+        until(lambda secret=secret: throttle_ms(log_in(guarded, secret), 1) == 0)
+
+
+@pytest.mark.parametrize("entity", [("user", "ann"), ("user", "keyless"), ("client-id", "app")])
+def test_quotas_without_effect_are_stored_and_marked(guarded, entity):
+    wanted = {"producer_byte_rate": 1000, "request_percentage": 12.5, "controller_mutation_rate": 3}
+    admin = log_in(guarded, guarded.bootstrap_key())
+    for wrong in 0, -1, float("nan"), float("inf"):
+        assert set_quotas(admin, *entity, producer_byte_rate=5, request_percentage=wrong) == \
+            Errors.INVALID_REQUEST
+    assert quotas(admin) == []
+    assert set_quotas(admin, *entity, **wanted) == Errors.NONE
+    assert set_quotas(admin, *entity, producer_byte_rate=2000) == Errors.NONE
+    for stop in guarded.kill9, guarded.stop:
+        stop()
+        admin = log_in(guarded.start(), guarded.bootstrap_key())
+        assert quotas(admin) == [wanted | {"producer_byte_rate": 2000}]
+    too_large = guarded.client(key=guarded.secret).post("/topics/t/produce",
+                                                        {"records": [{"value": "v" * 3000}]})
+    assert (too_large.status == 413) == (entity == ("user", "ann"))
+    assert set_quotas(admin, *entity, controller_mutation_rate=None) == Errors.NONE
+    key = ("--key", guarded.bootstrap_key())
+    head, row = guarded.esk(*key, "quota", "list").stdout.splitlines()
+    assert head.endswith("NOT ENFORCED") and row.endswith(" request_percentage=12.5")
+    guarded.esk(*key, "quota", "delete", f"--{entity[0]}", entity[1])
+    assert quotas(admin) == []
+
+
+@pytest.mark.hooks
+def test_below_level_4_such_a_quota_is_refused(make_cluster):
+    kafka = make_cluster(0).add(environment={"ESKER_PREVIOUS_RELEASE": "3"}).kafka()
+    assert set_quotas(kafka, "client-id", "app", request_percentage=5) == Errors.INVALID_REQUEST
+    assert set_quotas(kafka, "client-id", "app", producer_byte_rate=5,
+                      request_percentage=None) == Errors.NONE
