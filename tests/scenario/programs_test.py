@@ -15,6 +15,8 @@ PLACES = {"topic": "orders", "subject": "orders-value", "group": "g", "key": "k_
           "partition": "0"}  # others are 1
 ASKED = "partition=0&offset=0&topic=elsewhere"
 RAISED_DEFAULTS = {  # whatever the old default allowed is still allowed
+    "--compaction-interval TIME (10ms to 30d; default: 5m)":
+    "--compaction-interval TIME (10ms to 30d; default: 5s)",
     "--kafka-max-connections-per-ip N (1 to 1000000; default: 256)":
     "--kafka-max-connections-per-ip N (1 to 1000000; default: what the limit of open files and "
     "--memory allow)",

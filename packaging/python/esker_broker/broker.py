@@ -15,7 +15,8 @@ from .node import BrokerError, Node
 from .workspace import Workspace
 
 # A node that keeps its data gets the defaults of --ephemeral that make it small and quick.
-SMALL = ["--shards", "1", "--journal-file-bytes", "4MiB", "--group-initial-delay", "0ms"]
+SMALL = ["--shards", "1", "--journal-file-bytes", "4MiB", "--group-initial-delay", "0ms",
+         "--compaction-interval", "250ms"]
 
 
 class Broker:

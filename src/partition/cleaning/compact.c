@@ -53,8 +53,11 @@ bool eski_compaction_holds(const struct esk_partition *partition) {
 
 void eski_compact_partition_done(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
-    if (partition->replica != NULL && (partition->producers.transactions.aborted.count > 0 ||
-                                       esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR))) {
+    if (partition->replica != NULL &&
+        (partition->producers.transactions.aborted.count > 0 ||
+         esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) &&
+        !eski_is_removed(partition) &&
+        (eski_compact_is_turn_to_report(partition) || compaction->pass.everything)) {
         partition->replica->has_cleaned_news = true;
         eski_partition_mark_ready(partition);
     }
@@ -67,6 +70,11 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
 
 static void begin_work(struct eski_compaction *compaction) {
     compaction->waiting = false;
+    if (!eski_compact_is_turn_to_work(compaction->partition) && !compaction->pass.everything) {
+        eski_compact_partition_done(compaction);
+        return;
+    }
+    compaction->partition->cleaned.has_failed = false;
     if (compaction->partition->cleaned.is_known) {
         eski_compact_plan(compaction);
     } else {

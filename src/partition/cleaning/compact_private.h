@@ -97,4 +97,11 @@ void eski_compact_done(struct eski_compaction *compaction);
 /* Queues a file for deletion by the next job. */
 void eski_compact_remove_later(struct eski_compaction *compaction, struct eski_compact_file file);
 
+/* --- compact_backoff.c; a pass calls each function once for a partition --- */
+
+/* Returns whether to tell the other replicas how far this replica is compacted. */
+bool eski_compact_is_turn_to_report(struct esk_partition *partition);
+/* Returns false if the pass skips the partition because its last compaction failed. */
+bool eski_compact_is_turn_to_work(struct esk_partition *partition);
+
 #endif

@@ -11,7 +11,7 @@
  *
  * Installing a snapshot can set a follower's compaction back to its leader's. A report therefore
  * counts only in its own term, and only if the sender had applied every snapshot index that this
- * leader has sent. Nothing is persisted; the next compaction pass repeats lost reports. */
+ * leader has sent. Nothing is persisted; later compaction passes repeat lost reports. */
 #include "partition/replication/replication_private.h"
 
 #include "base/mutation.h"
