@@ -32,6 +32,7 @@
 #define ESK_CATALOGUE_GROUP 0    /* The catalogue's Raft group id. */
 #define ESK_FIRST_OFFSET_GROUP 1 /* The Raft group id of offset partition 0; the others follow. */
 #define ESK_NO_GROUP UINT64_MAX
+#define ESK_DELETED_NAMES_MAX 1024 /* How many of the latest topic deletions are remembered. */
 
 /* A topic's round-robin position over its partitions, shared by the copies in all shards. */
 struct esk_topic_cursor {
@@ -92,6 +93,9 @@ struct esk_catalogue {
     struct esk_u64_map loads;
     size_t partition_count; /* The partitions of all live topics. */
     size_t serving_count;   /* The live topics that are visible to clients. */
+    /* A ring of the hashes of recently deleted topics' names. Snapshots omit it. */
+    uint64_t deleted_names[ESK_DELETED_NAMES_MAX];
+    size_t deletion_count;
     struct esk_nodes nodes;
     uint64_t revision; /* Increases by one with each change. */
     /* Called by the state machine with the payload of each new revision, or with an empty payload
@@ -139,6 +143,8 @@ void esk_topic_serve(struct esk_catalogue *catalogue, struct esk_topic *topic,
 
 /* Returns the live topic with this name, even if it is not serving yet, or NULL. */
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name);
+/* Returns whether a topic of this name is among the latest deletions that this copy has applied. */
+bool esk_catalogue_was_deleted(const struct esk_catalogue *catalogue, struct esk_slice name);
 struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,
                                           const uint8_t uuid[ESK_UUID_BYTES]);
 /* Returns the topic with this id, even if it is deleted and still being cleaned up, or NULL. */

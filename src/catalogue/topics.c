@@ -3,6 +3,7 @@
 #include "catalogue/topics_private.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "catalogue/raft_groups_private.h"
 #include "model/limits.h"
 #include "model/names.h"
@@ -210,6 +211,8 @@ static enum esk_err apply_deleted(struct esk_catalogue *catalogue, uint64_t id,
     }
     eski_mirrors_remove_topic(&catalogue->mirrors, topic);
     topic->deleted = true;
+    catalogue->deleted_names[catalogue->deletion_count++ % ESK_DELETED_NAMES_MAX] =
+        esk_hash64(topic->name, topic->name_size);
     catalogue->partition_count -= topic->groups.count;
     catalogue->serving_count -= topic->serving;
     eski_raft_group_blocks_remove(catalogue, topic);
@@ -290,6 +293,16 @@ void esk_topic_serve(struct esk_catalogue *catalogue, struct esk_topic *topic,
 struct esk_topic *esk_catalogue_find(const struct esk_catalogue *catalogue, struct esk_slice name) {
     /* Skips hashing overlong names: a request may look up a 32 KiB name once for each partition. */
     return name.size > ESK_TOPIC_NAME_BYTES_MAX ? NULL : esk_map_get(&catalogue->by_name, name);
+}
+
+bool esk_catalogue_was_deleted(const struct esk_catalogue *catalogue, struct esk_slice name) {
+    uint64_t hash = esk_hash64(name.data, name.size);
+    for (size_t i = 0; i < catalogue->deletion_count && i < ESK_DELETED_NAMES_MAX; i++) {
+        if (catalogue->deleted_names[i] == hash) {
+            return true;
+        }
+    }
+    return false;
 }
 
 struct esk_topic *esk_catalogue_find_uuid(const struct esk_catalogue *catalogue,

@@ -34,9 +34,8 @@ static enum esk_err check_survivor(const struct esk_option_value *values, struct
 
 enum esk_err esk_node_options_check(const struct esk_options *options, struct esk_error *error) {
     static const enum esk_option dependent[] = {
-        ESK_OPTION_JOIN,           ESK_OPTION_CLUSTER_KEY, ESK_OPTION_CLUSTER_ADVERTISE,
-        ESK_OPTION_RACK,           ESK_OPTION_NODE_NAME,   ESK_OPTION_REBUILD_AFTER,
-        ESK_OPTION_REBUILD_RESERVE};
+        ESK_OPTION_JOIN,      ESK_OPTION_CLUSTER_KEY,   ESK_OPTION_CLUSTER_ADVERTISE,
+        ESK_OPTION_NODE_NAME, ESK_OPTION_REBUILD_AFTER, ESK_OPTION_REBUILD_RESERVE};
     const struct esk_option_value *values = options->values;
     const char *bind = values[ESK_OPTION_CLUSTER_BIND].text;
     const char *advertised = values[ESK_OPTION_CLUSTER_ADVERTISE].text;

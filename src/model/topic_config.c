@@ -111,6 +111,11 @@ void esk_topic_config_resolve(struct esk_topic_config *config, struct esk_slice 
     ESK_ASSERT(esk_setting_values_read(defaults, &values, NULL) == ESK_OK);
     esk_topic_config_overlay(config, &values);
     ESK_ASSERT(esk_setting_values_read(own, &values, NULL) == ESK_OK);
+    if (values.given & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) {
+        /* The default of seal_expired applies only together with that of retention_ms. */
+        config->seal_expired = false;
+        config->given &= ~ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED);
+    }
     esk_topic_config_overlay(config, &values);
 }
 
@@ -197,6 +202,10 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
     ESK_ASSERT(((change->added | change->subtracted) & ~change->values.given) == 0);
     ESK_ASSERT(esk_setting_values_read(before ? *before : esk_slice(NULL, 0), &old, NULL) ==
                ESK_OK);
+    uint64_t reset = change->reset;
+    if ((change->values.given | reset) & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) {
+        reset |= ESK_SETTING_BIT(ESK_SETTING_SEAL_EXPIRED);
+    }
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         uint64_t bit = ESK_SETTING_BIT(id);
         if (id == ESK_SETTING_REPLICAS && (change->values.given & bit) &&
@@ -207,7 +216,7 @@ enum esk_err esk_topic_config_apply(const struct esk_slice *before,
             write_combined(id, &old, &change->values, change->added & bit, after);
         } else if (change->values.given & bit) {
             write_line(&change->values, id, after);
-        } else if (old.given & ~change->reset & bit) {
+        } else if (old.given & ~reset & bit) {
             write_line(&old, id, after);
         }
     }

@@ -122,7 +122,8 @@ uint32_t esk_broker_nodes(const struct esk_broker_shard *shard,
     const struct esk_nodes *nodes = &shard->catalogue.nodes;
     uint32_t count = 0;
     if (esk_broker_is_standalone(shard) || nodes->count == 0) {
-        views[0] = (struct esk_node_view){shard->broker->node, true, false, "", "", "", "", ""};
+        const char *rack = shard->broker->options.rack != NULL ? shard->broker->options.rack : "";
+        views[0] = (struct esk_node_view){shard->broker->node, true, false, rack, "", "", "", ""};
         return 1;
     }
     for (uint32_t i = 0; i < nodes->count; i++) {

@@ -47,6 +47,10 @@ bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
     return true;
 }
 
+bool esk_broker_topic_was_deleted(const struct esk_broker_shard *shard, struct esk_slice name) {
+    return esk_catalogue_was_deleted(&shard->catalogue, name);
+}
+
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
                            void (*visit)(void *context, const struct esk_topic_view *view),
                            void *context) {

@@ -27,8 +27,9 @@ enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
                                        struct esk_catalogue_change *entry,
                                        struct esk_buffer *creation, struct esk_error *error);
 
-/* The config with which Esker tells a mirror a topic's partitioner. DescribeConfigs returns it only
- * when asked for it by name, because tools would try to copy it to Kafka. */
+/* The configs with which Esker tells a mirror its own settings. DescribeConfigs returns them only
+ * when asked for them by name, because tools would try to copy them to Kafka. */
 #define ESK_PARTITIONER_CONFIG "esker.partitioner"
+#define ESK_SEAL_EXPIRED_CONFIG "esker.seal.expired"
 
 #endif

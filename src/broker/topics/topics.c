@@ -158,6 +158,7 @@ static enum esk_err check_validation_level(const struct topic_job *job, struct e
         {ESK_SETTING_KEY_SCHEMA_VALIDATION, ESK_LEVEL_3, "key_schema_validation"},
         {ESK_SETTING_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "subject_name_strategy"},
         {ESK_SETTING_KEY_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "key_subject_name_strategy"},
+        {ESK_SETTING_SEAL_EXPIRED, ESK_LEVEL_4, "seal_expired"},
     };
     const struct esk_topic_config_change *change = job->operation.config;
     for (size_t i = 0; change != NULL && i < sizeof needs / sizeof *needs; i++) {
@@ -169,6 +170,15 @@ static enum esk_err check_validation_level(const struct topic_job *job, struct e
         }
     }
     return ESK_OK;
+}
+
+void esk_broker_give_seal_expired(const struct esk_broker_shard *shard,
+                                  struct esk_setting_values *values) {
+    if ((values->given & ESK_SETTING_BIT(ESK_SETTING_RETENTION_MS)) &&
+        values->of[ESK_SETTING_RETENTION_MS].number != ESK_UNLIMITED &&
+        esk_broker_has_level(shard->broker, ESK_LEVEL_4)) {
+        esk_setting_give(values, ESK_SETTING_SEAL_EXPIRED, true);
+    }
 }
 
 /* Applies the operation's change to the stored settings `before`, which are NULL for a new topic.
@@ -231,12 +241,28 @@ static void clear_partition_factors(struct topic_job *job, const struct esk_topi
     }
 }
 
+/* Refuses to end tiering by resetting the setting, as a request does that replaces all configs
+ * without knowing this one. Kafka too accepts that only if the remote records are to be deleted. */
+static enum esk_err check_tiering_is_kept(const struct topic_job *job,
+                                          const struct esk_topic *topic, struct esk_error *error) {
+    const struct esk_topic_config *wanted = &job->operation.resolved;
+    if (!topic->config.tiered || (wanted->given & ESK_SETTING_BIT(ESK_SETTING_TIERED)) ||
+        wanted->remote_log_delete_on_disable) {
+        return ESK_OK;
+    }
+    return esk_fail(error, ESK_ERR_INVALID,
+                    "the change would turn off tiered storage for topic '%s'; include "
+                    "remote.storage.enable=true to keep it, or set it to false",
+                    topic->name);
+}
+
 static enum esk_err decide_configuration(struct topic_job *job, const struct esk_topic *topic,
                                          struct esk_catalogue_change *entry,
                                          struct esk_error *error) {
     const struct esk_slice before = esk_topic_stored_settings(topic);
     enum esk_err err = change_settings(job, &before, error);
     err = err == ESK_OK ? check_validation_level(job, error) : err;
+    err = err == ESK_OK ? check_tiering_is_kept(job, topic, error) : err;
     if (err == ESK_OK && job->operation.resolved.replicas != topic->config.replicas) {
         err = check_replicas(job, error);
     }

@@ -33,9 +33,15 @@ bool esk_broker_topic_find(const struct esk_broker_shard *shard, struct esk_slic
                            struct esk_topic_view *view);
 bool esk_broker_topic_find_uuid(const struct esk_broker_shard *shard,
                                 const uint8_t uuid[ESK_UUID_BYTES], struct esk_topic_view *view);
+/* Returns whether a topic of this name was deleted recently. A restart may forget that. */
+bool esk_broker_topic_was_deleted(const struct esk_broker_shard *shard, struct esk_slice name);
 void esk_broker_topic_each(const struct esk_broker_shard *shard,
                            void (*visit)(void *context, const struct esk_topic_view *view),
                            void *context);
+/* Adds seal_expired to values that give retention_ms with Kafka's meaning, if the cluster's feature
+ * level allows the setting. */
+void esk_broker_give_seal_expired(const struct esk_broker_shard *shard,
+                                  struct esk_setting_values *values);
 /* Returns the cluster's uuid as text. It is empty only while a full disk prevents the first start
  * from storing it. */
 const char *esk_broker_cluster_id(const struct esk_broker_shard *shard);

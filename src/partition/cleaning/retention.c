@@ -3,7 +3,7 @@
  * submits a log start entry where sealed segments have expired. The segments are dropped when that
  * entry is applied, so replicas agree, and the writer thread then deletes their files. The active
  * segment is never dropped: when it is old enough, a pass seals it with a roll entry, and a later
- * pass drops it.
+ * pass drops it. With seal_expired, the same pass waits for the checkpoint and drops it.
  *
  * Ages are measured on the partition's clock (log/clock.c).
  *
@@ -19,7 +19,7 @@
 
 #include <stdlib.h>
 
-/* The longest that a pass with `everything` waits for checkpoints: 10 s. */
+/* The longest that a pass waits for checkpoints: 10 s. */
 #define TIMEOUT_NS UINT64_C(10000000000)
 /* How long a segment stays active unless segment_ms is set: 7 days, as in Kafka. */
 #define OPEN_MS_MAX 604800000
@@ -32,6 +32,7 @@ struct eski_retention {
      * for. */
     size_t waiting;
     bool walked;
+    bool is_late; /* The time to wait for checkpoints is over. */
     uint64_t segments_deleted;
     uint64_t bytes_freed;
     uint64_t open_segments;
@@ -255,7 +256,7 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
             continue;
         }
         bool old = is_old(partition, segment, now_ms);
-        bool large = settings->retention_bytes >= 0 && bytes > (uint64_t)settings->retention_bytes;
+        bool large = eski_rest_reaches(bytes - segment->bytes, settings->retention_bytes);
         if (!old && !large && segment->end_offset > start) {
             break;
         }
@@ -269,14 +270,25 @@ static uint64_t wanted_start(const struct esk_partition *partition, int64_t now_
     return start;
 }
 
+/* Requests a checkpoint, after which the partition's sealed segments can be dropped. Either this
+ * pass waits for the checkpoint, or the next pass uses it. */
+static void request_checkpoint(struct eski_retention *retention, struct esk_partition *partition,
+                               bool waits) {
+    eski_segment_writer_request_checkpoint(partition);
+    if (waits && !retention->is_late && esk_list_empty(&partition->retention_wait) &&
+        !eski_is_removed(partition) && !eski_cleaning_is_stopping(partition->shard)) {
+        esk_list_append(&retention->waits, &partition->retention_wait);
+        retention->waiting++;
+    }
+}
+
 static void entry_done(struct esk_submit *submit, enum esk_err err) {
     struct entry *entry = ESK_CONTAINER(submit, struct entry, submit);
     struct eski_retention *retention = entry->retention;
     /* After an error, the partition may no longer exist. */
     if (err == ESK_OK && submit->kind == ESK_ENTRY_SEGMENT_ROLL) {
         ESK_REACHED(SEGMENT_SEALED_BY_AGE);
-        /* The checkpoint lets the next pass drop the segment. */
-        eski_segment_writer_request_checkpoint(submit->partition);
+        request_checkpoint(retention, submit->partition, submit->partition->settings.seal_expired);
     }
     free(entry);
     end_wait(retention);
@@ -311,7 +323,15 @@ bool eski_open_segment_is_due(const struct esk_partition *partition) {
     const struct esk_tier *tier = partition->shard->reads.tier;
     bool uploads = tier != NULL && settings->tiered && !ESK_MUTATED(TIER_NEVER_SEALED);
     int64_t usual_ms = uploads ? (int64_t)tier->options.seal_ms : OPEN_MS_MAX;
-    return is_overdue || open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
+    return is_overdue || (has_expired && settings->seal_expired) ||
+           open_ms > (is_set || has_expired ? settings->segment_ms : usual_ms);
+}
+
+/* Returns whether this node applies retention to the partition. */
+static bool is_retained_here(const struct esk_partition *partition) {
+    return partition->machine == NULL &&
+           (partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) != 0 &&
+           eski_partition_takes_entries(partition);
 }
 
 /* Tells full followers what has expired, without an entry. If another voter is dead, no entry
@@ -339,12 +359,8 @@ static void check_partition(struct eski_retention *retention, struct esk_partiti
     int64_t now_ms = esk_partition_time_ms(partition);
     uint64_t start = wanted_start(partition, now_ms, &unsettled);
     if (unsettled) {
-        /* This pass may wait for the checkpoint; otherwise the next pass uses it. */
-        eski_segment_writer_request_checkpoint(partition);
-    }
-    if (unsettled && retention->pass.everything && !eski_cleaning_is_stopping(partition->shard)) {
-        esk_list_append(&retention->waits, &partition->retention_wait);
-        retention->waiting++;
+        request_checkpoint(retention, partition,
+                           retention->pass.everything || partition->settings.seal_expired);
     }
     if (start > partition->log_start) {
         eski_submit_internal(partition, ESK_ENTRY_LOG_START, eski_offset_payload(start),
@@ -355,9 +371,6 @@ static void check_partition(struct eski_retention *retention, struct esk_partiti
     if (released.offset > start && released.offset > eski_files_start(partition)) {
         esk_partition_submit_manifest_entry(partition, &released,
                                             begin_entry(retention, partition, ESK_ENTRY_MANIFEST));
-    }
-    if (eski_open_segment_is_due(partition)) {
-        eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));
     }
 }
 
@@ -377,6 +390,7 @@ void eski_retention_on_checkpoint(struct esk_partition *partition) {
 static void wait_over(struct esk_timer *timer) {
     struct eski_retention *retention = ESK_CONTAINER(timer, struct eski_retention, pass.timer);
     struct esk_link *link;
+    retention->is_late = true;
     while ((link = esk_list_first(&retention->waits)) != NULL) {
         esk_list_remove(link);
         end_wait(retention);
@@ -410,22 +424,26 @@ static void expire_idle_producers(struct eski_retention *retention,
     }
 }
 
-/* Returns whether retention would delete the active segment if it were sealed. */
+/* Returns whether this pass keeps the active segment only because it is not sealed. */
 static bool open_segment_has_expired(const struct esk_partition *partition) {
-    if (partition->machine != NULL || !(partition->settings.cleanup_policy & ESK_CLEANUP_DELETE) ||
-        esk_partition_is_mirrored(partition) || !eski_partition_takes_entries(partition)) {
+    if (!is_retained_here(partition) || esk_partition_is_mirrored(partition)) {
         return false;
     }
+    const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
-    int64_t bytes_max = partition->settings.retention_bytes;
-    return segment->bytes > 0 && (is_old(partition, segment, esk_partition_time_ms(partition)) ||
-                                  (bytes_max >= 0 && segment->bytes > (uint64_t)bytes_max));
+    return segment->bytes > 0 && (is_old(partition, segment, esk_partition_time_ms(partition))
+                                      ? !settings->seal_expired
+                                      : eski_rest_reaches(0, settings->retention_bytes));
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
-    ((struct eski_retention *)pass)->open_segments += open_segment_has_expired(partition);
-    check_partition((struct eski_retention *)pass, partition);
-    expire_idle_producers((struct eski_retention *)pass, partition);
+    struct eski_retention *retention = (struct eski_retention *)pass;
+    retention->open_segments += open_segment_has_expired(partition);
+    check_partition(retention, partition);
+    if (is_retained_here(partition) && eski_open_segment_is_due(partition)) {
+        eski_submit_roll(partition, begin_entry(retention, partition, ESK_ENTRY_SEGMENT_ROLL));
+    }
+    expire_idle_producers(retention, partition);
     eski_segment_writer_mark_clock(partition);
     return true;
 }

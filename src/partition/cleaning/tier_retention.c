@@ -22,7 +22,7 @@ static bool is_expired(const struct esk_partition *partition, const struct esk_m
                        uint64_t later_bytes) {
     const struct esk_topic_config *settings = &partition->settings;
     int64_t age_ms = settings->retention_ms;
-    return (settings->retention_bytes >= 0 && later_bytes >= (uint64_t)settings->retention_bytes) ||
+    return eski_rest_reaches(later_bytes, settings->retention_bytes) ||
            (age_ms >= 0 && item->newest.own_ms < esk_partition_time_ms(partition) - age_ms &&
             item->newest.wall_ms <
                 esk_tier_horizon_ms(partition->shard->reads.tier, (uint64_t)age_ms));
@@ -66,7 +66,7 @@ uint64_t eski_local_retention_offset(const struct esk_partition *partition) {
     for (size_t i = 0; i + 1 < partition->segment_count; i++) {
         const struct eski_segment *segment = partition->segments[i];
         bool is_due =
-            (size >= 0 && bytes > (uint64_t)size) ||
+            eski_rest_reaches(bytes - segment->bytes, size) ||
             (age_ms >= 0 && esk_partition_time_ms(partition) - segment->timestamp_ms > age_ms);
         if (!is_due || segment->end_offset > manifest->end_offset) {
             break;

@@ -13,4 +13,10 @@ bool eski_remote_expire(const struct esk_partition *partition, uint64_t *start);
  * of the uploaded data. */
 uint64_t eski_local_retention_offset(const struct esk_partition *partition);
 
+/* Kafka's rule for retention by size: the oldest segment is deleted only if the segments after it,
+ * of `rest_bytes`, still reach the limit. A negative limit means none. */
+static inline bool eski_rest_reaches(uint64_t rest_bytes, int64_t limit_bytes) {
+    return limit_bytes >= 0 && rest_bytes >= (uint64_t)limit_bytes;
+}
+
 #endif

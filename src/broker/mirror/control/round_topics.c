@@ -12,15 +12,22 @@
 
 typedef struct esk_kafka_describe_configs_response_describe_configs_result description;
 
-/* A page with new topics is described twice, first to learn the partitioners of an Esker source. */
+/* The settings that only an Esker source reports, and only if the request names them. */
+struct own_settings {
+    int partitioner; /* -1 if unknown. */
+    bool is_known;
+    bool seals_expired;
+};
+
+/* A page is described twice, first to learn the own settings of an Esker source. */
 struct page {
     struct eski_round_call call;
     struct esk_kafka_describe_configs_request request;
     struct esk_kafka_describe_configs_request_describe_configs_resource resources[PAGE_TOPICS];
-    struct esk_slice partitioner_key;
-    int partitioners[PAGE_TOPICS]; /* -1 if unknown. */
-    size_t position;               /* In the source's topics, if the round covers all. */
-    struct esk_slice names;        /* The remaining chosen topics otherwise. */
+    struct esk_slice own_keys[2];
+    struct own_settings own[PAGE_TOPICS];
+    size_t position;        /* In the source's topics, if the round covers all. */
+    struct esk_slice names; /* The remaining chosen topics otherwise. */
     unsigned change_count;
 };
 
@@ -73,31 +80,28 @@ static const eski_source_topic *next_topic(struct eski_round *round, struct page
     return topic;
 }
 
-static void send_page(struct eski_round *round, struct page *page, bool asks_partitioners) {
+static void send_page(struct eski_round *round, struct page *page, bool asks_own) {
     for (int32_t i = 0; i < page->request.resources.count; i++) {
-        page->resources[i].configuration_keys.items =
-            asks_partitioners ? &page->partitioner_key : NULL;
-        page->resources[i].configuration_keys.count = asks_partitioners ? 1 : -1;
+        page->resources[i].configuration_keys.items = asks_own ? page->own_keys : NULL;
+        page->resources[i].configuration_keys.count = asks_own ? 2 : -1;
     }
     eski_round_send(round, &page->call);
 }
 
 static void describe_next_page(struct eski_round *round, struct page *page) {
-    bool has_new_topics = false;
     int32_t count = 0;
     for (const eski_source_topic *topic;
          count < PAGE_TOPICS && (topic = next_topic(round, page));) {
         if (is_copied(round, topic)) {
             page->resources[count].resource_type = RESOURCE_TOPIC;
             page->resources[count].resource_name = topic->name;
-            page->partitioners[count++] = -1;
-            has_new_topics |= !esk_catalogue_find(&round->step.shard->catalogue, topic->name);
+            page->own[count++] = (struct own_settings){.partitioner = -1};
         }
     }
     page->request.resources.items = page->resources;
     page->request.resources.count = count;
     if (count > 0) {
-        send_page(round, page, has_new_topics);
+        send_page(round, page, true);
     }
 }
 
@@ -131,19 +135,33 @@ static void submit(const struct topic_change *prepared,
     start(round->step.shard, &change->operation);
 }
 
-static int read_partitioner(const struct page *page, const description *described) {
+/* Returns the value of the named config, whose data is NULL if the source did not report it. */
+static struct esk_slice value_of(const description *described, const char *name) {
     for (int32_t i = 0; i < described->configs.count; i++) {
-        if (esk_slice_equal(described->configs.items[i].name, page->partitioner_key) &&
-            esk_slice_equal(described->configs.items[i].value, esk_slice_text("fnv1a"))) {
-            return ESK_PARTITIONER_FNV1A;
+        if (esk_slice_equal(described->configs.items[i].name, esk_slice_text(name))) {
+            return described->configs.items[i].value;
         }
     }
-    return described->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION
-               ? -1
-               : ESK_PARTITIONER_MURMUR2;
+    return esk_slice(NULL, 0);
 }
 
-static void copy_topic(struct page *page, const description *described, int partitioner) {
+static struct own_settings read_own_settings(const description *described) {
+    const struct esk_slice partitioner = value_of(described, ESK_PARTITIONER_CONFIG);
+    if (described->error_code == ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION) {
+        return (struct own_settings){.partitioner = -1};
+    }
+    return (struct own_settings){
+        .partitioner = esk_slice_equal(partitioner, esk_slice_text("fnv1a"))
+                           ? ESK_PARTITIONER_FNV1A
+                           : ESK_PARTITIONER_MURMUR2,
+        .is_known = described->error_code == 0,
+        .seals_expired =
+            partitioner.data == NULL ||
+            esk_slice_equal(value_of(described, ESK_SEAL_EXPIRED_CONFIG), esk_slice_text("true")),
+    };
+}
+
+static void copy_topic(struct page *page, const description *described, struct own_settings own) {
     struct eski_round *round = page->call.round;
     const eski_source_topic *original =
         esk_map_get(&round->source_topics, described->resource_name);
@@ -165,7 +183,7 @@ static void copy_topic(struct page *page, const description *described, int part
                         ESKI_NAME(original->name), esk_source_refusal(described->error_code).text);
         return;
     }
-    if (topic == NULL && partitioner < 0) {
+    if (topic == NULL && own.partitioner < 0) {
         eski_round_fail(
             round, ESK_ERR_UNAVAILABLE,
             "topic '%.*s' is not copied yet, because it is new on the source; wait a few seconds",
@@ -173,9 +191,12 @@ static void copy_topic(struct page *page, const description *described, int part
         return;
     }
     eski_round_translate_settings(round, described, &change.config);
+    if (own.is_known ? own.seals_expired : topic != NULL && topic->config.seal_expired) {
+        esk_broker_give_seal_expired(round->step.shard, &change.config.values);
+    }
     if (topic == NULL) {
         memcpy(change.operation.source_uuid.bytes, original->topic_id.bytes, ESK_UUID_BYTES);
-        esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, partitioner);
+        esk_setting_give(&change.config.values, ESK_SETTING_PARTITIONER, own.partitioner);
         submit(&change, esk_broker_topic_create);
         return;
     }
@@ -192,7 +213,7 @@ static void copy_topic(struct page *page, const description *described, int part
 static void page_described(struct eski_round_call *call) {
     struct page *page = ESK_CONTAINER(call, struct page, call);
     const struct esk_kafka_describe_configs_response *response = call->call.response;
-    bool has_partitioners = page->resources[0].configuration_keys.count > 0;
+    bool has_own = page->resources[0].configuration_keys.count > 0;
     for (int32_t i = 0; i < page->request.resources.count; i++) {
         const struct esk_slice name = page->resources[i].resource_name;
         int32_t at = 0;
@@ -200,10 +221,10 @@ static void page_described(struct eski_round_call *call) {
                !esk_slice_equal(response->results.items[at].resource_name, name)) {
             at++;
         }
-        if (at < response->results.count && has_partitioners) {
-            page->partitioners[i] = read_partitioner(page, &response->results.items[at]);
+        if (at < response->results.count && has_own) {
+            page->own[i] = read_own_settings(&response->results.items[at]);
         } else if (at < response->results.count) {
-            copy_topic(page, &response->results.items[at], page->partitioners[i]);
+            copy_topic(page, &response->results.items[at], page->own[i]);
         } else {
             eski_round_fail(call->round, ESK_ERR_UNAVAILABLE,
                             "the source did not describe topic '%.*s'; check the source's brokers "
@@ -211,7 +232,7 @@ static void page_described(struct eski_round_call *call) {
                             ESKI_NAME(name));
         }
     }
-    if (has_partitioners) {
+    if (has_own) {
         send_page(call->round, page, false);
     } else if (page->change_count == 0) {
         describe_next_page(call->round, page);
@@ -225,7 +246,8 @@ void eski_round_copy_topics(struct eski_round *round) {
                                        "bootstrap_servers names another cluster");
     }
     page->names = round->chosen;
-    page->partitioner_key = esk_slice_text(ESK_PARTITIONER_CONFIG);
+    page->own_keys[0] = esk_slice_text(ESK_PARTITIONER_CONFIG);
+    page->own_keys[1] = esk_slice_text(ESK_SEAL_EXPIRED_CONFIG);
     page->call = (struct eski_round_call){.call = {.api = ESK_SOURCE_DESCRIBE_CONFIGS,
                                                    .node = ESK_SOURCE_ANY,
                                                    .request = &page->request},

@@ -153,6 +153,18 @@ static void submit_keep_empty_values(struct esk_partition *partition) {
     }
 }
 
+/* Returns whether flush_ms or flush_messages call for a flush after the next `count` records. */
+static bool topic_wants_flush(const struct esk_partition *partition, uint64_t count) {
+    const struct esk_topic_config *settings = &partition->settings;
+    if ((settings->given & ESK_SETTING_BIT(ESK_SETTING_FLUSH_MS)) &&
+        settings->flush_ms < partition->shard->options.journal.flush_interval_ms) {
+        return true;
+    }
+    uint64_t every = (uint64_t)settings->flush_messages;
+    return (settings->given & ESK_SETTING_BIT(ESK_SETTING_FLUSH_MESSAGES)) &&
+           partition->submit.offset % every + count >= every;
+}
+
 void eski_submit_now(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
     bool batch = esk_entry_has_batch(submit->kind);
@@ -176,7 +188,8 @@ void eski_submit_now(struct esk_submit *submit) {
         roll_if_full(partition, submit->block->size);
     }
     struct eski_pending_entry *pending = eski_pending_create(partition, kind, submit->block);
-    pending->append.strict = submit->strict || submit->is_conditional || trailer_bytes > 0;
+    pending->append.strict = submit->strict || submit->is_conditional || trailer_bytes > 0 ||
+                             (batch && topic_wants_flush(partition, submit->record_count));
     submit->block = NULL;
     pending->submit = submit;
     pending->entry.timestamp_ms = esk_partition_time_ms(partition);

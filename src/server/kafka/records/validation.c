@@ -146,6 +146,30 @@ static bool check_records(struct eski_batch_validation *validation, const struct
     return count == 0 || reject(validation, ESK_KAFKA_ERR_INVALID_RECORD, keyless);
 }
 
+/* Applies max.decompressed.message.bytes. As in Kafka, it limits each record of a compressed batch,
+ * without the record's length field. */
+static bool check_decompressed_sizes(struct eski_batch_validation *validation,
+                                     const struct candidate *batch, bool was_compressed) {
+    int64_t most = validation->config->max_decompressed_message_bytes;
+    if (!was_compressed || (int64_t)batch->records.size <= most) {
+        return true;
+    }
+    for (struct esk_reader reader = esk_reader(batch->records); esk_reader_left(&reader) > 0;) {
+        int64_t size = esk_read_varint(&reader);
+        if (size > most) {
+            validation->result->error_code = ESK_KAFKA_ERR_INVALID_RECORD;
+            validation->result->error_message =
+                esk_kafka_format(validation->call,
+                                 "a decompressed record of %" PRId64 " bytes exceeds the topic's "
+                                 "limit of %" PRId64 " (max.decompressed.message.bytes)",
+                                 size, most);
+            return false;
+        }
+        (void)esk_read_bytes(&reader, (size_t)size);
+    }
+    return true;
+}
+
 /* Applies schema validation. If all values begin with the same registered id, `id` needs no second
  * pass over the records. Only the first record that fails is reported.
  *
@@ -274,6 +298,7 @@ static enum esk_err inflate_records(struct eski_batch_validation *validation,
  * Nothing is appended yet. The return value is as for eski_batch_validate. */
 static bool take_records(struct eski_batch_validation *validation, struct candidate *batch,
                          size_t *effort) {
+    bool was_compressed = batch->codec != ESK_CODEC_NONE;
     if (validation->config->compression_type != ESK_COMPRESSION_PRODUCER) {
         batch->codec = (enum esk_codec)validation->config->compression_type;
     }
@@ -299,8 +324,9 @@ static bool take_records(struct eski_batch_validation *validation, struct candid
     if (err == ESK_OK) {
         err = esk_batch_stats(batch->records, &limits, &batch->header, &batch->stats, &error);
     }
-    if (err == ESK_OK && is_decided && check_records(validation, batch) &&
-        check_schemas(validation, batch)) {
+    if (err == ESK_OK && is_decided &&
+        check_decompressed_sizes(validation, batch, was_compressed) &&
+        check_records(validation, batch) && check_schemas(validation, batch)) {
         pack_and_store(validation, batch);
     } else if (err != ESK_OK && is_decided) {
         (void)reject(validation,

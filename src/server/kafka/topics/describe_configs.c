@@ -116,22 +116,30 @@ static response_config fill_config(struct esk_kafka_call *call, const struct esk
     return reported;
 }
 
-static bool find_partitioner(struct esk_kafka_call *call, const asked_resource *resource,
-                             struct eski_config *config) {
+/* Esker's own settings that a mirror needs. They are reported only if the request names them. */
+static const struct {
+    const char *name;
+    enum esk_setting_id id;
+} own_configs[] = {{ESK_PARTITIONER_CONFIG, ESK_SETTING_PARTITIONER},
+                   {ESK_SEAL_EXPIRED_CONFIG, ESK_SETTING_SEAL_EXPIRED}};
+#define OWN_CONFIG_COUNT (sizeof(own_configs) / sizeof(*own_configs))
+
+static bool find_own_config(struct esk_kafka_call *call, const asked_resource *resource,
+                            size_t index, struct eski_config *config) {
+    enum esk_setting_id id = own_configs[index].id;
     struct esk_topic_view view;
     if (resource->resource_type != ESKI_CONFIG_OF_TOPIC ||
         resource->configuration_keys.count <= 0 ||
-        !is_config_asked(resource, ESK_PARTITIONER_CONFIG) ||
+        !is_config_asked(resource, own_configs[index].name) ||
         !esk_broker_topic_find(call->broker, resource->resource_name, &view)) {
         return false;
     }
-    *config = (struct eski_config){
-        .name = ESK_PARTITIONER_CONFIG,
-        .value =
-            esk_slice_text(view.config.partitioner == ESK_PARTITIONER_FNV1A ? "fnv1a" : "murmur2"),
-        .source = ESKI_SOURCE_OPTION,
-        .type = ESKI_CONFIG_STRING,
-        .about = "The hash function that maps the keys of HTTP and ES01 records to partitions."};
+    int64_t choice = esk_topic_config_get(&view.config, id).number;
+    *config = (struct eski_config){.name = own_configs[index].name,
+                                   .value = esk_slice_text(esk_topic_settings[id].choices[choice]),
+                                   .source = ESKI_SOURCE_OPTION,
+                                   .type = ESKI_CONFIG_STRING,
+                                   .about = esk_topic_settings[id].about};
     return true;
 }
 
@@ -140,17 +148,19 @@ static response_resource describe_resource(struct esk_kafka_call *call, int32_t 
     const struct eski_subject resource = described_subject(call, index);
     struct eski_configs configs = {0};
     const struct eski_outcome outcome = find_configs(call, resource, &configs);
-    response_config *reported = esk_kafka_alloc(call, (size_t)configs.count + 1, sizeof(*reported));
+    response_config *reported =
+        esk_kafka_alloc(call, (size_t)configs.count + OWN_CONFIG_COUNT, sizeof(*reported));
     int32_t count = 0;
     for (int32_t i = 0; i < configs.count; i++) {
         if (is_config_asked(&request->resources.items[index], configs.items[i].name)) {
             reported[count++] = fill_config(call, &configs.items[i]);
         }
     }
-    struct eski_config partitioner;
-    if (outcome.code == 0 &&
-        find_partitioner(call, &request->resources.items[index], &partitioner)) {
-        reported[count++] = fill_config(call, &partitioner);
+    for (size_t i = 0; i < OWN_CONFIG_COUNT && outcome.code == 0; i++) {
+        struct eski_config own;
+        if (find_own_config(call, &request->resources.items[index], i, &own)) {
+            reported[count++] = fill_config(call, &own);
+        }
     }
     return (response_resource){
         .error_code = outcome.code,

@@ -121,7 +121,12 @@ struct eski_outcome eski_group_edits_add(struct eski_topic_series *series, struc
 void eski_group_edits_submit(struct eski_topic_series *series, bool resets_others) {
     struct esk_consumer_group_configuration *configuration = &series->group_edits->configuration;
     for (size_t id = 0; id < ESK_GROUP_SETTING_COUNT; id++) {
-        configuration->is_named[id] |= resets_others;
+        /* A tool for Kafka does not know Esker's retry delays, without which a job uses up its
+         * deliveries at once. */
+        bool is_eskers_own = id == ESK_GROUP_SHARE_RETRY_BACKOFF_MS ||
+                             id == ESK_GROUP_SHARE_RETRY_BACKOFF_FACTOR ||
+                             id == ESK_GROUP_SHARE_RETRY_BACKOFF_MAX_MS;
+        configuration->is_named[id] |= resets_others && !is_eskers_own;
     }
     esk_broker_group_configure(series->call->broker, configuration);
 }

@@ -101,6 +101,11 @@ static struct eski_outcome prepare_missing(struct eski_topic_series *series) {
         series->operation.name = topic->name;
         series->operation.partition_count = call->options->auto_create_partitions;
         esk_setting_give(&series->change.values, ESK_SETTING_PARTITIONER, ESK_PARTITIONER_MURMUR2);
+        /* Kafka reports every topic as unknown to the request that creates it. A client that checks
+         * a deletion depends on that, whereas any other client would only have to retry. */
+        bool *is_reported_unknown = series->results;
+        is_reported_unknown[series->index] =
+            esk_broker_topic_was_deleted(call->broker, topic->name);
     }
     return ESKI_ACCEPTED;
 }
@@ -131,8 +136,13 @@ static void collect_requested_stats(struct eski_topic_series *series) {
     const struct esk_kafka_metadata_request *request = series->call->request;
     struct eski_topic_listing *listing =
         eski_listing_create(series->call, (size_t)request->topics.count);
+    const bool *is_reported_unknown = series->results;
     for (int32_t i = 0; i < request->topics.count; i++) {
-        if (series->mentions[i] != ESKI_MENTION_REPEATED) {
+        if (is_reported_unknown[i]) {
+            listing->topics[listing->count++] =
+                (struct eski_listed_topic){.code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION,
+                                           .name = request->topics.items[i].name};
+        } else if (series->mentions[i] != ESKI_MENTION_REPEATED) {
             list_asked(listing, &request->topics.items[i]);
         }
     }
@@ -144,6 +154,7 @@ void esk_kafka_metadata(struct esk_kafka_call *call) {
         .subject_of = asked_subject,
         .prepare = prepare_missing,
         .operate = esk_broker_topic_create,
+        .result_bytes = sizeof(bool),
         .finish = collect_requested_stats,
         .takes_repeats = true,
     };

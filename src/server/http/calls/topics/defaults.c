@@ -25,7 +25,7 @@ void eski_defaults_get_run(struct esk_request *request) {
     esk_json_open_array(&writer);
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
         wanted |= has_default(id) ? ESK_SETTING_BIT(id) : 0;
-        if (config.given & ESK_SETTING_BIT(id)) {
+        if (config.given & wanted & ESK_SETTING_BIT(id)) {
             esk_json_write_text(&writer, esk_topic_settings[id].name);
         }
     }
