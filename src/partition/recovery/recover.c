@@ -232,6 +232,19 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
     return err;
 }
 
+/* After a salvage, the log may end below the offset up to which it was compacted. Compaction would
+ * then overlook the new records there, and remove their tombstones but not the deleted values. */
+static enum esk_err lower_cleaned_offset(const struct esk_partition *partition,
+                                         struct esk_error *error) {
+    const struct esk_storage *storage = partition->shard->options.storage;
+    uint64_t sealed_end = eski_active_segment(partition)->base_offset;
+    uint64_t cleaned;
+    enum esk_err err = esk_cleaned_load(storage, partition->group_id, &cleaned, error);
+    return err == ESK_OK && cleaned > sealed_end
+               ? esk_cleaned_store(storage, partition->group_id, sealed_end, error)
+               : err;
+}
+
 enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_error *error) {
     /* Files that the loaded segments do not name are deleted below, so the load must be complete.
      */
@@ -246,6 +259,9 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
         return ESK_OK;
     }
     enum esk_err err = eski_partition_cut(partition, error);
+    if (err == ESK_OK && partition->recovery->is_salvaged) {
+        err = lower_cleaned_offset(partition, error);
+    }
     const struct eski_segment *first = partition->segments[0];
     if (err == ESK_OK && first->base_offset > eski_files_start(partition)) {
         err = lost(partition,

@@ -272,7 +272,9 @@ enum esk_err esk_shard_checkpoint_all(struct esk_shard *shard, struct esk_raft_g
     while (err == ESK_OK && esk_u64_map_next(&shard->partitions, &position, &group_id, &value)) {
         struct esk_partition *partition = value;
         struct esk_raft_group_state state;
-        err = eski_partition_checkpoint_all(partition, &state, error);
+        /* Only this recovery knows whether stray files must be set aside instead of removed. */
+        err = eski_partition_ready(partition, error);
+        err = err == ESK_OK ? eski_partition_checkpoint_all(partition, &state, error) : err;
         all[made] = partition->recovered;
         all[made].checkpoint = partition->checkpoint;
         all[made++].clock = eski_clock_mark(partition, &partition->checkpoint);

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A start that accepts a loss takes all its steps, whatever else it has to do."""
+
+import pytest
+
+from harness.waiting import attempts
+
+
+def segments_of(broker):
+    return sorted(broker.data_dir.glob("groups/*/*.segment"))
+
+
+def remove(segment):
+    for path in segment.parent.glob(f"{segment.name[:20]}.*"):
+        path.unlink()
+
+
+@pytest.mark.parametrize("journals", ["2", "1"])
+def test_segments_before_a_missing_one_are_kept_also_if_the_journals_change(make_broker, journals):
+    broker = make_broker("--journals", "2")
+    client = broker.client()
+    client.create_topic("t", segment_bytes=4096)
+    for letter in "abcd":
+        client.produce("t", letter * 4000)
+    assert broker.stop() == 0
+    remove(segments_of(broker)[1])
+    broker.start("--accept-data-loss", "--no-gap", "--journals", journals)
+    assert [value[0] for value in broker.client().values("t")] == ["c", "d"]
+    kept = [path.read_bytes() for path in broker.data_dir.glob("lost/**/*.segment")]
+    assert any(b"a" * 4000 in data for data in kept)
+
+
+def test_offsets_that_are_used_again_are_compacted_again(broker):
+    client = broker.client()
+    client.create_topic("t", segment_bytes=4096, cleanup_policy="compact", tombstone_retention_ms=0)
+
+    def fill(*keys):
+        for key in keys:
+            client.produce("t", {"key": key, "value": "v" * 4000})
+
+    def keys():
+        return [record["key"] for record in client.consume("t")["records"]]
+
+    fill(*"abcdef")
+    client.post("/admin/run-compaction")
+    assert broker.stop() == 0
+    for segment in segments_of(broker)[2:]:
+        remove(segment)
+    client = broker.start("--accept-data-loss", "--no-gap").client()
+    client.produce("t", {"key": "a", "value": None})
+    fill(*"ghijk")
+    for _ in attempts(keys):
+        client.post("/admin/run-compaction")
+        if keys().count("a") < 2:
+            break
+    assert keys() == [*"bghijk"]
