@@ -39,7 +39,8 @@ static void a_follower_that_returns_counts_without_a_wait(void **state) {
     pass_ms(3000);
     /* Node 3 queries the leader before the leader considers it alive again. */
     net.is_dead[3] = false;
-    esk_shard_set_node_health(on_node(3)->shard, 1, (struct esk_node_health){true, true, 1, false});
+    esk_shard_set_node_health(on_node(3)->shard, 1,
+                              (struct esk_node_health){true, true, 1, false, false});
     pass_ms(0);
     notify_health();
     pass_ms(0);
