@@ -14,18 +14,28 @@ const remaining = row => Math.max(0, Number(row.source_end_offset) - Number(row.
 const withStatus = ({ mirrors }, signal) => Promise.all(
   mirrors.map(({ name }) => call({ path: path`/admin/mirrors/${name}` }, signal)));
 
-function summaryOf({ name, bootstrap_servers, partitions, warnings }) {
+function warningsOf({ warnings, warning_groups }) {
+  const rest = [...warnings];
+  return warning_groups.map(({ heading, severity, count: total, listed }) => [
+    h('h3', `${heading[0].toUpperCase()}${heading.slice(1)} (${count(total)})`),
+    rest.splice(0, listed).map(text =>
+      h(severity === 'refused' ? 'p.notice.bad' : 'p.notice.warn', text)),
+  ]);
+}
+
+function summaryOf(mirror) {
+  const { name, state: ownState, bootstrap_servers, partitions } = mirror;
   const states = Object.entries(TONES).map(([state, tone]) => {
     const { length } = partitions.filter(row => row.state === state);
     return length > 0 && [badge(tone, `${count(length)} ${state}`), ' '];
   });
   return h('div.card.stack', facts({
-    Mirror: name,
+    Mirror: ownState === 'failed' ? [name, ' ', badge('bad', ownState)] : name,
     Source: bootstrap_servers,
     Partitions: partitions.length > 0 ? states : 'none',
     'Records to copy': count(partitions.reduce((sum, row) => sum + remaining(row), 0)),
     Lag: duration(partitions.reduce((most, row) => Math.max(most, row.lag_ms), 0)),
-  }), warnings.map(warning => h('p.notice.warn', warning)));
+  }), warningsOf(mirror));
 }
 
 /** Shows nothing on a cluster without mirrors. */

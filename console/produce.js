@@ -2,7 +2,7 @@
 // The dialog that produces a record, or one like another.
 import { call, path } from './api.js';
 import { base64Of, partOf } from './bytes.js';
-import { h, update } from './dom.js';
+import { fill, h, update } from './dom.js';
 import { size } from './format.js';
 import { actionDialog, rowList } from './forms.js';
 import { indent } from './json.js';
@@ -142,4 +142,14 @@ export async function produceDialog(topic, produced, like, decoded) {
       produced?.();
     },
   });
+}
+
+/** Shows `button`, or `instead` once the page's topic turns out to be a mirror's copy. */
+export function unlessMirrored(page, button, instead) {
+  const place = h('span', button);
+  const request = { path: path`/topics/${page.name}/partitions`, query: { count: 0 } };
+  call(request, page.signal).then(
+    ({ topic }) => topic.mirrored && fill(place, instead),
+    () => null); // the page's own requests meet the same trouble and tell it
+  return place;
 }

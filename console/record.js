@@ -7,7 +7,7 @@ import { counted, size } from './format.js';
 import { dialog } from './forms.js';
 import { indent, isJson } from './json.js';
 import { panel } from './panel.js';
-import { produceDialog } from './produce.js';
+import { produceDialog, unlessMirrored } from './produce.js';
 import { moment, zone } from './time.js';
 import { transactionNames } from './transactions.js';
 import {
@@ -133,7 +133,8 @@ export function recordDrawer(page, { closed, produced }) {
       facts({ [`Time (${zone})`]: moment(record.timestamp_ms), Size: size(record.size_bytes) }),
       h('div.row',
         copyButton('Copy link', () => new URL(`#${topic}/${partition}/${offset}`, location).href),
-        mayWrite(page.name) && writeButton('Produce again…', repeat, 'small'))),
+        mayWrite(page.name) &&
+          unlessMirrored(page, writeButton('Produce again…', repeat, 'small')))),
     partView('Key', record, whole),
     headersView(record),
     partView('Value', record, whole, quickButton('Download', 'Downloaded',

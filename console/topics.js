@@ -7,7 +7,7 @@ import { actionDialog, dialog } from './forms.js';
 import { unavailableNotice } from './health.js';
 import { listPanel } from './list.js';
 import { Trends, panel } from './panel.js';
-import { produceDialog } from './produce.js';
+import { produceDialog, unlessMirrored } from './produce.js';
 import { Table } from './table.js';
 import {
   badge, curlBox, field, heading, input, link, problem, select, writeButton,
@@ -34,9 +34,12 @@ const figure = (title, sort, format, kind = '') =>
 const trouble = (tone, numbers, state) => numbers && [' ', badge(tone,
   [numbers.length > 1 ? counted(numbers.length, 'partition') : `partition ${numbers}`, state])];
 
+const mirroredBadge = () => badge('plain', 'mirrored, read-only');
+
 export const topicColumns = {
   name: { title: 'Topic', kind: 'main', sort: 'name',
     cell: topic => [link(path`/topics/${topic.name}`, topic.name),
+      topic.mirrored && [' ', mirroredBadge()],
       trouble('bad', topic.unavailable_partitions, ' unavailable'),
       trouble('warn', topic.leaderless_partitions, ' without a leader')] },
   policy: { title: 'Cleanup', kind: 'minor', width: 9, cell: topic => topic.cleanup_policy },
@@ -100,14 +103,15 @@ export const topicSummary = topic => [counted(topic.partitions, 'partition'),
   `${size(topic.size_bytes)} on disk`].join(' · ');
 
 /** `tab` is the end of the page's address. */
-export function topicHead({ name }, tab, { summary, produced }) {
+export function topicHead(page, tab, { summary, produced }) {
+  const { name } = page;
   const tabs = { '': 'Records', '/partitions': 'Partitions', '/consumers': 'Consumers',
     ...isAdmin() && { '/replicas': 'Replicas' }, '/config': 'Settings' };
   const produce = () =>
     produceDialog(name, produced).catch(error => dialog(`Produce to ${name}`, problem(error)));
   return [
-    heading(name, summary,
-      mayWrite(name) && writeButton('Produce', produce, 'primary')),
+    heading(name, summary, unlessMirrored(page,
+      mayWrite(name) && writeButton('Produce', produce, 'primary'), mirroredBadge())),
     h('nav.tabs', { 'aria-label': 'Topic' }, Object.entries(tabs).map(([end, label]) =>
       h('a', { href: path`#/topics/${name}` + end, 'aria-current': end === tab && 'page' },
         label))),

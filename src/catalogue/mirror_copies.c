@@ -14,14 +14,34 @@ bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice st
     return false;
 }
 
-const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors) {
+const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors,
+                                                     bool allows_stages) {
     for (size_t i = 0; i < mirrors->count; i++) {
         const struct esk_mirror *mirror = &mirrors->all[i];
-        if (mirror->settings.schema_registry.size > 0 && !esk_mirror_is_switched(mirror)) {
+        if (mirror->settings.schema_registry.size > 0 && !esk_mirror_is_switched(mirror) &&
+            !(allows_stages && esk_mirror_has_promoted(mirror))) {
             return mirror;
         }
     }
     return NULL;
+}
+
+/* A source that has itself moved in stages uses high ids too. */
+#define SOURCE_IDS_RESERVED (UINT32_C(1) << 24)
+
+uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue) {
+    const struct esk_schemas *schemas = &catalogue->schemas;
+    if (esk_mirrors_copying_schemas(&catalogue->mirrors, false) == NULL) {
+        return schemas->next_id;
+    }
+    uint32_t id = ESK_LOCAL_SCHEMA_ID_MIN;
+    for (size_t i = schemas->id_count; i-- > 0 && schemas->ids[i]->id >= ESK_LOCAL_SCHEMA_ID_MIN;) {
+        if (esk_mirrors_find_id(&catalogue->mirrors, schemas->ids[i]->first->mirror_id) != NULL) {
+            id = (schemas->ids[i]->id / SOURCE_IDS_RESERVED + 2) * SOURCE_IDS_RESERVED;
+            break;
+        }
+    }
+    return id > schemas->next_id ? id : schemas->next_id;
 }
 
 /* --- ACLs --- */

@@ -9,10 +9,31 @@
 /* The `state` of a mirror_schema entry. */
 enum esk_copied_schema { ESK_COPIED_LIVE, ESK_COPIED_DELETED, ESK_COPIED_REMOVED };
 
+/* A copied id stays readable. If its version cannot keep its place, it becomes a soft-deleted
+ * version of the subject with this suffix, and the id is also its number. */
+#define ESK_RETAINED_SUFFIX "~retained"
+
+/* Returns the subject without any such suffix. That subject's ACLs and grants apply. */
+static inline struct esk_slice esk_subject_unretained(struct esk_slice subject) {
+    const size_t size = strlen(ESK_RETAINED_SUFFIX);
+    while (subject.size > size &&
+           memcmp(subject.data + subject.size - size, ESK_RETAINED_SUFFIX, size) == 0) {
+        subject.size -= size;
+    }
+    return subject;
+}
+
+/* Local schemas get ids from here on while a mirror copies its source's. */
+#define ESK_LOCAL_SCHEMA_ID_MIN (UINT32_C(1) << 30)
+
 /* Returns whether some mirror has copied the ACL, which is given in its stored form. */
 bool esk_mirrors_hold_acl(const struct esk_mirrors *mirrors, struct esk_slice stored);
-/* Returns a mirror that still copies schemas, or NULL. */
-const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors);
+/* Returns a mirror that copies schemas and forbids local ones, or NULL. With `allows_stages`, a
+ * mirror that has promoted some topics does not count. */
+const struct esk_mirror *esk_mirrors_copying_schemas(const struct esk_mirrors *mirrors,
+                                                     bool allows_stages);
+/* Returns the id for a new local schema, which no mirror's source is about to use. */
+uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue);
 
 /* Applies mirror_acls and mirror_schema. Also applies acls_added and acls_removed, after which no
  * mirror holds those ACLs. */

@@ -34,11 +34,14 @@ void esk_mirrors_fini(struct esk_mirrors *mirrors);
 const struct esk_mirror *esk_mirrors_find(const struct esk_mirrors *mirrors, struct esk_slice name);
 const struct esk_mirror *esk_mirrors_find_id(const struct esk_mirrors *mirrors, uint64_t id);
 
+static inline bool esk_mirror_has_promoted(const struct esk_mirror *mirror) {
+    return mirror->promoted_count > 0 || mirror->retired.count > 0;
+}
+
 /* Returns whether all topics are promoted. Such a mirror copies no ACLs and no schemas. */
 static inline bool esk_mirror_is_switched(const struct esk_mirror *mirror) {
     return mirror->following_count == 0 &&
-           (mirror->promoted_count > 0 || mirror->retired.count > 0 ||
-            mirror->settings.phase != ESK_MIRROR_FOLLOWING);
+           (esk_mirror_has_promoted(mirror) || mirror->settings.phase != ESK_MIRROR_FOLLOWING);
 }
 
 /* Applies an entry of one of the kinds mirror_*. `cursor` is as for esk_catalogue_apply. */

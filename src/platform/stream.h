@@ -31,6 +31,7 @@ struct esk_stream {
 };
 
 struct esk_dialer {
+    bool allows_http; /* False in fakes, whose users must not reach the network with libcurl. */
     /* Reads the files. It blocks, so only a worker may call it. Returns ESK_ERR_INVALID. */
     enum esk_err (*tls_load)(const struct esk_stream_tls_settings *settings,
                              struct esk_stream_tls **tls, struct esk_error *error);

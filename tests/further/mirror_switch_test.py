@@ -111,13 +111,14 @@ def test_a_restored_broker_goes_on_copying_and_its_commits_do_not_expire(source,
     broker = restored(make_broker, broker, "--offsets-retention", "1s")
     source.client().produce("orders", "f")
     commit(source.kafka(), "billing", {0: 6})
-    broker.esk("mirror", "promote", "prod")
-    assert broker.client().produce("orders", "new")[0]["offset"] == 6
+    catch_up(broker)
     here = broker.kafka()
     for _ in range(2):
         commit(here, "local", {0: 1})
         until(lambda: not committed(here, "local"))
     assert committed(here, "billing") == {("orders", 0): 6}
+    broker.esk("mirror", "promote", "prod")
+    assert broker.client().produce("orders", "new")[0]["offset"] == 6
 
 
 def test_a_restored_cluster_goes_on_copying(source, cluster, make_broker):

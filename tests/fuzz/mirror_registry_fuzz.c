@@ -34,16 +34,19 @@ static void apply(struct esk_catalogue *catalogue, struct esk_catalogue_change *
 
 static void copy(struct esk_catalogue *catalogue, const struct esk_registry_reading *reading) {
     struct esk_catalogue_change entry = {0};
+    struct eski_schema_plan plan = {.catalogue = catalogue, .mirror_id = 1, .reading = reading};
+    plan.keeps_all = eski_schema_plan_check_source(&plan, NULL) != ESK_OK;
     void *value;
     for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
         const struct esk_registry_subject *subject = value;
-        eski_schema_plan_settings(catalogue, subject, &entry);
+        eski_schema_plan_settings(&plan, subject, &entry);
         apply(catalogue, &entry);
         for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, NULL, &value);) {
-            (void)eski_schema_plan_version(catalogue, 1, value, true, &entry, NULL);
+            (void)eski_schema_plan_version(&plan, value, &entry, NULL);
             apply(catalogue, &entry);
         }
     }
+    eski_schema_plan_fini(&plan);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -52,8 +55,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     input = esk_reader(esk_slice(data, size));
     for (enum esk_err err = ESK_OK; err == ESK_OK;) {
         struct esk_registry_reading reading = {0};
-        err = esk_registry_read(&(struct esk_registry_client){get}, &reading, NULL);
-        for (int pass = 0; err == ESK_OK && pass < 2; pass++) {
+        err = esk_registry_read(&(struct esk_registry_client){.get = get}, &reading, NULL);
+        for (int pass = 0; err == ESK_OK && pass < 4; pass++) {
             copy(&catalogue, &reading);
         }
         esk_registry_reading_fini(&reading);

@@ -28,6 +28,8 @@ static const void *empty_request(enum esk_source_api api) {
         [ESK_SOURCE_LIST_GROUPS] = "ListGroups",
         [ESK_SOURCE_OFFSET_FETCH] = "OffsetFetch",
         [ESK_SOURCE_DESCRIBE_ACLS] = "DescribeAcls",
+        [ESK_SOURCE_DESCRIBE_GROUPS] = "DescribeGroups",
+        [ESK_SOURCE_CONSUMER_GROUP_DESCRIBE] = "ConsumerGroupDescribe",
     };
     return api == ESK_SOURCE_METADATA
                ? &metadata
@@ -44,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     esk_buffer_append(&source.script, nul + 1, size - (size_t)(nul - data) - 1);
     source.ends = (data[0] & 0x40) != 0;
     source.read_bytes = data[0] & 0x80 ? 3 : SIZE_MAX;
-    enum esk_source_api api = (enum esk_source_api)(data[0] % ESK_SOURCE_API_VERSIONS);
+    enum esk_source_api api = (enum esk_source_api)((data[0] & 0x3f) % ESK_SOURCE_API_VERSIONS);
     struct esk_source_call call = {
         .api = api, .node = ESK_SOURCE_ANY, .request = empty_request(api), .done = on_done};
     ends = 0;

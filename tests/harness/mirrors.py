@@ -50,6 +50,13 @@ def states(status):
     return {(row["topic"], row["partition"]): row["state"] for row in status["partitions"]}
 
 
+def by_kind(status):
+    """Returns the listed warnings of each kind."""
+    texts = iter(status["warnings"])
+    return {group["kind"]: [next(texts) for _ in range(group["listed"])]
+            for group in status["warning_groups"]}
+
+
 def gauge(broker, name):
     prefix = f'esker_mirror_{name}{{mirror="prod"}} '
     lines = broker.client().get("/metrics").body.decode().splitlines()
@@ -98,6 +105,7 @@ class Mirror:
     def act(self, action, **fields):
         return self.client.post(f"{self.path}/{action}", fields)
 
-    def promote(self):
-        answer = self.act("promote")
+    def promote(self, *topics, **fields):
+        answer = self.act("promote", **fields, **({"topics": topics} if topics else {}))
         assert answer.status == 200, answer
+        return answer.json

@@ -54,7 +54,8 @@ def options(key_set):
 
 
 class Provider(http.server.ThreadingHTTPServer):
-    """Serves `keys` with `status`. Responses wait while the event `may_respond` is clear."""
+    """Serves `keys` with `status`. Responses wait while the event `may_respond` is clear. A POST
+    gets `grant`, and its form is added to `forms`."""
 
     def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -65,6 +66,7 @@ class Provider(http.server.ThreadingHTTPServer):
         self.status = 200
         self.authorization = None  # The header that a request must have.
         self.request_count = 0
+        self.grant, self.forms = {}, []
         self.has_request = threading.Event()
         self.may_respond = threading.Event()
         self.may_respond.set()
@@ -80,11 +82,15 @@ class Provider(http.server.ThreadingHTTPServer):
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_POST(self):
+        self.server.forms.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
+        self.do_GET(self.server.grant)
+
+    def do_GET(self, grant=None):
         self.server.request_count += 1
         self.server.has_request.set()
         self.server.may_respond.wait()
-        body = json.dumps({"keys": self.server.keys}).encode()
+        body = json.dumps({"keys": self.server.keys} if grant is None else grant).encode()
         is_allowed = self.headers["Authorization"] == self.server.authorization
         self.send_response(self.server.status if is_allowed else 403)
         self.send_header("Content-Length", str(len(body)))

@@ -17,6 +17,7 @@ APIS = {1: ("Fetch", 13), 2: ("ListOffsets", 7), 3: ("Metadata", 12), 9: ("Offse
         16: ("ListGroups", 4), 18: ("ApiVersions", 3), 23: ("OffsetForLeaderEpoch", 4),
         29: ("DescribeAcls", 3), 32: ("DescribeConfigs", 4)}
 TRANSACTIONAL, CONTROL = 0x10, 0x20
+BROKER = 4
 HUGE = b"a response with this value claims to have 1 GiB"
 DEFAULTS = {"retention.ms": "-1", "cleanup.policy": "delete"}
 
@@ -88,6 +89,7 @@ class ScriptedSource:
         self.connections = []
         self.acls = []  # The resources of a DescribeAcls response.
         self.groups, self.unlisted = {}, {}  # Each group's offset in t, or its error.
+        self.broker_config = {}
         self.throttled_fetches = 0  # That many responses name their partitions without records.
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -160,6 +162,10 @@ class ScriptedSource:
                 names = self.logs if asked is None else [topic["Name"] for topic in asked]
                 return {"Brokers": [{"NodeId": 1, "Host": "127.0.0.1", "Port": self.port}],
                         "ClusterId": self.cluster_id, "Topics": list(map(self.describe, names))}
+            case "DescribeConfigs" if [row for row in request["Resources"]
+                                       if row["ResourceType"] == BROKER]:
+                return {"Results": [request["Resources"][0] | {"Configs": [
+                    {"Name": name, "Value": value} for name, value in self.broker_config.items()]}]}
             case "DescribeConfigs":
                 return {"Results": [
                     resource | {"Configs": [{"Name": name, "Value": value} for name, value in

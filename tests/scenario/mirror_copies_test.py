@@ -6,7 +6,7 @@ import pytest
 
 from harness.access import Admin
 from harness.broker import BrokerFailed
-from harness.mirrors import Mirror
+from harness.mirrors import Mirror, by_kind
 
 
 @pytest.fixture
@@ -59,7 +59,8 @@ def test_acls_are_followed_and_local_ones_stay(source, target):
         target.allow("ann", "Read", "topic", name)
     mirror = mirror_of(source, target, acls=True)
     status = mirror.await_warning("user 'ann' has ACLs but cannot log in here")
-    assert len(status["warnings"]) == 1
+    assert {kind: len(texts) for kind, texts in by_kind(status).items()} == {
+        "local_acl": 1, "no_password": 1}
     mirror.refresh()
     assert topics_of_ann(target) == topics_of_ann(source) | {"local"}
     target.allow("ann", "Read", "topic", "adopted")
@@ -89,10 +90,10 @@ def remove(admin, path):
         assert admin.http.delete(f"/subjects/{path}{query}").status == 200
 
 
-def registry_of(admin):
+def registry_of(admin, query="?deleted=true"):
     get = admin.http.get
     found = {"": get("/config").json}
-    for row in get("/schemas?deleted=true").json["schemas"]:
+    for row in get(f"/schemas{query}").json["schemas"]:
         subject = row["subject"].replace("/", "%2F")
         path = f"/subjects/{subject}/versions/{row['version']}"
         found[path] = (get(f"{path}?deleted=true").json, get(path).status,
@@ -126,7 +127,8 @@ def test_schemas_are_followed_until_the_promotion(source, target):
     source.http.put("/config/gaps", {"compatibility": "FORWARD"})
     target.http.delete("/subjects/gaps")
     mirror.promote()
-    assert registry_of(target) == registry_of(source)
+    assert registry_of(target, "") == registry_of(source, "")
+    assert [target.http.get(f"/schemas/ids/{n}").status for n in range(2, 8)] == [200] * 6
     assert register(target, "own", "O").json["id"] == 8
     assert register(target, "same", "C").json["id"] == 3
 
@@ -152,7 +154,7 @@ def test_a_lost_registry_costs_no_schema(source, target, broker, query, next_id)
     assert mirror.refresh() == []
     assert registry_of(target) == registry_of(source)
     for url, words in ((f"{broker.url}/elsewhere", "status 404"),
-                       (broker.url, "has none of the copied schemas")):
+                       (broker.url, "has lost 1 of the 1 copied schemas")):
         mirror.change(schema_registry=url)
         mirror.await_warning(words)
     assert mirror.act(f"failover{query}").status == 200

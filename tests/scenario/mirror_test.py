@@ -78,10 +78,10 @@ def test_topics_follow_the_source_s_effective_settings_and_partitions(source, br
     source.esk("cluster", "defaults", "retention_ms=-1")
     there.create_topic("orders.eu", cleanup_policy="compact", timestamp_type="LogAppendTime",
                        segment_ms=60000, min_insync_replicas=2, partitioner="murmur2")
-    for name in "orders.taken", "old.orders", "__orders":
+    for name in "orders.taken", "old.orders":
         there.create_topic(name)
     client.create_topic("orders.taken")
-    create(broker, source, topics=["orders.*", "__.*"])
+    create(broker, source, topics=["orders.*"])
     status = catch_up(broker)
     assert list(states(status)) == [("orders", 0), ("orders.eu", 0)]
     assert sorted(status["warnings"]) == [
@@ -175,7 +175,7 @@ def test_a_promotion_keeps_the_offsets_and_exposes_a_forgotten_producer(source, 
     assert status["partitions"] == [{
         "topic": "orders", "partition": 0, "state": "promoted", "copied_offset": 6,
         "source_end_offset": 8, "lag_ms": 0, "error": None}]
-    assert "now ends at 8 on the source" in status["warnings"][-1]
+    assert "now ends at 8 on the source" in status["warnings"][0]
     assert gauge(broker, "diverged_partitions") == 1
     assert client.values("orders") == [*"abcdef", "new"]
     assert committed(broker.kafka(), "billing") == {("orders", 0): 6}

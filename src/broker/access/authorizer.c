@@ -2,6 +2,7 @@
 /* Decides requests from a caller's admin rights, ACLs and grants; see authorizer.h. The part that
  * needs the owners of groups is in group_access.c. */
 #include "broker/access/authorizer.h"
+#include "catalogue/mirror_copies.h"
 
 #include <stdio.h>
 
@@ -147,13 +148,15 @@ static enum esk_rule decide_subject(const struct esk_caller *caller,
 enum esk_rule esk_authorize(const struct esk_caller *caller, enum esk_acl_operation operation,
                             enum esk_acl_resource resource, struct esk_slice name,
                             struct esk_buffer *acl) {
-    return resource == ESK_RESOURCE_SUBJECT ? decide_subject(caller, operation, name, acl)
-                                            : decide(caller, operation, resource, name, acl);
+    return resource == ESK_RESOURCE_SUBJECT
+               ? decide_subject(caller, operation, esk_subject_unretained(name), acl)
+               : decide(caller, operation, resource, name, acl);
 }
 
 bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller,
                                          struct esk_slice subject) {
-    return decide(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, subject, NULL) == ESK_RULE_DENY;
+    return decide(caller, ESK_ACL_READ, ESK_RESOURCE_SUBJECT, esk_subject_unretained(subject),
+                  NULL) == ESK_RULE_DENY;
 }
 
 enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller,

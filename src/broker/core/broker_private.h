@@ -92,6 +92,7 @@ struct esk_broker {
     struct eski_integrity *integrity;           /* NULL in a standalone broker. */
     struct esk_platform *disk_timer;            /* NULL in a standalone broker. */
     atomic_bool can_lead;                       /* This node currently accepts leaderships. */
+    atomic_bool has_failed_mirror;              /* Only in the leader of the catalogue. */
 
     /* Set only in the first start after a restore or data loss (lifecycle/reconcile_private.h). */
     struct eski_reconciliation *reconciliation;

@@ -19,6 +19,7 @@
 #define ROUND_MS_MAX 600000
 #define GROUPS_PER_ITERATION 1000 /* The most groups for which one scan writes an entry. */
 #define COMMITS_PER_ENTRY 100000
+#define METADATA_BYTES_PER_ENTRY (1u << 20)
 
 struct sweep {
     struct esk_broker_shard *shard;
@@ -38,7 +39,8 @@ static uint64_t round_ms(const struct esk_broker_shard *shard) {
 }
 
 static bool can_expire(const struct esk_committed *commit) {
-    return commit->retention_ms == ESK_COMMIT_EXPIRES || commit->retention_ms > 0;
+    return commit->retention_ms == ESK_COMMIT_EXPIRES ||
+           commit->retention_ms == ESK_COMMIT_PROMOTED || commit->retention_ms > 0;
 }
 
 /* Returns whether the commit has expired, if its age counts from `earliest_ms` at the earliest. */
@@ -49,6 +51,16 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
                                ? commit->retention_ms
                                : (int64_t)sweep->shard->broker->options.offsets_retention_ms;
     return can_expire(commit) && sweep->now_ms - since_ms >= retention_ms;
+}
+
+/* The retention of a mirror's copy begins with the first scan after its topic's promotion. */
+static bool begins_retention(const struct sweep *sweep, const struct esk_committed *commit) {
+    if (commit->retention_ms != ESK_COMMIT_COPIED) {
+        return false;
+    }
+    const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
+    return topic != NULL && !esk_topic_is_following(topic) &&
+           esk_broker_has_level(sweep->shard->broker, ESK_LEVEL_4);
 }
 
 static void removed(struct esk_submit *submit, enum esk_err err) {
@@ -146,7 +158,7 @@ static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_gro
     struct esk_slice name = esk_consumer_group_name(state);
     struct esk_buffer changes;
     esk_buffer_init(&changes);
-    size_t count = 0;
+    size_t count = 0, expired_count = 0, metadata_bytes = 0;
     for (size_t i = 0; i < state->commits.count && count < COMMITS_PER_ENTRY; i++) {
         const struct esk_committed *commit = &state->commits.items[i];
         if (is_expired(sweep, commit, commit->retention_ms > 0 ? 0 : state->metadata_ms)) {
@@ -154,10 +166,18 @@ static void sweep_empty_group(struct sweep *sweep, const struct esk_consumer_gro
                 .topic = commit->topic, .partition = commit->partition, .offset = ESK_NO_COMMIT};
             esk_buffer_append(&changes, &change, sizeof(change));
             count++;
+            expired_count++;
+        } else if (metadata_bytes < METADATA_BYTES_PER_ENTRY && begins_retention(sweep, commit)) {
+            struct esk_committed change = *commit;
+            change.retention_ms = ESK_COMMIT_PROMOTED;
+            change.time_ms = sweep->now_ms;
+            esk_buffer_append(&changes, &change, sizeof(change));
+            metadata_bytes += change.metadata.size;
+            count++;
         }
     }
     bool has_been_idle = sweep->now_ms - state->metadata_ms >= (int64_t)round_ms(sweep->shard);
-    if (count == state->commits.count && has_been_idle) {
+    if (expired_count == state->commits.count && has_been_idle) {
         sweep->acted++;
         eski_consumer_group_delete_idle(
             eski_consumer_group_obtain(sweep->shard, name, sweep->partition));

@@ -6,9 +6,13 @@
 #define ESK_BROKER_MIRROR_STEP_H
 
 #include "base/error.h"
-#include "base/memory.h"
+#include "broker/mirror/warnings.h"
+
+/* Ends the text of a refusal that the operator may overrule. */
+#define ESK_MIRROR_INSIST "or insist with \"force\":true (--force in esk)"
 
 struct esk_broker_shard;
+struct esk_mirror_patterns;
 struct esk_source;
 
 struct esk_mirror_step {
@@ -18,9 +22,12 @@ struct esk_mirror_step {
     struct esk_arena *arena; /* Lives until the round ends. */
     uint64_t round_number;   /* Grows by one with each round on this node. */
     bool is_final;           /* The round belongs to a promotion, so nothing may be put off. */
+    bool is_forced;          /* The operator accepts what that promotion leaves behind. */
+    const struct esk_map *source_topics; /* Its keys are the names of the source's topics. */
+    struct esk_mirror_patterns *topic_patterns;
     /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
-    void (*warn)(struct esk_mirror_step *step, const char *format, ...)
-        __attribute__((format(printf, 2, 3)));
+    void (*warn)(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
+                 ...) __attribute__((format(printf, 3, 4)));
     /* Called once, also inside the starting call. An error becomes a warning and prevents a
      * promotion, with 409 for ESK_ERR_CONFLICT and otherwise with 503. */
     void (*done)(struct esk_mirror_step *step, enum esk_err err);

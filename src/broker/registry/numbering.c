@@ -4,6 +4,7 @@
  * registry's ids stay readable. A request that specifies an id or version either gets exactly that
  * value or fails. */
 #include "broker/registry/schemas_private.h"
+#include "catalogue/mirror_copies.h"
 
 static enum esk_err not_permitted(struct esk_schema_operation *operation, enum esk_err err) {
     operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
@@ -45,12 +46,14 @@ enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct
 }
 
 enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
-                                        const struct esk_schemas *schemas,
+                                        const struct esk_catalogue *catalogue,
                                         struct esk_error *error) {
+    const struct esk_schemas *schemas = &catalogue->schemas;
     const struct esk_subject *subject = esk_schemas_subject(schemas, operation->subject);
     const struct esk_schema *last = esk_subject_version(subject, 0, true);
     enum esk_err err;
-    operation->id = operation->work->same_id > 0 ? operation->work->same_id : schemas->next_id;
+    operation->id = operation->work->same_id > 0 ? operation->work->same_id
+                                                 : esk_catalogue_next_schema_id(catalogue);
     operation->version = last != NULL ? last->version + 1 : 1;
     if (operation->work->settings.mode == ESK_SCHEMA_MODE_IMPORT) {
         err = number_import(operation, schemas, subject, error);

@@ -108,11 +108,12 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (esk_schema_mode_is_read_only(esk_schemas_settings(schemas, subject).mode)) {
         return eski_schema_read_only(operation, error);
     }
-    const struct esk_mirror *mirror = esk_mirrors_copying_schemas(&catalogue->mirrors);
+    const struct esk_mirror *mirror = esk_mirrors_copying_schemas(
+        &catalogue->mirrors, esk_broker_has_level(operation->shard->broker, ESK_LEVEL_4));
     if (mirror != NULL) {
         operation->fault = ESK_SCHEMA_FAULT_READ_ONLY;
         return esk_fail(error, ESK_ERR_FORBIDDEN,
-                        "mirror '%.*s' copies the schemas; register on its source until all its "
+                        "mirror '%.*s' copies the schemas; register on its source until its first "
                         "topics are promoted",
                         (int)mirror->settings.name.size, (const char *)mirror->settings.name.data);
     }
@@ -129,7 +130,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         return esk_fail(error, ESK_ERR_NO_SPACE, "the schema registry is full: it holds %u MiB",
                         ESK_SCHEMAS_BYTES_MAX >> 20);
     }
-    if ((err = eski_schema_number_version(operation, schemas, error)) != ESK_OK) {
+    if ((err = eski_schema_number_version(operation, catalogue, error)) != ESK_OK) {
         return err;
     }
     const struct esk_schema *same = esk_schemas_find(schemas, work->same_id);

@@ -17,7 +17,8 @@ enum esk_err eski_schema_read_only(struct esk_schema_operation *operation, struc
 
 /* Assigns the schema id and version number of a new version (numbering.c). Runs in shard 0. */
 enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
-                                        const struct esk_schemas *schemas, struct esk_error *error);
+                                        const struct esk_catalogue *catalogue,
+                                        struct esk_error *error);
 /* Returns ESK_ERR_FORBIDDEN if the request specifies an id other than operation->id. */
 enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct esk_error *error);
 

@@ -17,7 +17,8 @@
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define REGISTRY_PREFIX "schema.registry."
 
-const char *const esk_source_mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", NULL};
+const char *const esk_source_mechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512",
+                                             "OAUTHBEARER", NULL};
 
 enum property {
     PROTOCOL,
@@ -25,6 +26,13 @@ enum property {
     MECHANISMS,
     USER,
     PASSWORD,
+    TOKEN_METHOD,
+    CLIENT_ID,
+    CLIENT_SECRET,
+    TOKEN_URL,
+    TOKEN_SCOPE,
+    TOKEN_EXTENSIONS,
+    TOKEN_AUTHORITIES,
     AUTHORITIES,
     CERTIFICATE,
     KEY,
@@ -44,6 +52,13 @@ static const char *const names[PROPERTIES + 1] = {
     [MECHANISMS] = "sasl.mechanisms",
     [USER] = "sasl.username",
     [PASSWORD] = "sasl.password",
+    [TOKEN_METHOD] = "sasl.oauthbearer.method",
+    [CLIENT_ID] = "sasl.oauthbearer.client.id",
+    [CLIENT_SECRET] = "sasl.oauthbearer.client.secret",
+    [TOKEN_URL] = "sasl.oauthbearer.token.endpoint.url",
+    [TOKEN_SCOPE] = "sasl.oauthbearer.scope",
+    [TOKEN_EXTENSIONS] = "sasl.oauthbearer.extensions",
+    [TOKEN_AUTHORITIES] = "https.ca.location",
     [AUTHORITIES] = "ssl.ca.location",
     [CERTIFICATE] = "ssl.certificate.location",
     [KEY] = "ssl.key.location",
@@ -172,6 +187,28 @@ static enum esk_err read_tls(const char *const *values, const char *directory,
     return ESK_OK;
 }
 
+static enum esk_err read_client(const char *const *values,
+                                struct esk_source_credentials *credentials,
+                                struct esk_error *error) {
+    if (choose(values[TOKEN_METHOD], (const char *[]){"oidc", NULL}) < 0) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s must be oidc", names[TOKEN_METHOD]);
+    }
+    if (values[CLIENT_ID] == NULL || values[CLIENT_SECRET] == NULL || values[TOKEN_URL] == NULL) {
+        return esk_fail(error, ESK_ERR_INVALID, "OAUTHBEARER needs %s, %s and %s", names[CLIENT_ID],
+                        names[CLIENT_SECRET], names[TOKEN_URL]);
+    }
+    if (!begins_with(values[TOKEN_URL], "https://") && !begins_with(values[TOKEN_URL], "http://")) {
+        return esk_fail(error, ESK_ERR_INVALID, "%s must be an http or https URL",
+                        names[TOKEN_URL]);
+    }
+    credentials->user = values[CLIENT_ID];
+    credentials->password = values[CLIENT_SECRET];
+    credentials->token_url = values[TOKEN_URL];
+    credentials->token_scope = values[TOKEN_SCOPE];
+    credentials->extensions = values[TOKEN_EXTENSIONS];
+    return ESK_OK;
+}
+
 static enum esk_err read_login(const char *const *values,
                                struct esk_source_credentials *credentials,
                                struct esk_error *error) {
@@ -189,19 +226,22 @@ static enum esk_err read_login(const char *const *values,
     credentials->has_tls = (protocol & TLS_BIT) != 0;
     credentials->has_sasl = (protocol & SASL_BIT) != 0;
     if (!credentials->has_sasl) {
-        return values[USER] == NULL
+        return values[USER] == NULL && values[CLIENT_ID] == NULL
                    ? ESK_OK
-                   : esk_fail(
-                         error, ESK_ERR_INVALID,
-                         "sasl.username needs the security.protocol SASL_SSL or SASL_PLAINTEXT");
+                   : esk_fail(error, ESK_ERR_INVALID,
+                              "%s needs the security.protocol SASL_SSL or SASL_PLAINTEXT",
+                              names[values[USER] != NULL ? USER : CLIENT_ID]);
     }
     const char *name = values[MECHANISM] != NULL ? values[MECHANISM] : values[MECHANISMS];
     int mechanism = name != NULL ? choose(name, esk_source_mechanisms) : -1;
     if (mechanism < 0) {
         return esk_fail(error, ESK_ERR_INVALID,
-                        "set sasl.mechanism to PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
+                        "set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER");
     }
     credentials->mechanism = (enum esk_source_mechanism)mechanism;
+    if (mechanism == ESK_SOURCE_OAUTHBEARER) {
+        return read_client(values, credentials, error);
+    }
     credentials->user = values[USER];
     credentials->password = values[PASSWORD];
     return values[USER] != NULL && values[PASSWORD] != NULL
@@ -229,6 +269,7 @@ enum esk_err esk_source_credentials_parse(struct esk_slice text, const char *dir
     credentials->registry_login = found.registry[REGISTRY_LOGIN];
     credentials->registry_token = found.registry[REGISTRY_TOKEN];
     struct esk_arena *paths = &credentials->paths;
+    credentials->token_authorities_path = locate(paths, directory, found.plain[TOKEN_AUTHORITIES]);
     err = err ? err : read_login(found.plain, credentials, error);
     err = err ? err : read_tls(found.plain, directory, paths, &credentials->tls, error);
     return err ? err

@@ -11,6 +11,7 @@ enum esk_source_mechanism {
     ESK_SOURCE_PLAIN,
     ESK_SOURCE_SCRAM_SHA_256,
     ESK_SOURCE_SCRAM_SHA_512,
+    ESK_SOURCE_OAUTHBEARER,
 };
 extern const char *const esk_source_mechanisms[]; /* The names, followed by NULL. */
 
@@ -19,7 +20,9 @@ struct esk_source_credentials {
     bool has_tls, has_sasl;
     struct esk_stream_tls_settings tls;
     enum esk_source_mechanism mechanism;
-    const char *user, *password;
+    const char *user, *password; /* For OAUTHBEARER, the client's id and secret. */
+    const char *token_url, *token_scope, *token_authorities_path;
+    const char *extensions; /* NAME=VALUE pairs of OAUTHBEARER, separated by commas. */
 
     struct esk_stream_tls_settings registry_tls;
     const char *registry_login; /* USER:PASSWORD */

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Prepares a new connection: the credentials file, ApiVersions, the SASL login if there is one, and
- * a Metadata request without topics for the cluster's id. Each step handles the previous step's
- * result, and then sends a request or gives work to a helper thread. A handshake that is abandoned
- * during such work is freed when the work returns. */
+/* Prepares a new connection: the credentials file, a token for OAUTHBEARER, ApiVersions, the SASL
+ * login if there is one, and a Metadata request without topics for the cluster's id. Each step
+ * handles the previous step's result, and then sends a request or gives work to a helper thread. A
+ * handshake that is abandoned during such work is freed when the work returns. */
 #include "broker/source/source_private.h"
 
+#include "base/hash.h"
 #include "base/time_units.h"
 
 #include <stdlib.h>
 
 #define STEP_TIMEOUT_MS 6000
+#define REFUSED_TOKEN_MS 5000 /* A refused token is tried again for this long. */
 
 typedef enum esk_err step_function(struct eski_source_handshake *handshake,
                                    struct esk_error *error);
@@ -28,6 +30,9 @@ struct eski_source_handshake {
     struct esk_stream_tls *tls;
     struct eski_source_sasl sasl;
     struct esk_error load_error;
+    struct eski_source_token token;
+
+    struct esk_executor *worker; /* A slow provider must not occupy a shared helper. */
 };
 
 static void destroy(struct eski_source_handshake *handshake) {
@@ -35,6 +40,7 @@ static void destroy(struct eski_source_handshake *handshake) {
         handshake->shard->broker->options.dialer->tls_free(handshake->tls);
     }
     eski_source_sasl_fini(&handshake->sasl);
+    eski_source_token_fini(&handshake->token);
     esk_source_credentials_fini(&handshake->credentials);
     free(handshake->file_name);
     free(handshake);
@@ -50,6 +56,10 @@ static void on_returned(struct esk_mail *mail) {
     struct eski_source_handshake *handshake = handshake_of(mail);
     eski_operation_end(handshake->shard);
     handshake->is_at_helper = false;
+    if (handshake->worker != NULL) {
+        esk_worker_destroy(handshake->shard->broker->options.platform, handshake->worker);
+        handshake->worker = NULL;
+    }
     if (handshake->connection != NULL) {
         eski_source_connection_wake(handshake->connection);
     } else {
@@ -70,6 +80,17 @@ static void load_files(struct esk_mail *mail) {
     eski_post(handshake->shard, mail, on_returned);
 }
 
+static void fetch_token(struct esk_mail *mail) {
+    struct eski_source_handshake *handshake = handshake_of(mail);
+    struct esk_error *error = &handshake->load_error;
+    error->code = eski_source_token_fetch(&handshake->credentials, &handshake->token, error);
+    if (error->code != ESK_OK) {
+        esk_wrap(error, "the provider in the credentials file %s gives no token",
+                 handshake->file_name);
+    }
+    eski_post(handshake->shard, mail, on_returned);
+}
+
 static void compute_proof(struct esk_mail *mail) {
     eski_source_sasl_prove(&handshake_of(mail)->sasl);
     eski_post(handshake_of(mail)->shard, mail, on_returned);
@@ -80,7 +101,8 @@ static void give_to_helper(struct eski_source_handshake *handshake,
     eski_operation_begin(handshake->shard);
     handshake->is_at_helper = true;
     handshake->mail.run = work;
-    esk_post(handshake->shard->broker->helpers, &handshake->mail);
+    esk_post(handshake->worker != NULL ? handshake->worker : handshake->shard->broker->helpers,
+             &handshake->mail);
 }
 
 /* --- The steps, from the last to the first --- */
@@ -124,10 +146,21 @@ static enum esk_err fail_login(const struct eski_source_handshake *handshake, in
 static enum esk_err check_login(const struct eski_source_handshake *handshake,
                                 struct esk_error *error) {
     const struct esk_kafka_sasl_authenticate_response *response = handshake->call.response;
-    return response->error_code == ESK_KAFKA_ERR_NONE
-               ? ESK_OK
-               : fail_login(handshake, response->error_code, "sasl.username and sasl.password",
-                            error);
+    if (handshake->credentials.mechanism != ESK_SOURCE_OAUTHBEARER) {
+        return response->error_code == ESK_KAFKA_ERR_NONE
+                   ? ESK_OK
+                   : fail_login(handshake, response->error_code, "sasl.username and sasl.password",
+                                error);
+    }
+    /* A broker refuses a token with a challenge, and sends the error code only in the next step. */
+    if (response->error_code == ESK_KAFKA_ERR_NONE && response->auth_bytes.size == 0) {
+        return ESK_OK;
+    }
+    uint64_t *renewal_ns = &handshake->connection->source->token.renewal_ns;
+    uint64_t soon_ns = esk_loop_now_ns(handshake->shard->loop) + REFUSED_TOKEN_MS * ESK_NS_PER_MS;
+    *renewal_ns = soon_ns < *renewal_ns ? soon_ns : *renewal_ns;
+    return fail_login(handshake, ESK_KAFKA_ERR_SASL_AUTHENTICATION_FAILED,
+                      "the client, scope and extensions", error);
 }
 
 static enum esk_err on_login(struct eski_source_handshake *handshake, struct esk_error *error) {
@@ -172,6 +205,10 @@ static enum esk_err on_mechanism(struct eski_source_handshake *handshake, struct
         return fail_login(handshake, response->error_code, "security.protocol and sasl.mechanism",
                           error);
     }
+    if (handshake->credentials.mechanism == ESK_SOURCE_OAUTHBEARER) {
+        eski_source_sasl_present(&handshake->sasl, handshake->token.text);
+        return authenticate(handshake, on_login, error);
+    }
     eski_source_sasl_begin(&handshake->sasl, handshake->shard->broker->options.platform);
     bool is_plain = handshake->credentials.mechanism == ESK_SOURCE_PLAIN;
     return authenticate(handshake, is_plain ? on_login : on_challenge, error);
@@ -196,11 +233,8 @@ static void on_stream(void *connection) {
     eski_source_connection_wake(connection);
 }
 
-static enum esk_err on_files(struct eski_source_handshake *handshake, struct esk_error *error) {
-    if (handshake->load_error.code != ESK_OK) {
-        *error = handshake->load_error;
-        return error->code;
-    }
+static enum esk_err connect_stream(struct eski_source_handshake *handshake,
+                                   struct esk_error *error) {
     struct eski_source_connection *connection = handshake->connection;
     struct esk_dialer *dialer = handshake->shard->broker->options.dialer;
     connection->stream =
@@ -210,6 +244,49 @@ static enum esk_err on_files(struct eski_source_handshake *handshake, struct esk
     eski_source_set_versions(connection, NULL);
     const struct esk_kafka_api_versions_request request = {0};
     return ask(handshake, ESK_SOURCE_API_VERSIONS, &request, on_versions, error);
+}
+
+static uint64_t hash_of_file(const struct eski_source_handshake *handshake) {
+    return esk_hash64(handshake->credentials.text.data, handshake->credentials.text.size);
+}
+
+static enum esk_err on_token(struct eski_source_handshake *handshake, struct esk_error *error) {
+    if (handshake->load_error.code != ESK_OK) {
+        *error = handshake->load_error;
+        return error->code;
+    }
+    struct eski_source_token *kept = &handshake->connection->source->token;
+    eski_source_token_fini(kept);
+    *kept =
+        (struct eski_source_token){.text = esk_text_copy(handshake->token.text),
+                                   .renewal_ns = esk_loop_now_ns(handshake->shard->loop) +
+                                                 handshake->token.lifetime_ms / 2 * ESK_NS_PER_MS,
+                                   .file_hash = hash_of_file(handshake)};
+    return connect_stream(handshake, error);
+}
+
+static enum esk_err on_files(struct eski_source_handshake *handshake, struct esk_error *error) {
+    const struct esk_broker_options *options = &handshake->shard->broker->options;
+    const struct eski_source_token *kept = &handshake->connection->source->token;
+    if (handshake->load_error.code != ESK_OK) {
+        *error = handshake->load_error;
+        return error->code;
+    }
+    if (handshake->credentials.mechanism != ESK_SOURCE_OAUTHBEARER) {
+        return connect_stream(handshake, error);
+    }
+    if (esk_loop_now_ns(handshake->shard->loop) < kept->renewal_ns &&
+        kept->file_hash == hash_of_file(handshake)) {
+        handshake->token.text = esk_text_copy(kept->text);
+        return connect_stream(handshake, error);
+    }
+    if (!options->dialer->allows_http) {
+        return esk_fail(error, ESK_ERR_UNSUPPORTED, "this broker cannot request tokens");
+    }
+    handshake->next = on_token;
+    handshake->worker = esk_worker_create(options->platform, "token", 1);
+    give_to_helper(handshake, fetch_token);
+    return ESK_OK;
 }
 
 /* --- Life cycle --- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client's messages of PLAIN (RFC 4616) and SCRAM (RFC 5802, without channel binding). As in
- * Kafka, names and passwords are used as they are, without SASLprep. */
+/* The client's messages of PLAIN (RFC 4616), OAUTHBEARER (RFC 7628) and SCRAM (RFC 5802, without
+ * channel binding). As in Kafka, names and passwords are used as they are, without SASLprep. */
 #include "broker/source/source_private.h"
 
 #include "security/secret.h"
@@ -12,6 +12,15 @@
 static enum esk_scram_hash hash_of(const struct eski_source_sasl *sasl) {
     return sasl->credentials->mechanism == ESK_SOURCE_SCRAM_SHA_256 ? ESK_SCRAM_SHA_256
                                                                     : ESK_SCRAM_SHA_512;
+}
+
+void eski_source_sasl_present(struct eski_source_sasl *sasl, const char *token) {
+    const char *extensions = sasl->credentials->extensions;
+    esk_buffer_format(&sasl->message, HEADER "\1auth=Bearer %s\1", token);
+    for (const char *at = extensions; at != NULL && *at != '\0'; at++) {
+        esk_buffer_u8(&sasl->message, *at == ',' ? 1 : (uint8_t)*at);
+    }
+    esk_buffer_append_text(&sasl->message, extensions != NULL ? "\1\1" : "\1");
 }
 
 void eski_source_sasl_begin(struct eski_source_sasl *sasl, struct esk_platform *platform) {
@@ -108,7 +117,8 @@ void eski_source_sasl_prove(struct eski_source_sasl *sasl) {
 
 enum esk_err eski_source_sasl_verify(const struct eski_source_sasl *sasl, struct esk_slice message,
                                      struct esk_error *error) {
-    if (sasl->credentials->mechanism == ESK_SOURCE_PLAIN) {
+    if (sasl->credentials->mechanism == ESK_SOURCE_PLAIN ||
+        sasl->credentials->mechanism == ESK_SOURCE_OAUTHBEARER) {
         return ESK_OK;
     }
     uint8_t expected[ESK_SCRAM_DIGEST_BYTES_MAX];

@@ -148,6 +148,7 @@ void esk_source_destroy(struct esk_source *source) {
         eski_source_connection_destroy(connection_at(source->connections.next));
     }
     esk_buffer_fini(&source->brokers);
+    eski_source_token_fini(&source->token);
     free(source->credentials);
     free(source);
 }
@@ -156,12 +157,14 @@ void esk_source_send(struct esk_source *source, struct esk_source_call *call) {
     ESK_ASSERT(call->api < ESK_SOURCE_API_VERSIONS);
     esk_source_release(call);
     struct esk_link *link = source->connections.next;
-    while (link != &source->connections && connection_at(link)->node != call->node) {
+    while (link != &source->connections &&
+           (connection_at(link)->node != call->node || connection_at(link)->queue != call->queue)) {
         link = link->next;
     }
     struct eski_source_connection *connection =
         link != &source->connections ? connection_at(link)
                                      : eski_source_connection_create(source, call->node);
+    connection->queue = call->queue;
     call->internal.owner = connection;
     esk_list_append(&connection->queued, &call->internal.link);
     eski_source_connection_wake(connection);

@@ -27,6 +27,8 @@ enum esk_source_api {
     ESK_SOURCE_LIST_GROUPS,             /* 2 to 5; a broker lists the groups that it coordinates. */
     ESK_SOURCE_OFFSET_FETCH,            /* 5 to 8; 8 has `groups` instead of one group. */
     ESK_SOURCE_DESCRIBE_ACLS,           /* 1 to 3 */
+    ESK_SOURCE_DESCRIBE_GROUPS,         /* 2 to 5 */
+    ESK_SOURCE_CONSUMER_GROUP_DESCRIBE, /* 0; only for a broker that lists such groups. */
     /* Only the client itself sends these three. */
     ESK_SOURCE_API_VERSIONS,
     ESK_SOURCE_SASL_HANDSHAKE,
@@ -39,13 +41,14 @@ enum esk_source_api {
 #define ESK_SOURCE_TIMEOUT_MS 15000
 #define ESK_SOURCE_CLUSTER_ID_BYTES 128
 
-/* One request and its response. The caller zeroes it before its first use, and sets the first six
+/* One request and its response. The caller zeroes it before its first use, and sets the first seven
  * members. The call and its request stay valid until `done` runs or the call is released. */
 struct esk_source_call {
     enum esk_source_api api;
     int32_t node; /* A broker that a Metadata response of this client named, or ESK_SOURCE_ANY. */
     const void *request; /* The API's struct of wire/kafka/messages.h, filled for all versions. */
     int16_t version_max; /* Lowers the API's highest version, unless it is 0. */
+    uint8_t queue; /* Calls for one broker share a connection only if their queues are equal. */
     /* How long the broker may stay silent after the request; 0 selects ESK_SOURCE_TIMEOUT_MS. Waits
      * for a throttle or for memory do not count. */
     uint32_t timeout_ms;

@@ -16,6 +16,14 @@ struct eski_source_broker {
     char address[ESK_ADDRESS_BYTES_MAX];
 };
 
+/* An access token for OAUTHBEARER. A zeroed struct has none. */
+struct eski_source_token {
+    char *text;
+    uint64_t lifetime_ms;
+    uint64_t renewal_ns; /* New connections use it until then. */
+    uint64_t file_hash;  /* Of the credentials with which it was fetched. */
+};
+
 struct esk_source {
     struct esk_broker_shard *shard;
     char *credentials;
@@ -26,12 +34,14 @@ struct esk_source {
     size_t turn; /* Selects the broker for ESK_SOURCE_ANY. */
     struct esk_link connections;
     uint64_t connection_serial;
+    struct eski_source_token token; /* The last one, which spares the provider a request. */
 };
 
 struct eski_source_connection {
     struct esk_link link;
     struct esk_source *source;
     int32_t node;
+    uint8_t queue;
     struct esk_timer timer;
     struct esk_link queued;   /* The unfinished calls; only the first can have been sent. */
     struct esk_link finished; /* The calls whose `done` is still to run. */
@@ -96,6 +106,13 @@ enum esk_err eski_source_handshake_step(struct eski_source_connection *connectio
 const char *eski_source_handshake_hint(const struct eski_source_handshake *handshake);
 void eski_source_handshake_end(struct eski_source_connection *connection);
 
+/* --- token.c --- */
+
+/* Asks the provider for a token, and sets its text and lifetime. It blocks for up to 5 s. */
+enum esk_err eski_source_token_fetch(const struct esk_source_credentials *credentials,
+                                     struct eski_source_token *token, struct esk_error *error);
+void eski_source_token_fini(struct eski_source_token *token); /* Wipes it, and leaves it zeroed. */
+
 /* --- sasl.c --- */
 
 #define ESKI_SOURCE_NONCE_BYTES 32
@@ -108,7 +125,9 @@ struct eski_source_sasl {
     struct esk_scram_verifier verifier;
 };
 
-/* Builds the first message, which is the only message of PLAIN. */
+/* Builds the only message of OAUTHBEARER. */
+void eski_source_sasl_present(struct eski_source_sasl *sasl, const char *token);
+/* Builds the first message of SCRAM, or the only message of PLAIN. */
 void eski_source_sasl_begin(struct eski_source_sasl *sasl, struct esk_platform *platform);
 enum esk_err eski_source_sasl_challenge(struct eski_source_sasl *sasl, struct esk_slice challenge,
                                         struct esk_error *error);

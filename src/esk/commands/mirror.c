@@ -2,8 +2,10 @@
 /* Implements the commands of `esk mirror` that manage a mirror's settings. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "esk/output/sanitize.h"
 #include "esk/output/terminal.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* An empty text removes the setting. */
@@ -46,6 +48,8 @@ static struct esk_buffer settings_body(const struct esk_arguments *arguments, bo
     write_text(&writer, "schema_registry", esk_arguments_value(arguments, "schema-registry"));
     write_patterns(&writer, "topics", esk_arguments_value(arguments, "topic"));
     write_patterns(&writer, "groups", esk_arguments_value(arguments, "group"));
+    write_patterns(&writer, "exclude_topics", esk_arguments_value(arguments, "exclude-topic"));
+    write_patterns(&writer, "exclude_groups", esk_arguments_value(arguments, "exclude-group"));
     if (esk_arguments_given(arguments, "acls") ||
         (!is_creation && esk_arguments_given(arguments, "no-acls"))) {
         esk_json_write_key(&writer, "acls");
@@ -79,11 +83,9 @@ int esk_mirror_create(struct esk_session *session) {
 
 int esk_mirror_list(struct esk_session *session) {
     static const struct esk_column columns[] = {
-        {"MIRROR", "name", false},
-        {"SOURCE", "bootstrap_servers", false},
-        {"TOPICS", "topics", false},
-        {"GROUPS", "groups", false},
-        {0},
+        {"MIRROR", "name", false},   {"SOURCE", "bootstrap_servers", false},
+        {"TOPICS", "topics", false}, {"GROUPS", "groups", false},
+        {"STATE", "state", false},   {0},
     };
     return esk_listing_get(session, "/admin/mirrors", "mirrors", columns);
 }
@@ -93,6 +95,7 @@ static void print_settings(struct esk_buffer *out, const struct esk_json_value *
     struct esk_json_value value;
     for (struct esk_slice name; esk_json_next_field(&fields, &name, &value);) {
         if (!esk_slice_equal(name, esk_slice_text("warnings")) &&
+            !esk_slice_equal(name, esk_slice_text("warning_groups")) &&
             !esk_slice_equal(name, esk_slice_text("partitions"))) {
             esk_buffer_format(out, "%-19.*s", (int)name.size, (const char *)name.data);
             esk_listing_field(out, name, &value);
@@ -127,8 +130,23 @@ int esk_mirror_delete(struct esk_session *session) {
     int code = deletes_topics ? esk_confirm(session, "Delete the mirror and its unpromoted topics?")
                               : ESK_EXIT_DONE;
     char *path = esk_path("/admin/mirrors/", name, deletes_topics ? "?delete_topics=true" : "");
-    code = code ? code
-                : esk_listing_do(session, "DELETE", path, esk_slice(NULL, 0), "%s deleted", name);
+    struct esk_json_value root, acl;
+    code = code ? code : esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
     free(path);
-    return code;
+    if (code != ESK_EXIT_DONE || session->is_json) {
+        return code ? code : esk_session_print_answer(session);
+    }
+    uint64_t removed = esk_json_field_number(&root, "removed_acls");
+    esk_buffer_format(&session->out, "%s deleted\n", name);
+    if (removed > 0) {
+        esk_buffer_format(&session->out, "%" PRIu64 " copied ACL%s removed\n", removed,
+                          removed == 1 ? "" : "s");
+    }
+    struct esk_json_iterator kept = esk_json_field_elements(&root, "kept_acls");
+    while (esk_json_next_element(&kept, &acl) && acl.type == ESK_JSON_STRING) {
+        esk_buffer_append_text(&session->out, "now a local ACL: ");
+        esk_sanitize_append(&session->out, acl.string, ESK_SANITIZE_LINE);
+        esk_buffer_u8(&session->out, '\n');
+    }
+    return esk_session_flush(session);
 }

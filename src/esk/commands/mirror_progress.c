@@ -38,6 +38,37 @@ static struct summary summarize(const struct esk_json_value *root, uint64_t lag_
     return summary;
 }
 
+static uint64_t print_some_warnings(struct esk_buffer *out, struct esk_json_iterator *warnings,
+                                    uint64_t count_max) {
+    uint64_t count = 0;
+    for (struct esk_json_value warning;
+         count < count_max && esk_json_next_element(warnings, &warning) &&
+         warning.type == ESK_JSON_STRING;
+         count++) {
+        esk_buffer_append_text(out, "warning: ");
+        esk_sanitize_append(out, warning.string, ESK_SANITIZE_LINE);
+        esk_buffer_u8(out, '\n');
+    }
+    return count;
+}
+
+static void print_warnings(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator warnings = esk_json_field_elements(root, "warnings");
+    struct esk_json_iterator groups = esk_json_field_elements(root, "warning_groups");
+    for (struct esk_json_value group; esk_json_next_element(&groups, &group);) {
+        uint64_t count = esk_json_field_number(&group, "count");
+        esk_buffer_u8(out, '\n');
+        esk_sanitize_append(out, esk_json_field_text(&group, "heading"), ESK_SANITIZE_LINE);
+        esk_buffer_format(out, " (%" PRIu64 "):\n", count);
+        uint64_t listed =
+            print_some_warnings(out, &warnings, esk_json_field_number(&group, "listed"));
+        if (count > listed) {
+            esk_buffer_format(out, "and %" PRIu64 " more\n", count - listed);
+        }
+    }
+    print_some_warnings(out, &warnings, UINT64_MAX); /* Older brokers have no groups. */
+}
+
 static int print_status(struct esk_session *session, const struct esk_json_value *root) {
     static const struct esk_column columns[] = {
         {"TOPIC", "topic", false},
@@ -52,15 +83,13 @@ static int print_status(struct esk_session *session, const struct esk_json_value
     uint64_t failed = summarize(root, 0).failed;
     if (!session->is_json) {
         esk_listing_table(&session->out, root, "partitions", columns);
-        struct esk_json_iterator warnings = esk_json_field_elements(root, "warnings");
-        for (struct esk_json_value warning;
-             esk_json_next_element(&warnings, &warning) && warning.type == ESK_JSON_STRING;) {
-            esk_buffer_append_text(&session->out, "warning: ");
-            esk_sanitize_append(&session->out, warning.string, ESK_SANITIZE_LINE);
-            esk_buffer_u8(&session->out, '\n');
-        }
+        print_warnings(&session->out, root);
     }
     int code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+    if (code == ESK_EXIT_DONE && failed == 0 && has_state(root, "failed")) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "the mirror has failed; the first warning says why");
+    }
     return code != ESK_EXIT_DONE || failed == 0
                ? code
                : esk_print_error(ESK_EXIT_FAILED,
@@ -88,7 +117,8 @@ static int await_copy(struct esk_session *session, const char *path, struct esk_
         partition_count = esk_json_count(&partitions);
         waited_ms = has_grown ? 0 : waited_ms;
         const struct summary summary = summarize(root, waited_ms > CURRENT_MS ? CURRENT_MS : 0);
-        if (summary.failed > 0 || (summary.lagging == 0 && was_current && !has_grown)) {
+        if (summary.failed > 0 || has_state(root, "failed") ||
+            (summary.lagging == 0 && was_current && !has_grown)) {
             break;
         }
         was_current = summary.lagging == 0;
@@ -133,6 +163,13 @@ static int post_action(struct esk_session *session, struct esk_retry *retry, con
     if (text.size > 0) {
         esk_json_write_key(&writer, field);
         esk_json_write_string(&writer, text);
+    }
+    static const char *const flags[][2] = {{"dry-run", "dry_run"}, {"force", "force"}};
+    for (size_t i = 0; strcmp(action, "/promote") == 0 && i < sizeof flags / sizeof *flags; i++) {
+        if (esk_arguments_given(arguments, flags[i][0])) {
+            esk_json_write_key(&writer, flags[i][1]);
+            esk_json_write_bool(&writer, true);
+        }
     }
     esk_json_close_object(&writer);
     char *path = esk_path("/admin/mirrors/", arguments->arguments[0], action);
@@ -235,9 +272,32 @@ static int switch_topics(struct esk_session *session, const char *action, const 
     return code ? code : require_topics(session, &root);
 }
 
+static int rehearse(struct esk_session *session, const char *offsets) {
+    struct esk_retry retry = esk_retry_of(session);
+    struct esk_json_value root, worst;
+    int code = post_action(session, &retry, "/promote", "offsets", esk_slice_text(offsets), &root);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    struct esk_json_iterator groups = esk_json_field_elements(&root, "warning_groups");
+    bool is_refused =
+        esk_json_next_element(&groups, &worst) &&
+        esk_slice_equal(esk_json_field_text(&worst, "severity"), esk_slice_text("refused"));
+    if (!session->is_json) {
+        esk_buffer_format(&session->out, "Nothing has been promoted. The promotion would %s.\n",
+                          is_refused ? "be refused" : "succeed");
+        print_warnings(&session->out, &root);
+    }
+    code = session->is_json ? esk_session_print_answer(session) : esk_session_flush(session);
+    return code ? code : is_refused ? ESK_EXIT_FAILED : ESK_EXIT_DONE;
+}
+
 int esk_mirror_promote(struct esk_session *session) {
     const char *offsets = esk_arguments_text(session->arguments, "offsets");
-    return switch_topics(session, "/promote", strcmp(offsets, "refuse") != 0 ? offsets : "");
+    offsets = strcmp(offsets, "refuse") != 0 ? offsets : "";
+    return esk_arguments_given(session->arguments, "dry-run")
+               ? rehearse(session, offsets)
+               : switch_topics(session, "/promote", offsets);
 }
 
 int esk_mirror_failover(struct esk_session *session) {

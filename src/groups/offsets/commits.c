@@ -197,7 +197,7 @@ static bool read_change(struct esk_reader *reader, struct esk_committed *change)
     change->retention_ms = esk_read_varint(reader);
     change->metadata = esk_read_bytes(reader, esk_read_uvarint(reader));
     return !reader->failed && leader_epoch == change->leader_epoch && change->time_ms >= 0 &&
-           change->retention_ms >= ESK_COMMIT_COPIED &&
+           change->retention_ms >= ESK_COMMIT_PROMOTED &&
            change->metadata.size <= ESK_COMMIT_METADATA_BYTES_MAX;
 }
 

@@ -13,6 +13,9 @@
 #define ESK_COMMIT_KEPT 0       /* As retention_ms: the committed offset never expires. */
 #define ESK_COMMIT_EXPIRES (-1) /* As retention_ms: the broker's offset retention applies. */
 #define ESK_COMMIT_COPIED (-2)  /* As retention_ms: a mirror copied it, and it never expires. */
+/* As retention_ms: a copy whose topic was promoted by time_ms, and which then expires like
+ * ESK_COMMIT_EXPIRES. It needs ESK_LEVEL_4. */
+#define ESK_COMMIT_PROMOTED (-3)
 
 struct esk_committed {
     uint64_t topic;
@@ -20,7 +23,7 @@ struct esk_committed {
     int32_t leader_epoch; /* The leader epoch of the last record consumed, or -1 if unknown. */
     uint64_t offset;
     int64_t time_ms; /* The commit time by the offset partition's clock, or 0 if unknown. */
-    /* One of the three constants above, or a positive duration counted from time_ms. */
+    /* One of the four constants above, or a positive duration counted from time_ms. */
     int64_t retention_ms;
     struct esk_slice metadata; /* Owned inside a struct esk_commits, and borrowed elsewhere. */
     /* If below 0, a Kafka client committed this value, and `offset` is 0. Only OffsetFetch shows

@@ -275,7 +275,8 @@ static void close_stream(struct esk_stream *base) {
 
 struct esk_dialer *esk_dialer_create(void) {
     struct dialer *dialer = esk_alloc(sizeof *dialer);
-    dialer->base = (struct esk_dialer){.tls_load = eski_trust_load,
+    dialer->base = (struct esk_dialer){.allows_http = true,
+                                       .tls_load = eski_trust_load,
                                        .tls_free = eski_trust_free,
                                        .open = open_stream,
                                        .write = write_stream,

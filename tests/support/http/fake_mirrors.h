@@ -12,7 +12,10 @@ const struct esk_mirrors *esk_broker_mirrors(const struct esk_broker_shard *shar
 }
 void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operation *operation) {
     (void)shard;
-    operation->done(operation, esk_fail(&operation->error, ESK_ERR_NOT_FOUND, "no such mirror"));
+    operation->done(operation,
+                    operation->verb == ESK_MIRROR_LIST
+                        ? ESK_OK
+                        : esk_fail(&operation->error, ESK_ERR_NOT_FOUND, "no such mirror"));
 }
 
 #endif

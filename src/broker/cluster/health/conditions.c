@@ -35,6 +35,9 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     if (may_copy && esk_broker_has_level(broker, ESK_LEVEL_3)) {
         conditions |= ESK_CONDITION_CATCHING_UP;
     }
+    if (atomic_load(&broker->has_failed_mirror) && esk_broker_has_level(broker, ESK_LEVEL_4)) {
+        conditions |= ESK_CONDITION_MIRROR_FAILED;
+    }
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;
     }

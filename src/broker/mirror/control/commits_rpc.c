@@ -20,6 +20,8 @@ struct comparison {
     struct esk_u64_map topics;
     struct esk_buffer changes; /* An array of struct esk_committed, for the current group. */
     size_t added_bytes;        /* The memory that the call's new commits need. */
+    uint64_t mirror_id;
+    bool has_moved; /* Of the current group. */
 };
 
 static struct esk_mirror_commits_call *call_of(struct esk_rpc *rpc) {
@@ -66,6 +68,24 @@ static void write_changes(struct comparison *comparison, struct esk_copied_group
     esk_buffer_fini(&commits);
 }
 
+/* Returns whether a client has committed here on a topic that the mirror has already switched. */
+static bool has_moved(const struct comparison *comparison, const struct esk_commits *commits) {
+    const struct esk_broker_shard *shard = comparison->call->rpc.server;
+    for (size_t i = 0; i < commits->count; i++) {
+        const struct esk_committed *commit = &commits->items[i];
+        if (commit->retention_ms == ESK_COMMIT_COPIED ||
+            commit->retention_ms == ESK_COMMIT_PROMOTED) {
+            continue;
+        }
+        const struct esk_topic *topic = esk_catalogue_topic(&shard->catalogue, commit->topic);
+        if (topic != NULL && topic->mirror_id == comparison->mirror_id &&
+            !esk_topic_is_following(topic)) {
+            return esk_broker_has_level(shard->broker, ESK_LEVEL_4);
+        }
+    }
+    return false;
+}
+
 /* Compares one partition's commits, of which either may be NULL. */
 static void compare_commit(struct comparison *comparison, struct esk_copied_group *group,
                            const struct esk_committed *local, const struct esk_committed *source) {
@@ -79,8 +99,12 @@ static void compare_commit(struct comparison *comparison, struct esk_copied_grou
         return;
     }
     bool is_equal = esk_committed_position(local) == change.offset;
-    if (local != NULL && local->retention_ms != ESK_COMMIT_COPIED &&
-        !comparison->call->overwrites) {
+    bool is_own = local != NULL && local->retention_ms != ESK_COMMIT_COPIED;
+    if (is_own && comparison->has_moved && (source == NULL || local->offset >= source->offset)) {
+        group->outcome = is_equal || group->outcome != ESK_COPIED_GROUP_EQUAL
+                             ? group->outcome
+                             : ESK_COPIED_GROUP_MOVED;
+    } else if (is_own && !comparison->call->overwrites) {
         group->outcome = is_equal ? group->outcome : ESK_COPIED_GROUP_DIFFERS;
     } else if (local == NULL || !is_equal || !esk_slice_equal(local->metadata, change.metadata)) {
         change.leader_epoch = -1;
@@ -104,6 +128,7 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
     }
     group->outcome = ESK_COPIED_GROUP_EQUAL;
     comparison->changes.size = 0;
+    comparison->has_moved = has_moved(comparison, &local);
     group->has_members =
         count > 0 && ((state != NULL && state->membership.member_count > 0) ||
                       eski_has_classic_members(eski_consumer_group_find(rpc->server, group->name)));
@@ -114,6 +139,8 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
         compare_commit(comparison, group, order <= 0 ? &local.items[l++] : NULL,
                        order >= 0 ? &source[s++] : NULL);
     }
+    /* The members of a moved group matter only if some of its commits are to be replaced. */
+    group->has_members &= !comparison->has_moved || group->outcome == ESK_COPIED_GROUP_DIFFERS;
     if (state != NULL && state->is_queue) {
         group->outcome = count > 0 ? ESK_COPIED_GROUP_IS_QUEUE : ESK_COPIED_GROUP_EQUAL;
     } else if (comparison->added_bytes > bytes_before &&
@@ -133,6 +160,7 @@ static void serve(struct esk_rpc *rpc, struct esk_partition *partition) {
         struct esk_topic *topic = esk_catalogue_topic(&rpc->server->catalogue, call->topics[i]);
         if (topic != NULL && esk_topic_is_following(topic)) {
             esk_u64_map_put(&comparison.topics, call->topics[i], topic);
+            comparison.mirror_id = topic->mirror_id;
         }
     }
     enum esk_err err = call->err = ESK_OK;

@@ -10,6 +10,8 @@ enum esk_copied_group_outcome {
     ESK_COPIED_GROUP_DIFFERS, /* A client has committed another offset here. */
     ESK_COPIED_GROUP_IS_QUEUE,
     ESK_COPIED_GROUP_NO_ROOM,
+    /* The group has moved in an earlier stage, and is ahead of the source. Needs ESK_LEVEL_4. */
+    ESK_COPIED_GROUP_MOVED,
 };
 
 struct esk_copied_group {

@@ -107,7 +107,7 @@ static void end_search(struct esk_rpc_round *calls) {
 }
 
 void eski_round_find_copied_groups(struct eski_round *round) {
-    if (round->group_patterns.count == 0 || round->mirror.following_count == 0) {
+    if (round->group_patterns.included_count == 0 || round->mirror.following_count == 0) {
         return;
     }
     struct search *search = eski_round_allocate(round, 1, sizeof(*search));

@@ -29,11 +29,14 @@ void eski_mirror_job_end(struct eski_mirror_job *job, enum esk_err err,
     struct esk_mirror_operation *operation = job->operation;
     if (err != ESK_OK) {
         operation->error = *error;
-    } else if (operation->verb != ESK_MIRROR_DELETE) {
+    } else if (operation->verb != ESK_MIRROR_DELETE && operation->verb != ESK_MIRROR_LIST) {
         err = return_settings(job);
     }
     eski_operation_end(job->shard);
     esk_buffer_fini(&job->fail_over.topic_ids);
+    esk_buffer_fini(&job->topics);
+    esk_buffer_fini(&job->groups);
+    esk_buffer_fini(&job->acls);
     free(job);
     operation->done(operation, err);
 }
@@ -57,9 +60,10 @@ static void run_verb(struct esk_timer *timer) {
         [ESK_MIRROR_VERIFY] = eski_mirror_verify,
         [ESK_MIRROR_PROMOTE] = eski_mirror_promote,
         [ESK_MIRROR_FAIL_OVER] = eski_mirror_fail_over,
+        [ESK_MIRROR_LIST] = eski_mirror_list,
     };
     struct eski_mirror_job *job = ESK_CONTAINER(timer, struct eski_mirror_job, timer);
-    if (job->operation->verb != ESK_MIRROR_CREATE) {
+    if (job->operation->verb != ESK_MIRROR_CREATE && job->operation->verb != ESK_MIRROR_LIST) {
         const struct esk_slice name = job->operation->settings.name;
         const struct esk_mirror *mirror = esk_mirrors_find(&job->shard->catalogue.mirrors, name);
         if (mirror == NULL) {
@@ -94,7 +98,8 @@ void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operati
                                     .timer.run = run_verb,
                                     .barrier.done = barrier_passed};
     eski_operation_begin(shard);
-    if (operation->verb != ESK_MIRROR_DESCRIBE && esk_catalogue_barrier_is_needed(shard)) {
+    if (operation->verb != ESK_MIRROR_DESCRIBE && operation->verb != ESK_MIRROR_LIST &&
+        esk_catalogue_barrier_is_needed(shard)) {
         esk_catalogue_barrier_begin(shard, &job->barrier);
     } else {
         esk_timer_start(shard->loop, &job->timer, job->started_ns);

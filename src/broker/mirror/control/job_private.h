@@ -19,6 +19,9 @@ struct eski_mirror_job {
     struct esk_change change;
     struct eski_mirror_switch fail_over;
     struct esk_mirror_control_call call;
+    struct esk_rpc_round reports;
+    struct esk_buffer topics, groups, acls; /* The lists of the entry that is being decided. */
+    size_t acl_count;
 };
 
 /* Completes the operation and frees the job. `error` is read unless `err` is ESK_OK. */
@@ -30,6 +33,7 @@ bool eski_mirror_job_list(struct eski_mirror_job *job);
 void eski_mirror_define(struct eski_mirror_job *job);
 void eski_mirror_delete(struct eski_mirror_job *job);
 void eski_mirror_describe(struct eski_mirror_job *job);
+void eski_mirror_list(struct eski_mirror_job *job);
 void eski_mirror_promote(struct eski_mirror_job *job);
 void eski_mirror_fail_over(struct eski_mirror_job *job);
 void eski_mirror_verify(struct eski_mirror_job *job);

@@ -4,8 +4,10 @@
 #include "broker/mirror/control/job_private.h"
 
 #include "broker/mirror/control/patterns.h"
+#include "broker/mirror/copies/acl_names.h"
 #include "broker/source/source.h"
 #include "broker/topics/topics.h"
+#include "catalogue/acls.h"
 
 #include <stdlib.h>
 
@@ -48,6 +50,14 @@ static enum esk_err check_settings(struct eski_mirror_job *job, struct esk_error
     struct esk_arena *arena = &job->operation->arena;
     enum esk_err err = check_patterns("topics", given->topics, error);
     err = err ? err : check_patterns("groups", given->groups, error);
+    err = err ? err : check_patterns("exclude_topics", job->operation->excluded_topics, error);
+    err = err ? err : check_patterns("exclude_groups", job->operation->excluded_groups, error);
+    if (err == ESK_OK &&
+        job->operation->excluded_topics.size + job->operation->excluded_groups.size > 0 &&
+        !esk_broker_has_level(job->shard->broker, ESK_LEVEL_4)) {
+        err = esk_fail(error, ESK_ERR_CONFLICT,
+                       "exclusions need feature level %d: upgrade all nodes first", ESK_LEVEL_4);
+    }
     if (err == ESK_OK && given->bootstrap_servers.data != NULL) {
         err = esk_source_check_servers(esk_arena_text(arena, given->bootstrap_servers), error);
     }
@@ -69,21 +79,47 @@ static struct esk_slice given_or(struct esk_slice given, struct esk_slice old) {
     return given.data != NULL ? given : old;
 }
 
-static struct esk_catalogue_change overlay(const struct esk_mirror_operation *operation,
-                                           struct esk_catalogue_mirror_defined settings) {
+/* Builds a stored list from its including and excluding patterns, either of which may be given. */
+static struct esk_slice merge_patterns(struct esk_slice old, struct esk_slice included,
+                                       struct esk_slice excluded, struct esk_buffer *list) {
+    struct esk_slice rest = given_or(included, old), pattern;
+    list->size = 0;
+    while (esk_mirror_patterns_next(&rest, false, &pattern)) {
+        esk_buffer_format(list, "%.*s\n", (int)pattern.size, (const char *)pattern.data);
+    }
+    for (rest = given_or(excluded, old);
+         esk_mirror_patterns_next(&rest, excluded.data == NULL, &pattern);) {
+        esk_buffer_format(list, "%c%.*s\n", ESK_MIRROR_EXCLUSION, (int)pattern.size,
+                          (const char *)pattern.data);
+    }
+    return esk_buffer_slice(list);
+}
+
+static enum esk_err overlay(struct eski_mirror_job *job,
+                            struct esk_catalogue_mirror_defined settings,
+                            struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_mirror_operation *operation = job->operation;
     const struct esk_catalogue_mirror_defined *given = &operation->settings;
-    if (given->topics.size > 0 && !esk_slice_equal(given->topics, settings.topics)) {
+    const struct esk_slice topics =
+        merge_patterns(settings.topics, given->topics, operation->excluded_topics, &job->topics);
+    if (topics.size > 0 && !esk_slice_equal(topics, settings.topics) && given->topics.size > 0) {
         settings.phase = ESK_MIRROR_FOLLOWING;
     }
     settings.bootstrap_servers = given_or(given->bootstrap_servers, settings.bootstrap_servers);
     settings.credentials = given_or(given->credentials, settings.credentials);
     settings.schema_registry = given_or(given->schema_registry, settings.schema_registry);
-    settings.topics = given_or(given->topics, settings.topics);
-    settings.groups = given_or(given->groups, settings.groups);
+    settings.topics = topics;
+    settings.groups =
+        merge_patterns(settings.groups, given->groups, operation->excluded_groups, &job->groups);
     settings.acls = operation->gives_acls ? given->acls : settings.acls;
     settings.bytes_per_sec = operation->gives_rate ? given->bytes_per_sec : settings.bytes_per_sec;
-    return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DEFINED,
-                                         .mirror_defined = settings};
+    if (settings.topics.size > UINT16_MAX || settings.groups.size > UINT16_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "patterns and their exclusions must have less than 64 KiB together");
+    }
+    *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DEFINED,
+                                           .mirror_defined = settings};
+    return ESK_OK;
 }
 
 static enum esk_err decide_creation(struct esk_change *change,
@@ -105,21 +141,20 @@ static enum esk_err decide_creation(struct esk_change *change,
         return esk_fail(error, ESK_ERR_CONFLICT, "a cluster has at most %d mirrors; delete one",
                         ESK_MIRRORS_MAX);
     }
-    *entry = overlay(operation, defaults);
-    return esk_tier_state_check_not_restoring(&catalogue->tier_state, error);
+    enum esk_err err = esk_tier_state_check_not_restoring(&catalogue->tier_state, error);
+    return err ? err : overlay(job_of(change), defaults, entry, error);
 }
 
 static enum esk_err decide_configuration(struct esk_change *change,
                                          const struct esk_catalogue *catalogue,
                                          struct esk_catalogue_change *entry,
                                          struct esk_error *error) {
-    const struct eski_mirror_job *job = job_of(change);
+    struct eski_mirror_job *job = job_of(change);
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, job->mirror_id);
     if (mirror == NULL) {
         return eski_mirror_deleted(error);
     }
-    *entry = overlay(job->operation, mirror->settings);
-    return ESK_OK;
+    return overlay(job, mirror->settings, entry, error);
 }
 
 void eski_mirror_define(struct eski_mirror_job *job) {
@@ -144,10 +179,52 @@ struct topic_deletion {
     struct eski_mirror_job *job;
 };
 
+static void name_kept_acls(const struct esk_mirror *mirror, struct esk_buffer *texts) {
+    struct esk_slice stored;
+    struct esk_acl acl;
+    void *value;
+    texts->size = 0;
+    for (size_t at = 0; esk_map_next(&mirror->acls, &at, &stored, &value);) {
+        char text[ESK_ACL_FORMATTED_BYTES];
+        if (esk_stored_acl_decode(stored, &acl)) {
+            esk_acl_format(&acl, text);
+            esk_buffer_append(texts, text, strlen(text) + 1);
+        }
+    }
+}
+
+/* Lists one entry's worth of the copied ACLs that match no remaining topic, and counts them. The
+ * clients of promoted topics still need the ACLs on groups and other resources. */
+static size_t list_unused_acls(const struct esk_catalogue *catalogue,
+                               const struct esk_mirror *mirror, enum esk_acl_permission permission,
+                               struct esk_buffer *list) {
+    struct esk_acl_names topics = {0};
+    struct esk_slice name, stored;
+    struct esk_acl acl;
+    size_t count = 0;
+    void *value;
+    for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, &name, &value);) {
+        esk_acl_names_add(&topics, name);
+    }
+    for (size_t at = 0;
+         list->size < ESK_ACL_ENTRY_BYTES && esk_map_next(&mirror->acls, &at, &stored, &value);) {
+        if (esk_stored_acl_decode(stored, &acl) && acl.permission == permission &&
+            (acl.resource == ESK_RESOURCE_TOPIC ? esk_acl_names_match(&topics, &acl).count == 0
+                                                : mirror->promoted_count == 0)) {
+            esk_buffer_append(list, stored.data, stored.size);
+            count++;
+        }
+    }
+    esk_acl_names_fini(&topics);
+    return count;
+}
+
+/* Removes unused ACLs as long as there are any, ALLOW before DENY, and then the mirror. */
 static enum esk_err decide_deletion(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
-    uint64_t id = job_of(change)->mirror_id;
+    struct eski_mirror_job *job = job_of(change);
+    uint64_t id = job->mirror_id;
     const struct esk_mirror *mirror = esk_mirrors_find_id(&catalogue->mirrors, id);
     if (mirror == NULL) {
         return eski_mirror_deleted(error);
@@ -159,12 +236,34 @@ static enum esk_err decide_deletion(struct esk_change *change,
                         ESKI_NAME(mirror->settings.name), mirror->following_count,
                         mirror->following_count == 1 ? "" : "s");
     }
+    job->acls.size = job->acl_count = 0;
+    if (job->operation->deletes_topics) {
+        job->acl_count = list_unused_acls(catalogue, mirror, ESK_ACL_ALLOW, &job->acls);
+        job->acl_count += list_unused_acls(catalogue, mirror, ESK_ACL_DENY, &job->acls);
+    }
+    if (job->acl_count > 0) {
+        *entry = (struct esk_catalogue_change){
+            .kind = ESK_CATALOGUE_MIRROR_ACLS,
+            .mirror_acls = {.mirror = id, .removes = true, .acls = esk_buffer_slice(&job->acls)}};
+        return ESK_OK;
+    }
+    name_kept_acls(mirror, &job->operation->kept_acls);
     *entry =
         (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_DELETED, .mirror_deleted = {id}};
     return ESK_OK;
 }
 
 static void delete_next(struct eski_mirror_job *job);
+
+static void deletion_written(struct esk_change *change, enum esk_err err) {
+    struct eski_mirror_job *job = job_of(change);
+    if (err != ESK_OK || job->acl_count == 0) {
+        end_with_change(change, err);
+    } else {
+        job->operation->removed_acl_count += job->acl_count;
+        delete_next(job);
+    }
+}
 
 static void topic_deleted(struct esk_topic_operation *operation, enum esk_err err) {
     struct topic_deletion *deletion = ESK_CONTAINER(operation, struct topic_deletion, operation);
@@ -191,8 +290,8 @@ static void delete_next(struct eski_mirror_job *job) {
             return;
         }
     }
-    job->change =
-        (struct esk_change){.decide = decide_deletion, .done = end_with_change, .frees_room = true};
+    job->change = (struct esk_change){
+        .decide = decide_deletion, .done = deletion_written, .frees_room = true};
     esk_change_submit(job->shard, &job->change);
 }
 
@@ -209,8 +308,9 @@ void eski_mirror_delete(struct eski_mirror_job *job) {
         delete_next(job);
         return;
     }
-    /* Without patterns, the mirror does not create the deleted topics again. */
-    job->operation->settings.topics = esk_slice_text("");
+    /* With these settings, the mirror does not copy the deleted topics and ACLs again. */
+    job->operation->settings.topics = job->operation->excluded_topics = esk_slice_text("");
+    job->operation->gives_acls = true;
     job->change = (struct esk_change){
         .decide = decide_configuration, .done = patterns_cleared, .frees_room = true};
     esk_change_submit(job->shard, &job->change);

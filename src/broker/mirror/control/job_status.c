@@ -1,35 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The operations that return a mirror's status: describe, promote and fail-over. The warnings come
- * from the catalogue's leader, and the rest from the partitions' leaders. A switch completes when
- * all its partitions accept writes. */
+/* The operations that return a mirror's status: list, describe, promote and fail-over. The warnings
+ * come from the catalogue's leader, and the rest from the partitions' leaders. A switch completes
+ * when all its partitions accept writes. */
 #include "broker/mirror/control/job_private.h"
 
 #include "base/time_units.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 /* A switch begins no query after this time, so that it ends within 20 s. */
 #define SWITCH_TIMEOUT_MS 15000
 
-static void add_warning(struct eski_mirror_job *job, const char *text) {
-    esk_buffer_append(&job->operation->warnings, text, strlen(text) + 1);
+/* Under a transactional load, some transaction is always open for a moment. */
+#define OPEN_TRANSACTION_MS 2000
+
+static void warn_about(struct esk_mirror_warnings *warnings,
+                       const struct esk_mirror_partition *row) {
+    char text[2 * ESK_ERROR_TEXT_BYTES];
+    if (row->warning[0] != '\0') {
+        snprintf(text, sizeof text, "%s/%u: %s", row->topic, row->partition, row->warning);
+        esk_mirror_warnings_add(warnings, ESK_WARN_RECORDS, text);
+    }
+    if (row->is_known && row->state == ESK_MIRROR_PARTITION_FOLLOWING &&
+        row->lag_ms >= OPEN_TRANSACTION_MS && row->source_stable_offset < row->source_end_offset &&
+        (int64_t)row->copied_offset == row->source_stable_offset) {
+        snprintf(text, sizeof text, ESKI_OPEN_TRANSACTION, row->topic, row->partition,
+                 row->source_stable_offset);
+        esk_mirror_warnings_add(warnings, ESK_WARN_ERROR, text);
+    }
 }
 
 static void return_status(struct eski_mirror_table *table) {
     struct eski_mirror_job *job = ESK_CONTAINER(table, struct eski_mirror_job, table);
     struct esk_u64_map rows = {0};
-    size_t warning_count = 0;
+
     for (size_t i = 0; i < table->count; i++) {
         struct esk_mirror_partition *row = &table->rows[i];
         if (row->phase == ESK_MIRROR_PROMOTED) {
             esk_u64_map_put(&rows, row->group_id, row);
         }
-        if (row->warning[0] != '\0' && warning_count++ < ESKI_MIRROR_WARNINGS_MAX) {
-            esk_buffer_format(&job->operation->warnings, "%s/%u: ", row->topic, row->partition);
-            add_warning(job, row->warning);
-        }
+        warn_about(&job->operation->warnings, row);
+        job->operation->has_failed |= row->state == ESK_MIRROR_PARTITION_FAILED;
     }
-    if (warning_count > ESKI_MIRROR_WARNINGS_MAX) {
-        add_warning(job, "further partitions have warnings");
-    }
+    job->operation->has_failed |= job->operation->warnings.groups[ESK_WARN_FAILED].count > 0;
     for (struct esk_reader ends = esk_reader(job->call.ends); esk_reader_left(&ends) >= 16;) {
         struct esk_mirror_partition *row = esk_u64_map_get(&rows, esk_read_u64(&ends));
         int64_t end_offset = (int64_t)esk_read_u64(&ends);
@@ -70,8 +84,8 @@ static void check_writable(struct eski_mirror_table *table) {
 
 static void query_leaders(struct esk_timer *timer) {
     struct eski_mirror_job *job = ESK_CONTAINER(timer, struct eski_mirror_job, timer);
-    eski_mirror_table_query(
-        &job->table, job->operation->verb == ESK_MIRROR_DESCRIBE ? return_status : check_writable);
+    bool switches = job->operation->verb != ESK_MIRROR_DESCRIBE && !job->operation->is_dry_run;
+    eski_mirror_table_query(&job->table, switches ? check_writable : return_status);
 }
 
 static void leader_responded(struct esk_rpc *rpc, enum esk_err err) {
@@ -80,12 +94,13 @@ static void leader_responded(struct esk_rpc *rpc, enum esk_err err) {
         eski_mirror_job_end(job, err, &rpc->error);
         return;
     }
+    job->operation->warnings.lists_all = job->operation->is_dry_run;
     if (err != ESK_OK) {
-        add_warning(job, "no metadata is copied, because the catalogue has no reachable leader; "
-                         "see esk cluster nodes");
+        esk_mirror_warnings_add(&job->operation->warnings, ESK_WARN_ERROR,
+                                "no metadata is copied, because the catalogue has no reachable "
+                                "leader; see esk cluster nodes");
     } else {
-        esk_buffer_append(&job->operation->warnings, job->call.warnings.data,
-                          job->call.warnings.size);
+        esk_mirror_warnings_decode(&job->operation->warnings, job->call.warnings);
     }
     if (eski_mirror_job_list(job)) {
         job->timer.run = query_leaders;
@@ -103,7 +118,9 @@ static void call_leader(struct eski_mirror_job *job, enum esk_mirror_request req
         .mirror_id = job->mirror_id,
         .request = request,
         .topics = job->operation->topics,
-        .offsets = job->operation->offsets};
+        .offsets = job->operation->offsets,
+        .is_dry_run = job->operation->is_dry_run,
+        .is_forced = job->operation->is_forced};
     esk_rpc_send(job->shard, &job->call.rpc);
 }
 
@@ -112,8 +129,50 @@ void eski_mirror_describe(struct eski_mirror_job *job) {
                 job->operation->refreshes ? ESK_MIRROR_REQUEST_ROUND : ESK_MIRROR_REQUEST_REPORT);
 }
 
+static bool prepare_report(struct esk_rpc_round *reports, size_t index, struct esk_rpc *rpc) {
+    struct eski_mirror_job *job = ESK_CONTAINER(reports, struct eski_mirror_job, reports);
+    const struct esk_mirrors *mirrors = &job->shard->catalogue.mirrors;
+    rpc->group_id = ESK_CATALOGUE_GROUP;
+    rpc->arena = &job->operation->arena;
+    ESK_CONTAINER(rpc, struct esk_mirror_control_call, rpc)->mirror_id =
+        mirrors->all[index].settings.id;
+    return index < mirrors->count;
+}
+
+static void collect_report(struct esk_rpc_round *reports, size_t index, struct esk_rpc *rpc,
+                           enum esk_err err) {
+    const struct esk_mirror_control_call *call =
+        ESK_CONTAINER(rpc, struct esk_mirror_control_call, rpc);
+    if (err == ESK_OK && call->has_failed) {
+        ESK_CONTAINER(reports, struct eski_mirror_job, reports)->operation->failed_ids[index] =
+            call->mirror_id;
+    }
+}
+
+static void end_list(struct esk_rpc_round *reports) {
+    eski_mirror_job_end(ESK_CONTAINER(reports, struct eski_mirror_job, reports), ESK_OK, NULL);
+}
+
+void eski_mirror_list(struct eski_mirror_job *job) {
+    job->reports = (struct esk_rpc_round){.kind = &esk_mirror_control_rpc,
+                                          .count = job->shard->catalogue.mirrors.count,
+                                          .width = 1, /* The calls share an arena. */
+                                          .prepare = prepare_report,
+                                          .collect = collect_report,
+                                          .done = end_list};
+    esk_rpc_round_start(job->shard, &job->reports);
+}
+
 void eski_mirror_promote(struct eski_mirror_job *job) {
-    call_leader(job, ESK_MIRROR_REQUEST_PROMOTION);
+    struct esk_error error;
+    /* A leader of release 0.4 would take a dry run for a promotion. */
+    if (job->operation->is_dry_run && !esk_broker_has_level(job->shard->broker, ESK_LEVEL_4)) {
+        esk_fail(&error, ESK_ERR_CONFLICT,
+                 "a dry run needs feature level %d: upgrade all nodes first", ESK_LEVEL_4);
+        eski_mirror_job_end(job, error.code, &error);
+    } else {
+        call_leader(job, ESK_MIRROR_REQUEST_PROMOTION);
+    }
 }
 
 static void failed_over(struct esk_change *change, enum esk_err err) {

@@ -35,8 +35,12 @@ static bool has_waited(const struct eski_mirror_worker *worker,
 static void respond(struct eski_mirror_worker *worker, struct esk_mirror_control_call *call,
                     enum esk_err err) {
     esk_list_remove(&call->link);
+    const struct esk_mirror_warnings *warnings = worker->served == call && call->is_dry_run
+                                                     ? &worker->round.warnings
+                                                     : &worker->report.warnings;
     worker->served = worker->served == call ? NULL : worker->served;
-    call->warnings = esk_arena_copy(call->rpc.arena, esk_buffer_slice(&worker->report.warnings));
+    call->warnings = esk_mirror_warnings_encode(warnings, call->rpc.arena);
+    call->has_failed = eski_mirror_report_has_failure(&worker->report);
     call->ends = esk_arena_copy(call->rpc.arena, esk_buffer_slice(&worker->report.ends));
     esk_rpc_respond(&call->rpc, err);
 }
@@ -59,18 +63,18 @@ static void abandon(struct eski_mirror_worker *worker, struct esk_mirror_control
 static void round_ended(struct eski_round *round) {
     struct eski_mirror_worker *worker = ESK_CONTAINER(round, struct eski_mirror_worker, round);
     struct esk_mirror_control_call *call = round->is_cancelled ? NULL : worker->served;
-    if (!round->is_cancelled) {
+    if (!round->is_cancelled && !round->is_dry_run) {
         eski_mirror_report_update(worker);
     }
     /* Elections on either side take longer, and among many partitions there is often one. */
     bool is_electing = round->metadata != NULL && round->error.code == ESK_ERR_UNAVAILABLE;
-    if (call != NULL && round->step.is_final && round->is_transient &&
+    bool promotes = round->step.is_final && !round->is_dry_run;
+    if (call != NULL && promotes && round->is_transient &&
         !has_waited(worker, call, is_electing ? LAG_WAIT_MS : RETRY_PERIOD_MS)) {
         worker->retry_ns = now_ns(worker) + TICK_MS * ESK_NS_PER_MS;
     } else if (call != NULL) {
         call->rpc.error = round->error;
-        respond(worker, call,
-                round->step.is_final || !round->metadata ? round->error.code : ESK_OK);
+        respond(worker, call, promotes || !round->metadata ? round->error.code : ESK_OK);
     }
     uint64_t follow_up_ns = now_ns(worker) + FOLLOW_UP_MS * ESK_NS_PER_MS;
     if ((round->step.is_final || round->has_new_partitions) && follow_up_ns < worker->due_ns) {
@@ -98,7 +102,10 @@ static void start_round(struct eski_mirror_worker *worker, struct esk_mirror_con
         round->step.is_final = true;
         round->chosen = call->topics;
         round->offsets = call->offsets;
-        round->lag_deadline_ns = call->arrived_ns + LAG_WAIT_MS * ESK_NS_PER_MS;
+        round->step.is_forced = call->is_forced;
+        round->is_dry_run = round->warnings.lists_all = call->is_dry_run;
+        round->lag_deadline_ns =
+            call->is_dry_run ? 0 : call->arrived_ns + LAG_WAIT_MS * ESK_NS_PER_MS;
     }
     worker->served = call;
     worker->is_running = true;
@@ -227,11 +234,14 @@ static void tick(struct esk_timer *timer) {
             retire(worker);
         }
     }
+    bool has_failure = false;
     for (size_t i = 0; leads && i < mirrors->count; i++) {
         struct eski_mirror_worker *worker = obtain_worker(control, mirrors->all[i].settings.id);
         take_settings(worker, &mirrors->all[i]);
         advance(worker);
+        has_failure |= eski_mirror_report_has_failure(&worker->report);
     }
+    atomic_store(&shard->broker->has_failed_mirror, has_failure);
     if (!shard->stopping && (mirrors->count > 0 || !esk_list_empty(&control->workers))) {
         esk_timer_start(shard->loop, timer, esk_loop_now_ns(shard->loop) + TICK_MS * ESK_NS_PER_MS);
     }
@@ -294,18 +304,31 @@ static void expedite(struct esk_rpc *rpc) {
             call_of(rpc), ESK_ERR_UNAVAILABLE, "a node is stopping; repeat the request");
 }
 
+/* Release 0.4 does not send the fields that follow this test. */
+static bool has_more(const struct esk_serde *serde) {
+    return !esk_serde_is_decoding(serde) || esk_reader_left(&serde->in) > 0;
+}
+
 static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, call_of(rpc)->mirror_id);
     ESK_SERDE(serde, call_of(rpc)->request);
     ESK_SERDE(serde, call_of(rpc)->offsets);
     esk_serde_bytes(serde, &call_of(rpc)->topics);
+    if (has_more(serde)) {
+        ESK_SERDE(serde, call_of(rpc)->is_dry_run);
+        ESK_SERDE(serde, call_of(rpc)->is_forced);
+    }
 }
 
 static void serde_report(struct esk_serde *serde, struct esk_rpc *rpc) {
-    struct esk_slice *warnings = &call_of(rpc)->warnings;
+    struct esk_slice *warnings = &call_of(rpc)->warnings.texts;
     esk_serde_bytes(serde, warnings);
     esk_serde_require(serde, warnings->size == 0 || warnings->data[warnings->size - 1] == 0);
     esk_serde_bytes(serde, &call_of(rpc)->ends);
+    if (has_more(serde)) {
+        esk_serde_bytes(serde, &call_of(rpc)->warnings.kinds);
+        ESK_SERDE(serde, call_of(rpc)->has_failed);
+    }
 }
 
 const struct esk_rpc_kind esk_mirror_control_rpc = {

@@ -29,7 +29,9 @@ struct esk_mirror_control_call {
     enum esk_mirror_request request;
     struct esk_slice topics; /* As in struct esk_mirror_operation. */
     enum esk_mirror_offsets offsets;
-    struct esk_slice warnings; /* Output. Each is followed by a NUL. */
+    bool is_dry_run, is_forced;
+    struct esk_encoded_warnings warnings; /* Output. */
+    bool has_failed;                      /* Output: the last round found a failure. */
     /* Output: the Raft group id and the source's end of each promoted partition, as u64. */
     struct esk_slice ends;
     /* The leader's state: */

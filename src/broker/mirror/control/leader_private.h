@@ -8,7 +8,8 @@
 
 /* The findings of the last metadata round. */
 struct eski_mirror_report {
-    struct esk_buffer warnings, ends; /* As in struct esk_mirror_control_call. */
+    struct esk_mirror_warnings warnings;
+    struct esk_buffer ends; /* As in struct esk_mirror_control_call. */
     uint64_t warning_count, lag_ms, failed_count, diverged_count;
     uint64_t complete_ns; /* When the last round without an error ended, or else the term began. */
     struct esk_error error; /* The first one, if any. */
@@ -38,5 +39,9 @@ struct eski_mirror_control {
 /* Takes the findings of the worker's finished round. */
 void eski_mirror_report_update(struct eski_mirror_worker *worker);
 void eski_mirror_report_clear(struct eski_mirror_report *report);
+
+static inline bool eski_mirror_report_has_failure(const struct eski_mirror_report *report) {
+    return report->failed_count + report->warnings.groups[ESK_WARN_FAILED].count > 0;
+}
 
 #endif

@@ -6,22 +6,21 @@
 #include "observe/exposition.h"
 
 void eski_mirror_report_clear(struct eski_mirror_report *report) {
-    esk_buffer_fini(&report->warnings);
+    esk_mirror_warnings_fini(&report->warnings);
     esk_buffer_fini(&report->ends);
     *report = (struct eski_mirror_report){.complete_ns = report->complete_ns};
 }
 
 static void take_ends(struct eski_mirror_report *report, const struct eski_round *round) {
     if (!round->step.is_final) {
-        report->ends.size = report->diverged_count = 0;
+        report->ends.size = 0;
+        report->diverged_count = round->diverged_count;
     }
     for (size_t i = 0; i < round->table.count; i++) {
         const struct esk_mirror_partition *row = &round->table.rows[i];
         if (round->ends[i] >= 0) {
             esk_buffer_u64(&report->ends, row->group_id);
             esk_buffer_u64(&report->ends, (uint64_t)round->ends[i]);
-            report->diverged_count +=
-                row->is_known && (uint64_t)round->ends[i] > row->copied_offset;
         }
     }
 }
@@ -34,8 +33,10 @@ void eski_mirror_report_update(struct eski_mirror_worker *worker) {
         take_ends(report, round);
     }
     if (!round->step.is_final || !has_error) {
-        report->warnings.size = 0;
-        esk_buffer_append(&report->warnings, round->warnings.data, round->warnings.size);
+        esk_mirror_warnings_fini(&report->warnings);
+        esk_map_fini(&round->warnings.seen);
+        report->warnings = round->warnings;
+        round->warnings = (struct esk_mirror_warnings){0};
     }
     if (round->step.is_final) {
         return;
@@ -50,7 +51,7 @@ void eski_mirror_report_update(struct eski_mirror_worker *worker) {
     report->error = round->error;
     report->complete_ns = has_error ? report->complete_ns : esk_loop_now_ns(worker->shard->loop);
     report->lag_ms = report->failed_count = 0;
-    report->warning_count = round->warning_count;
+    report->warning_count = esk_mirror_warnings_count(&report->warnings);
     for (size_t i = 0; i < round->table.count; i++) {
         const struct esk_mirror_partition *row = &round->table.rows[i];
         report->warning_count += row->warning[0] != '\0';

@@ -5,6 +5,7 @@
 #define ESK_BROKER_MIRROR_CONTROL_MIRRORS_H
 
 #include "broker/mirror/records/records.h"
+#include "broker/mirror/warnings.h"
 #include "catalogue/mirrors.h"
 
 enum esk_mirror_verb {
@@ -15,6 +16,7 @@ enum esk_mirror_verb {
     ESK_MIRROR_VERIFY,
     ESK_MIRROR_PROMOTE,
     ESK_MIRROR_FAIL_OVER,
+    ESK_MIRROR_LIST, /* Needs no name. Its only output is `failed_ids`. */
 };
 
 /* What a promotion does with local commits that differ from the source's. */
@@ -64,10 +66,12 @@ struct esk_mirror_operation {
      * On success, all verbs except delete return the mirror's settings here. */
     struct esk_catalogue_mirror_defined settings;
     bool gives_acls, gives_rate;
+    struct esk_slice excluded_topics, excluded_groups; /* Like the lists in `settings`. */
     /* The chosen topics, each followed by a newline; empty for all topics. */
     struct esk_slice topics;
     enum esk_mirror_offsets offsets;
     bool has_no_gap, deletes_topics;
+    bool is_dry_run, is_forced;      /* For promote. */
     bool refreshes;                  /* For describe: a metadata round runs first. */
     struct esk_mirror_cursor cursor; /* Input and output of verify. */
     void (*done)(struct esk_mirror_operation *operation, enum esk_err err);
@@ -75,7 +79,13 @@ struct esk_mirror_operation {
     /* The outputs of describe, promote and fail-over: */
     struct esk_mirror_partition *partitions;
     size_t partition_count;
-    struct esk_buffer warnings; /* Each is followed by a NUL. */
+    struct esk_mirror_warnings warnings;
+    bool has_failed;
+    /* The outputs of delete: */
+    uint64_t removed_acl_count;
+    struct esk_buffer kept_acls; /* The copied ACLs that are local now, each followed by a NUL. */
+    /* The output of list: */
+    uint64_t failed_ids[ESK_MIRRORS_MAX];
     /* The outputs of verify: */
     uint64_t records;
     struct esk_buffer faults; /* An array of struct esk_mirror_position. */
@@ -85,7 +95,8 @@ struct esk_mirror_operation {
 void esk_broker_mirror(struct esk_broker_shard *shard, struct esk_mirror_operation *operation);
 
 static inline void esk_mirror_operation_fini(struct esk_mirror_operation *operation) {
-    esk_buffer_fini(&operation->warnings);
+    esk_mirror_warnings_fini(&operation->warnings);
+    esk_buffer_fini(&operation->kept_acls);
     esk_buffer_fini(&operation->faults);
     esk_arena_fini(&operation->arena);
 }

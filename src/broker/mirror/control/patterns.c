@@ -9,16 +9,32 @@
 #define NAME_CHARACTERS_MAX 256 /* Longer names are invalid, so their beginning decides. */
 #define ASCII_SUBSTITUTE 0x1a
 
-enum esk_err esk_mirror_patterns_init(struct esk_mirror_patterns *patterns, struct esk_slice list,
-                                      struct esk_error *error) {
-    patterns->count = 0;
-    for (struct esk_slice text; esk_mirror_list_next(&list, &text); patterns->count++) {
-        if (patterns->count == ESK_MIRROR_PATTERNS_MAX) {
+bool esk_mirror_patterns_next(struct esk_slice *list, bool excludes, struct esk_slice *pattern) {
+    while (esk_mirror_list_next(list, pattern)) {
+        if ((pattern->size > 0 && pattern->data[0] == ESK_MIRROR_EXCLUSION) == excludes) {
+            *pattern = esk_slice(pattern->data + excludes, pattern->size - excludes);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_underscores(struct esk_slice text) {
+    return text.size >= 2 && memcmp(text.data, "__", 2) == 0;
+}
+
+static enum esk_err compile(struct esk_mirror_patterns *patterns, struct esk_slice list,
+                            bool excludes, struct esk_error *error) {
+    for (struct esk_slice text; esk_mirror_patterns_next(&list, excludes, &text);
+         patterns->count++) {
+        if (patterns->count - patterns->included_count == ESK_MIRROR_PATTERNS_MAX) {
             return esk_fail(error, ESK_ERR_INVALID,
                             "there are more than %d patterns; join some with |",
                             ESK_MIRROR_PATTERNS_MAX);
         }
-        if (esk_regex_compile(text, &patterns->all[patterns->count], error) != ESK_OK) {
+        struct esk_mirror_pattern *pattern = &patterns->all[patterns->count];
+        *pattern = (struct esk_mirror_pattern){NULL, excludes, has_underscores(text)};
+        if (esk_regex_compile(text, &pattern->regex, error) != ESK_OK) {
             esk_wrap(error, "'%.*s' is not a regular expression",
                      text.size < 100 ? (int)text.size : 100, (const char *)text.data);
             return ESK_ERR_INVALID;
@@ -27,13 +43,22 @@ enum esk_err esk_mirror_patterns_init(struct esk_mirror_patterns *patterns, stru
     return ESK_OK;
 }
 
+enum esk_err esk_mirror_patterns_init(struct esk_mirror_patterns *patterns, struct esk_slice list,
+                                      struct esk_error *error) {
+    patterns->count = patterns->included_count = 0;
+    enum esk_err err = compile(patterns, list, false, error);
+    patterns->included_count = patterns->count;
+    return err ? err : compile(patterns, list, true, error);
+}
+
 void esk_mirror_patterns_fini(struct esk_mirror_patterns *patterns) {
     while (patterns->count > 0) {
-        free(patterns->all[--patterns->count]);
+        free(patterns->all[--patterns->count].regex);
     }
 }
 
-bool esk_mirror_patterns_match(struct esk_mirror_patterns *patterns, struct esk_slice name) {
+static bool has_match(struct esk_mirror_patterns *patterns, struct esk_slice name, bool excludes,
+                      bool needs_underscores) {
     uint8_t ascii[NAME_CHARACTERS_MAX] = {0};
     size_t size = 0;
     for (size_t i = 0; i < name.size && size < sizeof ascii; i++) {
@@ -42,9 +67,24 @@ bool esk_mirror_patterns_match(struct esk_mirror_patterns *patterns, struct esk_
         }
     }
     for (size_t i = 0; i < patterns->count; i++) {
-        if (esk_regex_matches(patterns->all[i], esk_slice(ascii, size))) {
+        const struct esk_mirror_pattern *pattern = &patterns->all[i];
+        if (pattern->excludes == excludes && (pattern->has_underscores || !needs_underscores) &&
+            esk_regex_matches(pattern->regex, esk_slice(ascii, size))) {
             return true;
         }
     }
     return false;
+}
+
+bool esk_mirror_patterns_exclude(struct esk_mirror_patterns *patterns, struct esk_slice name) {
+    return has_match(patterns, name, true, false);
+}
+
+bool esk_mirror_patterns_match(struct esk_mirror_patterns *patterns, struct esk_slice name) {
+    return has_match(patterns, name, false, false) && !esk_mirror_patterns_exclude(patterns, name);
+}
+
+bool esk_mirror_patterns_match_topic(struct esk_mirror_patterns *patterns, struct esk_slice name) {
+    return has_match(patterns, name, false, has_underscores(name)) &&
+           !esk_mirror_patterns_exclude(patterns, name);
 }

@@ -17,7 +17,8 @@ static void table_queried(struct eski_mirror_table *table) {
 static void query_partitions(struct eski_round *round) {
     struct esk_error error;
     if (eski_mirror_table_list(&round->table, round->step.mirror_id, round->chosen, &error)) {
-        eski_round_fail(round, error.code, "%s", error.text);
+        round->error = error; /* A dry run also fails for a topic that the mirror lacks. */
+        round->metadata = NULL;
     } else if (!round->step.is_final) { /* A promotion asks while it waits for the copy. */
         round->holds++;
         eski_mirror_table_query(&round->table, table_queried);
@@ -33,6 +34,8 @@ static const struct {
     void (*copy)(struct esk_mirror_step *step);
 } steps[] = {
     {ALWAYS, .run = eski_round_read_metadata},
+    /* A DENY must be in force before its topic is readable. */
+    {WITH_METADATA, .copy = esk_mirror_copy_acls},
     {WITH_METADATA, .run = eski_round_copy_topics},
     {ALWAYS, .run = query_partitions},
     {WITH_METADATA, .run = eski_round_read_ends},
@@ -41,8 +44,10 @@ static const struct {
     {WITH_METADATA, .run = eski_round_read_groups},
     {WITH_METADATA, .run = eski_round_read_unlisted_groups},
     {WITH_METADATA, .run = eski_round_copy_commits},
-    {WITH_METADATA, .copy = esk_mirror_copy_acls},
+    {WITH_METADATA, .run = eski_round_find_consumers},
     {WITH_METADATA, .copy = esk_mirror_copy_schemas},
+    {IN_PROMOTION, .copy = esk_mirror_copy_acls},
+    {IN_PROMOTION, .run = eski_round_find_open_names},
     /* The source must have no new topics, partitions or records by now. */
     {IN_PROMOTION, .run = eski_round_read_metadata},
     {IN_PROMOTION, .run = eski_round_copy_topics},
@@ -53,39 +58,42 @@ static const struct {
 
 /* --- Warnings and errors --- */
 
-static void add_warning(struct eski_round *round, const char *text) {
-    /* A promotion takes some steps twice. */
-    if (round->step.is_final && round->warnings.size > 0 &&
-        memmem(round->warnings.data, round->warnings.size, text, strlen(text) + 1) != NULL) {
-        return;
-    }
-    if (round->step_warning_count++ < ESKI_MIRROR_WARNINGS_MAX) {
-        esk_buffer_append(&round->warnings, text, strlen(text) + 1);
-    }
-    round->warning_count++;
-}
+#define FORMAT(text, format)                                                                       \
+    do {                                                                                           \
+        va_list arguments;                                                                         \
+        va_start(arguments, format);                                                               \
+        vsnprintf(text, sizeof(text), format, arguments);                                          \
+        va_end(arguments);                                                                         \
+    } while (0)
 
-static void warn(struct esk_mirror_step *step, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static void warn(struct esk_mirror_step *step, const char *format, ...) {
+static void warn(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
+                 ...) __attribute__((format(printf, 3, 4)));
+
+static void warn(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
+                 ...) {
     char text[ESK_ERROR_TEXT_BYTES];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    add_warning(ESK_CONTAINER(step, struct eski_round, step), text);
+    FORMAT(text, format);
+    esk_mirror_warnings_add(&ESK_CONTAINER(step, struct eski_round, step)->warnings, kind, text);
 }
 
 void eski_round_fail(struct eski_round *round, enum esk_err err, const char *format, ...) {
     struct esk_error error = {.code = err};
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(error.text, sizeof error.text, format, arguments);
-    va_end(arguments);
-    add_warning(round, error.text);
+    FORMAT(error.text, format);
+    esk_mirror_warnings_add(&round->warnings, ESK_WARN_ERROR, error.text);
     if (round->error.code == ESK_OK) {
         round->error = error;
         round->is_transient = err == ESK_ERR_UNAVAILABLE;
+    }
+}
+
+void eski_round_object(struct eski_round *round, enum esk_mirror_warning kind, const char *format,
+                       ...) {
+    char text[ESK_ERROR_TEXT_BYTES];
+    FORMAT(text, format);
+    if (round->step.is_final && !round->step.is_forced) {
+        eski_round_fail(round, ESK_ERR_CONFLICT, "%s, " ESK_MIRROR_INSIST, text);
+    } else {
+        esk_mirror_warnings_add(&round->warnings, kind, text);
     }
 }
 
@@ -138,12 +146,6 @@ static void finish_step(struct eski_round *round) {
         esk_list_remove(link);
         esk_source_release(&ESK_CONTAINER(link, struct eski_round_call, link)->call);
     }
-    if (round->step_warning_count > ESKI_MIRROR_WARNINGS_MAX) {
-        esk_buffer_format(&round->warnings, "%zu further warnings are omitted",
-                          round->step_warning_count - ESKI_MIRROR_WARNINGS_MAX);
-        esk_buffer_u8(&round->warnings, 0);
-    }
-    round->step_warning_count = 0;
     round->step.state = NULL;
     round->step.error = (struct esk_error){0};
 }
@@ -152,7 +154,8 @@ static void run_next_step(struct esk_timer *timer) {
     struct eski_round *round = ESK_CONTAINER(timer, struct eski_round, timer);
     finish_step(round);
     if (round->next_step == sizeof steps / sizeof *steps || round->is_cancelled ||
-        (round->step.is_final && round->error.code != ESK_OK)) {
+        eski_round_is_refused(round) ||
+        (round->is_dry_run && round->next_step > 0 && round->metadata == NULL)) {
         eski_operation_end(round->step.shard);
         round->done(round);
         return;
@@ -207,6 +210,8 @@ void eski_round_start(struct eski_round *round) {
     round->metadata_call.timeout_ms = CALL_TIMEOUT_MS;
     round->step.arena = &round->arena;
     round->step.warn = warn;
+    round->step.source_topics = &round->source_topics;
+    round->step.topic_patterns = &round->topic_patterns;
     round->step.done = copy_ended;
     esk_list_init(&round->calls);
     eski_operation_begin(shard);
@@ -235,6 +240,7 @@ void eski_round_fini(struct eski_round *round) {
     esk_block_release(round->mirror.payload);
     esk_buffer_fini(&round->promotion.topic_ids);
     esk_buffer_fini(&round->groups);
-    esk_buffer_fini(&round->warnings);
+    esk_map_fini(&round->committing_groups);
+    esk_mirror_warnings_fini(&round->warnings);
     esk_arena_fini(&round->arena);
 }

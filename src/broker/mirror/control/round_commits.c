@@ -66,12 +66,20 @@ static void report_outcomes(struct esk_rpc_round *calls) {
                             "offsets; stop its consumers first",
                             ESKI_NAME(group->name));
         }
-        if (group->outcome == ESK_COPIED_GROUP_DIFFERS &&
-            round->offsets != ESK_MIRROR_OFFSETS_REFUSE) {
+        bool differs =
+            group->outcome == ESK_COPIED_GROUP_DIFFERS || group->outcome == ESK_COPIED_GROUP_MOVED;
+        if (group->outcome == ESK_COPIED_GROUP_MOVED &&
+            round->offsets == ESK_MIRROR_OFFSETS_SOURCE) {
+            round->step.warn(&round->step, ESK_WARN_GROUP,
+                             "group '%.*s' is not rewound to the source's offsets, because it has "
+                             "moved in an earlier stage",
+                             ESKI_NAME(group->name));
+        }
+        if (differs && round->offsets != ESK_MIRROR_OFFSETS_REFUSE) {
             continue;
         }
-        if (group->outcome == ESK_COPIED_GROUP_DIFFERS) {
-            round->step.warn(&round->step,
+        if (differs) {
+            round->step.warn(&round->step, ESK_WARN_GROUP,
                              "group '%.*s' has committed offsets here that differ from the "
                              "source's; choose a side with --offsets when you promote",
                              ESKI_NAME(group->name));
@@ -141,7 +149,7 @@ void eski_round_copy_commits(struct eski_round *round) {
 }
 
 void eski_round_overwrite_commits(struct eski_round *round) {
-    if (round->offsets == ESK_MIRROR_OFFSETS_SOURCE) {
+    if (round->offsets == ESK_MIRROR_OFFSETS_SOURCE && !round->is_dry_run) {
         deliver(round, true);
     }
 }

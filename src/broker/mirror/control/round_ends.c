@@ -24,8 +24,9 @@ static void take_end(struct eski_round *round, size_t index, int64_t end_offset)
         eski_round_fail_moved(round, row);
     }
     round->ends[index] = end_offset;
-    if (!round->step.is_final && row->is_known && (uint64_t)end_offset > row->copied_offset) {
-        round->step.warn(&round->step,
+    if (!round->step.is_final && row->is_known && (uint64_t)end_offset != row->copied_offset) {
+        round->diverged_count++;
+        round->step.warn(&round->step, ESK_WARN_SOURCE_WRITTEN,
                          "%s/%u was promoted at offset %" PRIu64 ", but now ends at %" PRId64
                          " on the source; move the producer that still writes there",
                          row->topic, row->partition, row->copied_offset, end_offset);
@@ -95,6 +96,25 @@ static void ask_broker(struct eski_round *round, int32_t *leaders, int32_t node)
     eski_round_send(round, &query->call);
 }
 
+/* The ends of a promoted topic say nothing about a topic that took its name, or about new
+ * partitions. */
+static void check_promoted(struct eski_round *round, const struct esk_mirror_partition *first) {
+    const eski_source_topic *named =
+        esk_map_get(&round->source_topics, esk_slice_text(first->topic));
+    if (named == NULL || named->error_code != 0) {
+        return;
+    }
+    bool is_new = eski_round_original(round, first->topic_id) == NULL;
+    if (is_new || (uint32_t)named->partitions.count > first->partition_count) {
+        round->diverged_count +=
+            (uint32_t)named->partitions.count - (is_new ? 0 : first->partition_count);
+        round->step.warn(&round->step, ESK_WARN_SOURCE_WRITTEN,
+                         "topic '%s' was promoted, but has since %s on the source; move the client "
+                         "that still uses it there",
+                         first->topic, is_new ? "been created again" : "got further partitions");
+    }
+}
+
 /* Sets the leaders of the topic whose first row is `first`. */
 static void find_leaders(struct eski_round *round, const struct esk_mirror_partition *first,
                          int32_t *leaders) {
@@ -133,6 +153,9 @@ void eski_round_read_ends(struct eski_round *round) {
     for (size_t i = 0; i < table->count; i += table->rows[i].partition_count) {
         if (table->rows[i].phase == phase) {
             find_leaders(round, &table->rows[i], &leaders[i]);
+        }
+        if (table->rows[i].phase == ESK_MIRROR_PROMOTED && !round->step.is_final) {
+            check_promoted(round, &table->rows[i]);
         }
     }
     struct esk_u64_map asked = {0};

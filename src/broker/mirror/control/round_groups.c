@@ -11,6 +11,9 @@
 #include <stdlib.h>
 
 #define REQUEST_GROUPS_MAX 50
+/* Before Kafka 3.0, a request takes one group, so many groups need several connections. */
+#define QUEUES_MAX 16
+#define QUEUE_GROUPS_MIN 16
 #define GROUP_BYTES_MAX (4u << 20) /* One group's encoded commits must fit a peer message. */
 #define MEMORY_PART 8              /* A round may hold this part of --memory. */
 
@@ -20,7 +23,8 @@ struct coordinator {
     /* The groups that are still to be fetched. */
     struct esk_kafka_offset_fetch_request_offset_fetch_request_group *groups;
     int32_t group_count;
-    bool is_guess; /* The broker has not listed these groups. */
+    bool is_guess;   /* The broker has not listed these groups. */
+    bool is_divided; /* The groups have been divided among connections. */
 };
 
 /* The commits of one group while a response is read. */
@@ -115,6 +119,9 @@ static void keep_group(struct reading *reading) {
             .commits = esk_arena_copy(&round->arena, esk_buffer_slice(&encoded)),
             .offset_partition = esk_offsets_partition(reading->group, options->offset_partitions)};
         esk_buffer_append(&round->groups, &group, sizeof group);
+        if (count > 0) {
+            esk_map_put(&round->committing_groups, group.name, round);
+        }
     }
     esk_buffer_fini(&encoded);
 }
@@ -148,6 +155,23 @@ static void fetch_next(struct eski_round *round, struct coordinator *coordinator
     }
 }
 
+static struct coordinator *create_coordinator(struct eski_round *round, int32_t node);
+
+static void divide_groups(struct eski_round *round, struct coordinator *first) {
+    int32_t queues = first->group_count / QUEUE_GROUPS_MIN;
+    first->is_divided = true;
+    for (queues = queues < QUEUES_MAX ? queues : QUEUES_MAX; queues > 1; queues--) {
+        struct coordinator *other = create_coordinator(round, first->fetch.call.node);
+        other->fetch.call.queue = (uint8_t)(queues - 1);
+        other->is_guess = first->is_guess;
+        other->is_divided = true;
+        other->group_count = first->group_count / queues;
+        first->group_count -= other->group_count;
+        other->groups = first->groups + first->group_count;
+        fetch_next(round, other);
+    }
+}
+
 static void offsets_fetched(struct eski_round_call *call) {
     struct coordinator *coordinator = ESK_CONTAINER(call, struct coordinator, fetch);
     int32_t count = call->call.version < 8 ? 1 : coordinator->request.groups.count;
@@ -173,6 +197,9 @@ static void offsets_fetched(struct eski_round_call *call) {
     }
     coordinator->groups += count;
     coordinator->group_count -= count;
+    if (call->call.version < 8 && !coordinator->is_divided) {
+        divide_groups(call->round, coordinator);
+    }
     fetch_next(call->round, coordinator);
 }
 
@@ -195,7 +222,7 @@ static void groups_listed(struct eski_round_call *call) {
             continue;
         }
         if (esk_slice_equal(group->protocol_type, esk_slice_text("share"))) {
-            round->step.warn(&round->step,
+            round->step.warn(&round->step, ESK_WARN_GROUP,
                              "group '%.*s' is not copied, because it is a share group; set its "
                              "start here before the switch",
                              ESKI_NAME(group->group_id));
@@ -231,7 +258,7 @@ static struct coordinator *create_coordinator(struct eski_round *round, int32_t 
 
 void eski_round_read_groups(struct eski_round *round) {
     static const struct esk_kafka_list_groups_request all_groups;
-    if (round->group_patterns.count == 0 ||
+    if (round->group_patterns.included_count == 0 ||
         (round->mirror.following_count == 0 && !round->has_new_partitions)) {
         return;
     }
@@ -254,7 +281,7 @@ void eski_round_read_unlisted_groups(struct eski_round *round) {
     void *value;
     int32_t count = 0;
     if (round->sees_no_group && round->mirror.settings.credentials.size > 0) {
-        round->step.warn(&round->step,
+        round->step.warn(&round->step, ESK_WARN_GROUP,
                          "the source shows no group, so no committed offsets are copied; if it has "
                          "groups, allow the mirror's user Describe on them");
     }

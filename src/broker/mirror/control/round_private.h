@@ -29,21 +29,23 @@ struct eski_round {
     struct esk_mirror_step step;
     struct esk_slice chosen; /* The topics of a promotion; empty for all. */
     enum esk_mirror_offsets offsets;
+    bool is_dry_run;          /* The promotion continues after errors, and switches nothing. */
     uint64_t lag_deadline_ns; /* A promotion waits until then for the remaining records. */
     void (*done)(struct eski_round *round);
 
     struct esk_error error; /* The first error of any step. */
     bool is_transient;      /* Repeating the round at once may avoid that error. */
     bool has_new_partitions;
-    bool sees_no_group;         /* The source was asked, and has listed none. */
-    struct esk_buffer warnings; /* Each is followed by a NUL. */
-    size_t warning_count;
+    bool sees_no_group; /* The source was asked, and has listed none. */
+    struct esk_mirror_warnings warnings;
+    bool has_pending_topics; /* The source has matching topics that are not copied yet. */
+    uint64_t diverged_count; /* The promoted partitions that have new records on the source. */
 
     struct esk_arena arena;
     struct esk_mirror mirror; /* As it was when the round began. */
     struct esk_mirror_patterns topic_patterns, group_patterns;
     struct esk_timer timer;
-    size_t next_step, step_warning_count;
+    size_t next_step;
     unsigned holds; /* The unfinished calls and operations of the current step. */
     struct esk_link calls;
     bool is_cancelled;
@@ -56,6 +58,7 @@ struct eski_round {
     uint64_t ends_ns; /* When they were asked for. */
     /* Its keys name the groups with copied commits of which the source has said nothing yet. */
     struct esk_map unlisted_groups;
+    struct esk_map committing_groups;    /* Its keys name the groups with commits on the topics. */
     struct esk_buffer groups;            /* An array of struct esk_copied_group. */
     struct eski_mirror_switch promotion; /* Has been submitted if its table is not NULL. */
 };
@@ -72,6 +75,13 @@ void eski_round_release(struct eski_round *round); /* Gives up a hold. */
 /* Records an error and warns of it. The step continues. */
 void eski_round_fail(struct eski_round *round, enum esk_err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Warns of something that a promotion would leave behind, and refuses it unless it is forced. */
+void eski_round_object(struct eski_round *round, enum esk_mirror_warning kind, const char *format,
+                       ...) __attribute__((format(printf, 3, 4)));
+/* Returns whether the round has an error after which it need not look for further ones. */
+static inline bool eski_round_is_refused(const struct eski_round *round) {
+    return round->step.is_final && !round->is_dry_run && round->error.code != ESK_OK;
+}
 void *eski_round_allocate(struct eski_round *round, size_t count, size_t size); /* Zeroes it. */
 /* Sends a new or answered call, whose api, node, request and `respond` are set. */
 void eski_round_send(struct eski_round *round, struct eski_round_call *call);
@@ -86,6 +96,8 @@ void eski_round_find_copied_groups(struct eski_round *round);
 void eski_round_read_groups(struct eski_round *round);
 void eski_round_read_unlisted_groups(struct eski_round *round);
 void eski_round_copy_commits(struct eski_round *round);
+void eski_round_find_consumers(struct eski_round *round);
+void eski_round_find_open_names(struct eski_round *round);
 void eski_round_overwrite_commits(struct eski_round *round);
 void eski_round_promote(struct eski_round *round);
 

@@ -29,7 +29,7 @@ static void fail_lagging(struct eski_round *round, const struct esk_mirror_parti
     }
 }
 
-/* Returns whether the partition may be promoted. Fails the round if waiting will not help. */
+/* Returns false if the partition must be awaited. Fails the round if waiting will not help. */
 static bool check_partition(struct eski_round *round, const struct esk_mirror_partition *row,
                             int64_t end_offset) {
     if (row->phase != ESK_MIRROR_FOLLOWING || row->state == ESK_MIRROR_PARTITION_PROMOTED) {
@@ -38,6 +38,9 @@ static bool check_partition(struct eski_round *round, const struct esk_mirror_pa
     if (!row->is_known) {
         return false;
     }
+    if (end_offset < 0) {
+        return true; /* A dry run has already said why the end is unknown. */
+    }
     if (row->state == ESK_MIRROR_PARTITION_FAILED) {
         eski_round_fail(round, ESK_ERR_CONFLICT, "%s/%u has failed: %s", row->topic, row->partition,
                         row->error);
@@ -45,20 +48,20 @@ static bool check_partition(struct eski_round *round, const struct esk_mirror_pa
         eski_round_fail_moved(round, row);
     } else if (row->source_stable_offset >= 0 &&
                row->source_stable_offset < row->source_end_offset) {
-        eski_round_fail(round, ESK_ERR_CONFLICT,
-                        "%s/%u has an open transaction at offset %" PRId64
-                        " on the source; wait until it ends, or abort it there",
-                        row->topic, row->partition, row->source_stable_offset);
+        eski_round_fail(round, ESK_ERR_CONFLICT, ESKI_OPEN_TRANSACTION, row->topic, row->partition,
+                        row->source_stable_offset);
         round->is_transient = true; /* A marker is written after its producer has finished. */
+    } else {
+        return row->copied_offset == (uint64_t)end_offset && row->is_confirmed;
     }
-    return row->copied_offset == (uint64_t)end_offset && row->is_confirmed;
+    return true;
 }
 
 static void check_copy(struct eski_mirror_table *table) {
     struct eski_round *round = ESK_CONTAINER(table, struct eski_round, table);
     uint64_t now_ns = esk_loop_now_ns(table->shard->loop);
     size_t awaited = SIZE_MAX;
-    for (size_t i = 0; i < table->count && round->error.code == ESK_OK; i++) {
+    for (size_t i = 0; i < table->count && !eski_round_is_refused(round); i++) {
         struct esk_mirror_partition *row = &table->rows[i];
         row->is_settled = row->is_settled || check_partition(round, row, round->ends[i]);
         /* A refusal names a partition that lacks records, if there is one. */
@@ -67,11 +70,14 @@ static void check_copy(struct eski_mirror_table *table) {
             awaited = i;
         }
     }
-    if (awaited != SIZE_MAX && now_ns >= round->lag_deadline_ns &&
-        now_ns - round->ends_ns >= WAIT_MS_MIN * ESK_NS_PER_MS) {
-        fail_lagging(round, &table->rows[awaited], round->ends[awaited]);
+    bool is_late =
+        now_ns >= round->lag_deadline_ns && now_ns - round->ends_ns >= WAIT_MS_MIN * ESK_NS_PER_MS;
+    for (size_t i = 0; is_late && i < table->count; i++) {
+        if (round->is_dry_run ? !table->rows[i].is_settled : i == awaited) {
+            fail_lagging(round, &table->rows[i], round->ends[i]);
+        }
     }
-    if (awaited == SIZE_MAX || round->error.code != ESK_OK || round->is_cancelled) {
+    if (awaited == SIZE_MAX || is_late || eski_round_is_refused(round) || round->is_cancelled) {
         eski_round_release(round);
     } else {
         esk_timer_start(table->shard->loop, &round->timer,
@@ -105,10 +111,14 @@ static void promoted(struct esk_change *change, enum esk_err err) {
 }
 
 void eski_round_promote(struct eski_round *round) {
+    if (round->is_dry_run) {
+        return;
+    }
     round->promotion = (struct eski_mirror_switch){.change.done = promoted,
                                                    .mirror_id = round->step.mirror_id,
                                                    .phase = ESK_MIRROR_PROMOTED,
                                                    .is_whole = round->chosen.size == 0,
+                                                   .stays_open = round->has_pending_topics,
                                                    .table = &round->table};
     round->holds++;
     eski_mirror_switch_submit(&round->promotion);

@@ -72,9 +72,9 @@ void eski_round_translate_settings(
         esk_setting_give(&change->values, ESK_SETTING_RETENTION_BYTES, ESK_UNLIMITED);
     }
     if (omitted.size > 0) {
-        round->step.warn(&round->step, "topic '%.*s' has settings that are not copied:%.*s",
-                         ESKI_NAME(described->resource_name), (int)omitted.size,
-                         (const char *)omitted.data);
+        round->step.warn(
+            &round->step, ESK_WARN_SETTINGS, "topic '%.*s' has settings that are not copied:%.*s",
+            ESKI_NAME(described->resource_name), (int)omitted.size, (const char *)omitted.data);
     }
     esk_buffer_fini(&omitted);
 }

@@ -37,29 +37,76 @@ struct topic_change {
     struct page *page;
 };
 
+static bool is_internal(const eski_source_topic *topic) {
+    static const char *const names[] = {"__consumer_offsets", "__transaction_state",
+                                        "__share_group_state", "__cluster_metadata",
+                                        "__remote_log_metadata"};
+    bool is_named = false;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        is_named |= esk_slice_equal(topic->name, esk_slice_text(names[i]));
+    }
+    return is_named || topic->is_internal;
+}
+
+/* Returns whether a topic that has no copy should get one. Otherwise says why not, unless the
+ * mirror's patterns leave it out. */
+static bool needs_copy(struct eski_round *round, const eski_source_topic *original) {
+    const struct esk_catalogue *catalogue = &round->step.shard->catalogue;
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
+    const struct esk_slice name = original->name;
+    const char *reason = NULL;
+    if (is_internal(original) || !esk_mirror_patterns_match(&round->topic_patterns, name)) {
+        return false;
+    }
+    if (!esk_mirror_patterns_match_topic(&round->topic_patterns, name)) {
+        reason = "it begins with __; add a pattern that begins with __ too, or exclude the topic";
+    } else if (mirror != NULL && esk_map_get(&mirror->retired, name) != NULL) {
+        reason = "it was promoted and then deleted here; create another mirror to copy it again";
+    } else if (esk_catalogue_find(catalogue, name) != NULL) {
+        eski_round_object(round, ESK_WARN_TOPIC,
+                          "topic '%.*s' is not copied, because a local topic has that name; delete "
+                          "that topic, or change the patterns",
+                          ESKI_NAME(name));
+        return false;
+    } else if (round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+        reason = "the mirror has been promoted; change its patterns to copy further topics";
+    }
+    if (reason != NULL) {
+        round->step.warn(&round->step, ESK_WARN_TOPIC, "topic '%.*s' is not copied, because %s",
+                         ESKI_NAME(name), reason);
+    }
+    return reason == NULL;
+}
+
+/* A promotion that names the last topics ends the mirror, so it must look at all the others. */
+static void check_unchosen(struct eski_round *round) {
+    const struct esk_catalogue *catalogue = &round->step.shard->catalogue;
+    size_t chosen_count = 0;
+    void *original;
+    for (size_t i = 0; i < round->table.count; i += round->table.rows[i].partition_count) {
+        chosen_count += round->table.rows[i].phase == ESK_MIRROR_FOLLOWING;
+    }
+    round->has_pending_topics = chosen_count < round->mirror.following_count;
+    if (round->has_pending_topics) {
+        return;
+    }
+    struct esk_slice name;
+    for (size_t at = 0; esk_map_next(&round->source_topics, &at, &name, &original);) {
+        const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
+        if (topic == NULL || topic->mirror_id != round->step.mirror_id) {
+            round->has_pending_topics |= needs_copy(round, original);
+        }
+    }
+}
+
 static bool is_copied(struct eski_round *round, const eski_source_topic *original) {
     const struct esk_slice name = original->name;
     const struct esk_topic *topic = esk_catalogue_find(&round->step.shard->catalogue, name);
     if (topic != NULL && topic->mirror_id == round->step.mirror_id) {
         return esk_topic_is_following(topic) && eski_round_original(round, topic->first_group);
     }
-    if ((name.size >= 2 && memcmp(name.data, "__", 2) == 0) ||
-        !esk_mirror_patterns_match(&round->topic_patterns, name)) {
-        return false;
-    }
-    const struct esk_mirror *mirror =
-        esk_mirrors_find_id(&round->step.shard->catalogue.mirrors, round->step.mirror_id);
-    const char *reason = NULL;
-    if (mirror != NULL && esk_map_get(&mirror->retired, name) != NULL) {
-        reason = "it was promoted and then deleted here; create another mirror to copy it again";
-    } else if (topic != NULL) {
-        reason = "a local topic has that name; delete that topic, or change the patterns";
-    } else if (round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
-        reason = "the mirror has been promoted; change its patterns to copy further topics";
-    }
-    if (reason != NULL) {
-        round->step.warn(&round->step, "topic '%.*s' is not copied, because %s", ESKI_NAME(name),
-                         reason);
+    if (!needs_copy(round, original)) {
         return false;
     }
     if (original->error_code != 0) {
@@ -242,9 +289,14 @@ static void page_described(struct eski_round_call *call) {
 void eski_round_copy_topics(struct eski_round *round) {
     struct page *page = eski_round_allocate(round, 1, sizeof(*page));
     if (strcmp(round->metadata_call.cluster_id, esk_broker_cluster_id(round->step.shard)) == 0) {
-        round->step.warn(&round->step, "the source has this cluster's own id; check that "
-                                       "bootstrap_servers names another cluster");
+        round->step.warn(&round->step, ESK_WARN_OTHER,
+                         "the source has this cluster's own id; check that "
+                         "bootstrap_servers names another cluster");
     }
+    if (round->chosen.size > 0 && round->table.count > 0) {
+        check_unchosen(round);
+    }
+    uint64_t warning_count = esk_mirror_warnings_count(&round->warnings);
     page->names = round->chosen;
     page->own_keys[0] = esk_slice_text(ESK_PARTITIONER_CONFIG);
     page->own_keys[1] = esk_slice_text(ESK_SEAL_EXPIRED_CONFIG);
@@ -253,8 +305,9 @@ void eski_round_copy_topics(struct eski_round *round) {
                                                    .request = &page->request},
                                           .respond = page_described};
     describe_next_page(round, page);
-    if (page->request.resources.count == 0 && round->step_warning_count == 0 &&
+    if (page->request.resources.count == 0 &&
+        warning_count == esk_mirror_warnings_count(&round->warnings) &&
         round->mirror.following_count + round->mirror.promoted_count == 0) {
-        round->step.warn(&round->step, ESKI_NO_TOPIC);
+        round->step.warn(&round->step, ESK_WARN_TOPIC, ESKI_NO_TOPIC);
     }
 }

@@ -29,11 +29,13 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         }
         esk_buffer_u64(&request->topic_ids, topic->first_group);
     }
+    bool is_last = !request->stays_open && request->topic_ids.size / 8 == mirror->following_count;
     if (request->topic_ids.size > 0 ||
         (request->is_whole && mirror->settings.phase == ESK_MIRROR_FOLLOWING)) {
         *entry = (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_MIRROR_SWITCHED,
-            .mirror_switched = {request->mirror_id, (uint8_t)request->phase, request->is_whole,
+            .mirror_switched = {request->mirror_id, (uint8_t)request->phase,
+                                request->is_whole || is_last,
                                 esk_buffer_slice(&request->topic_ids)}};
     }
     return ESK_OK;

@@ -11,7 +11,9 @@
 /* The arguments of "%.*s" for a name, which may come from the source. */
 #define ESKI_NAME(name) (name).size < 249 ? (int)(name).size : 249, (const char *)(name).data
 #define ESKI_MIRROR_POLL_MS 50
-#define ESKI_MIRROR_WARNINGS_MAX 100 /* The most warnings of one step, or about partitions. */
+#define ESKI_OPEN_TRANSACTION                                                                      \
+    "%s/%u has an open transaction at offset %" PRId64                                             \
+    " on the source, which holds back the copy; wait until it ends, or abort it there"
 
 struct eski_mirror_table {
     struct esk_broker_shard *shard;
@@ -39,7 +41,8 @@ struct eski_mirror_switch {
     struct esk_change change;
     uint64_t mirror_id;
     enum esk_mirror_phase phase;
-    bool is_whole; /* All the mirror's topics are chosen. */
+    bool is_whole;   /* All the mirror's topics are chosen. */
+    bool stays_open; /* The mirror takes new topics even if none of its topics is left. */
     /* The chosen topics. A promotion fails if they have partitions that the table lacks. */
     const struct eski_mirror_table *table;
     struct esk_buffer topic_ids;

@@ -2,7 +2,10 @@
 /* A reading is a queue of requests, whose responses queue further requests. The API has no list of
  * changes, and a subject costs four requests: all its versions, its live versions, its settings and
  * its newest copied version, which reveals a re-created subject. A usual reading therefore covers
- * only new and vanished subjects, those that use the next ids, and TURN_SUBJECTS others. */
+ * only new and vanished subjects, those that use the next ids, and TURN_SUBJECTS others.
+ *
+ * Confluent's registry and Apicurio cut their lists without notice, so a list is read until a page
+ * brings nothing new. That also ends the list of a registry that ignores `offset`. */
 #include "broker/mirror/copies/registry.h"
 
 #include "broker/source/source.h"
@@ -15,6 +18,10 @@
 #define NEW_SUBJECTS_MAX 200
 #define IDS_AHEAD 4 /* The search for new ids ends after this many unused ids. */
 #define NEW_IDS_MAX 200
+#define IDS_AHEAD_IN_PROMOTION 32
+#define PAGED_VERSIONS_MIN 10 /* A shorter list of versions is taken to be whole. */
+#define APICURIO_SUBJECTS_MAX 1000
+#define OPTIONAL_SUBJECTS_AT_ONCE 32
 
 struct reader;
 struct request {
@@ -23,7 +30,7 @@ struct request {
     bool (*handle)(struct reader *reader, const struct request *request,
                    const struct esk_json_value *body);
     struct esk_registry_subject *subject;
-    uint32_t number; /* A version or an id. */
+    uint32_t number; /* A version, an id, or the offset of a page. */
     char *path;
 };
 
@@ -32,6 +39,11 @@ struct reader {
     struct request *first, **end;
     uint32_t asked_id; /* The highest id that was asked for. */
     struct esk_json_document *document;
+    struct esk_map seen_names;
+    /* Arrays of struct esk_slice: the source's subjects in its order, and those that are read only
+     * while there is time. */
+    struct esk_buffer listed, optional;
+    size_t optional_position;
 };
 
 /* --- Subjects and versions --- */
@@ -189,34 +201,53 @@ static void read_versions(struct reader *reader, struct esk_registry_subject *su
     }
 }
 
+/* Sets *has_more if the list may have another page. */
 static bool take_versions(struct reader *reader, const struct request *request,
-                          const struct esk_json_value *body, bool are_live) {
+                          const struct esk_json_value *body, bool are_live, bool *has_more) {
     struct esk_json_iterator each = esk_json_each(body);
+    *has_more = false;
     for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
         if (number_of(item) == 0) {
             return false;
         }
         struct esk_registry_version *version =
             esk_registry_reading_version(reader->reading, request->subject->name, number_of(item));
+        *has_more |= !(are_live ? version->is_live : version->is_listed);
         version->is_listed = true;
         version->is_live = are_live;
     }
+    *has_more &= esk_json_count(body) >= PAGED_VERSIONS_MIN;
     return body->type == ESK_JSON_ARRAY || body->type == ESK_JSON_NULL;
+}
+
+static struct request next_page(const struct request *request, const struct esk_json_value *body) {
+    return (struct request){.handle = request->handle,
+                            .subject = request->subject,
+                            .number = request->number + (uint32_t)esk_json_count(body)};
 }
 
 static bool on_live_versions(struct reader *reader, const struct request *request,
                              const struct esk_json_value *body) {
-    bool is_sound = take_versions(reader, request, body, true);
-    read_versions(reader, request->subject, false);
+    bool has_more, is_sound = take_versions(reader, request, body, true, &has_more);
+    if (has_more) {
+        ask(reader, "/subjects/$/versions?offset=#", next_page(request, body));
+    } else {
+        read_versions(reader, request->subject, false);
+    }
     return is_sound;
 }
 
 /* The live versions are read second, so that one registered in between does not seem deleted. */
 static bool on_all_versions(struct reader *reader, const struct request *request,
                             const struct esk_json_value *body) {
-    ask(reader, "/subjects/$/versions",
-        (struct request){.handle = on_live_versions, .subject = request->subject});
-    return take_versions(reader, request, body, false);
+    bool has_more, is_sound = take_versions(reader, request, body, false, &has_more);
+    if (has_more) {
+        ask(reader, "/subjects/$/versions?deleted=true&offset=#", next_page(request, body));
+    } else {
+        ask(reader, "/subjects/$/versions",
+            (struct request){.handle = on_live_versions, .subject = request->subject});
+    }
+    return is_sound;
 }
 
 static bool on_settings(struct reader *reader, const struct request *request,
@@ -262,46 +293,89 @@ static bool on_id(struct reader *reader, const struct request *request,
 }
 
 static void read_ids_after(struct reader *reader, uint32_t id) {
-    while (reader->asked_id < id + IDS_AHEAD &&
-           reader->asked_id < reader->reading->next_id + NEW_IDS_MAX) {
+    uint32_t ahead = reader->reading->reads_all ? IDS_AHEAD_IN_PROMOTION : IDS_AHEAD;
+    while (
+        reader->asked_id < id + ahead &&
+        (reader->reading->reads_all || reader->asked_id < reader->reading->next_id + NEW_IDS_MAX)) {
         ask(reader, "/schemas/ids/#/versions?deleted=true",
             (struct request){.handle = on_id, .number = ++reader->asked_id});
     }
 }
 
-static bool on_subjects(struct reader *reader, const struct request *request,
-                        const struct esk_json_value *body) {
-    (void)request;
+/* A promotion must read the new subjects, and a usual reading those whose turn it is. */
+static void choose_subjects(struct reader *reader) {
     struct esk_registry_reading *reading = reader->reading;
-    size_t turns = reading->reads_all ? 1 : esk_json_count(body) / TURN_SUBJECTS + 1;
-    size_t place = 0, new_count = 0;
-    struct esk_json_iterator each = esk_json_each(body);
-    for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
-        if (!can_copy(text_of(item))) {
-            reading->skipped_count++;
-            esk_source_copy_text(text_of(item), reading->skipped_name,
-                                 sizeof reading->skipped_name);
-            continue;
-        }
-        struct esk_registry_subject *subject = obtain_subject(reading, item.string);
-        subject->is_listed = true;
-        if (place++ % turns == reading->turn % turns ||
-            (subject->versions.count == 0 && new_count++ < NEW_SUBJECTS_MAX)) {
-            read_subject(reader, subject->name);
+    const struct esk_slice *names = (const void *)reader->listed.data;
+    size_t count = reader->listed.size / sizeof *names, turns = count / TURN_SUBJECTS + 1,
+           new_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool is_new = obtain_subject(reading, names[i])->versions.count == 0;
+        if (i % turns == reading->turn % turns || (is_new && reading->reads_all)) {
+            read_subject(reader, names[i]);
+        } else if (reading->reads_all || (is_new && new_count++ < NEW_SUBJECTS_MAX)) {
+            esk_buffer_append(&reader->optional, &names[i], sizeof *names);
         }
     }
     void *value;
     for (size_t at = 0; esk_map_next(&reading->subjects, &at, NULL, &value);) {
         const struct esk_registry_subject *subject = value;
-        if (!subject->is_listed) {
+        if (!subject->is_listed && subject->follows_deletion) {
             read_subject(reader, subject->name);
         }
     }
-    if (turns > 1) {
+    /* While subjects are still new, the next ids would only lead to them. */
+    if (turns > 1 && new_count == 0) {
         read_ids_after(reader, reader->asked_id);
     }
     ask(reader, "/config", (struct request){.handle = on_settings, .subject = &reading->global});
+}
+
+static bool on_subjects(struct reader *reader, const struct request *request,
+                        const struct esk_json_value *body) {
+    struct esk_registry_reading *reading = reader->reading;
+    size_t seen_count = reader->seen_names.count;
+    struct esk_json_iterator each = esk_json_each(body);
+    for (struct esk_json_value item; has_room(reader) && esk_json_next_element(&each, &item);) {
+        if (esk_map_put(&reader->seen_names, text_of(item), reader) != NULL) {
+            continue;
+        }
+        if (can_copy(text_of(item))) {
+            struct esk_registry_subject *subject = obtain_subject(reading, item.string);
+            subject->is_listed = true;
+            esk_buffer_append(&reader->listed, &subject->name, sizeof subject->name);
+        } else {
+            (void)esk_arena_copy(&reading->arena, text_of(item)); /* It counts against the limit. */
+            reading->skipped_count++;
+            esk_source_copy_text(text_of(item), reading->skipped_name,
+                                 sizeof reading->skipped_name);
+        }
+    }
+    if (reader->seen_names.count > seen_count) {
+        ask(reader, "/subjects?deleted=true&offset=#", next_page(request, body));
+    } else {
+        reading->may_be_cut = esk_json_count(body) == APICURIO_SUBJECTS_MAX;
+        choose_subjects(reader);
+    }
     return body->type == ESK_JSON_ARRAY;
+}
+
+/* Returns whether any request is queued. */
+static bool refill(struct reader *reader, bool is_late) {
+    const struct esk_slice *names = (const void *)reader->optional.data;
+    size_t count = reader->optional.size / sizeof *names;
+    reader->end = reader->first == NULL ? &reader->first : reader->end;
+    while (reader->first == NULL && reader->optional_position < count) {
+        for (size_t i = 0; i < OPTIONAL_SUBJECTS_AT_ONCE && reader->optional_position < count;
+             i++) {
+            const struct esk_slice name = names[reader->optional_position++];
+            if (is_late) {
+                reader->reading->unread_count += !obtain_subject(reader->reading, name)->is_read;
+            } else {
+                read_subject(reader, name);
+            }
+        }
+    }
+    return reader->first != NULL;
 }
 
 /* --- The queue --- */
@@ -321,7 +395,7 @@ static enum esk_err handle(struct reader *reader, const struct request *request,
         body = (struct esk_json_value){.type = ESK_JSON_NULL};
     } else if (get->status != 200) {
         /* The search for new ids is only a shortcut. */
-        return request->handle == on_id
+        return request->handle == on_id && get->status != 429
                    ? ESK_OK
                    : esk_fail(error, ESK_ERR_UNAVAILABLE,
                               "it responded to GET %.200s with status %ld%s", get->path,
@@ -348,7 +422,7 @@ enum esk_err esk_registry_read(struct esk_registry_client *client,
     reading->global.name = esk_slice_text("");
     ask(&reader, "/subjects?deleted=true", (struct request){.handle = on_subjects});
     enum esk_err err = ESK_OK;
-    while (err == ESK_OK && reader.first != NULL) {
+    while (err == ESK_OK && refill(&reader, client->is_late)) {
         struct esk_registry_get gets[ESK_REGISTRY_GETS_MAX] = {0};
         size_t count = 0;
         for (struct request *at = reader.first; at && count < ESK_REGISTRY_GETS_MAX;
@@ -362,6 +436,9 @@ enum esk_err esk_registry_read(struct esk_registry_client *client,
             reader.first = reader.first->next;
         }
     }
+    esk_map_fini(&reader.seen_names);
+    esk_buffer_fini(&reader.listed);
+    esk_buffer_fini(&reader.optional);
     esk_json_document_destroy(reader.document);
     return err;
 }

@@ -19,6 +19,7 @@ struct esk_registry_client {
     /* Sends the requests concurrently. Fails unless each of them gets a response. */
     enum esk_err (*get)(struct esk_registry_client *client, struct esk_registry_get *gets,
                         size_t count, struct esk_error *error);
+    bool is_late; /* Set by `get` once the reading should omit what can wait. */
 };
 
 /* Creates a client that uses libcurl, and borrows its arguments. Requests end soon after
@@ -49,6 +50,7 @@ struct esk_registry_subject {
     struct esk_u64_map versions; /* By number. */
     bool is_listed;              /* The source's list of subjects has it. */
     bool is_read;                /* Its versions and its settings are the source's current ones. */
+    bool follows_deletion;       /* Input: it is read even if the list of subjects lacks it. */
     struct esk_schema_settings settings;
 };
 
@@ -64,6 +66,8 @@ struct esk_registry_reading {
     struct esk_registry_subject global; /* The registry's own settings, with an empty name. */
     size_t skipped_count; /* The subjects of other contexts, or with names that Esker refuses. */
     char skipped_name[100];
+    bool may_be_cut;     /* The list of subjects ends at Apicurio's limit, and has no pages. */
+    size_t unread_count; /* The subjects that were omitted because the client was late. */
 };
 
 /* Finds or adds a version. */

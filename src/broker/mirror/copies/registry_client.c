@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Concurrent GET requests with libcurl. They use no proxy and follow no redirect, so the
- * credentials go only to the address that the mirror names. */
+ * credentials go only to the address that the mirror names. A request that gets status 429 is
+ * repeated after a pause. */
 #include "broker/mirror/copies/registry.h"
 
 #include "platform/curl.h"
@@ -11,6 +12,11 @@
 #define CONNECT_TIMEOUT_MS 4000L
 #define CANCEL_CHECK_MS 50
 #define BODIES_MIB_MAX 20 /* For the responses of one call together. */
+#define PAUSE_S_MAX 10
+#define PAUSES_MAX 10 /* In one call. */
+/* A promotion has 14 s. These many pauses, or this much time, make the client late. */
+#define PAUSES_UNTIL_LATE 3
+#define LATE_US 9000000
 
 struct client {
     struct esk_registry_client base;
@@ -20,6 +26,8 @@ struct client {
     const struct esk_source_credentials *credentials;
     const atomic_bool *is_cancelled;
     size_t body_bytes;
+    curl_off_t elapsed_us; /* In requests and pauses. */
+    unsigned pause_count;
 };
 
 struct transfer {
@@ -93,23 +101,38 @@ static CURLcode await_all(const struct client *client) {
     }
 }
 
-static enum esk_err get(struct esk_registry_client *base, struct esk_registry_get *gets,
-                        size_t count, struct esk_error *error) {
-    struct client *client = ESK_CONTAINER(base, struct client, base);
+/* Sends the requests that have no status, or 429. Sets *pause_s if some must be repeated. */
+static enum esk_err send_all(struct client *client, struct esk_registry_get *gets, size_t count,
+                             long *pause_s, struct esk_error *error) {
     const struct esk_curl *curl = &client->curl;
     struct transfer transfers[ESK_REGISTRY_GETS_MAX] = {0};
     bool has_begun = true;
     client->body_bytes = 0;
     for (size_t i = 0; i < count && has_begun; i++) {
-        transfers[i] = (struct transfer){.client = client, .body = &gets[i].body};
-        has_begun = begin(&transfers[i], gets[i].path);
+        if (gets[i].status == 0 || gets[i].status == 429) {
+            gets[i].body.size = 0;
+            transfers[i] = (struct transfer){.client = client, .body = &gets[i].body};
+            has_begun = begin(&transfers[i], gets[i].path);
+        }
     }
     CURLcode code = has_begun ? await_all(client) : CURLE_OUT_OF_MEMORY;
-    for (size_t i = 0; i < count && transfers[i].handle != NULL; i++) {
+    curl_off_t longest_us = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (transfers[i].handle == NULL) {
+            continue;
+        }
+        curl_off_t after_s = 0, took_us = 0;
+        curl->easy_getinfo(transfers[i].handle, CURLINFO_TOTAL_TIME_T, &took_us);
+        longest_us = took_us > longest_us ? took_us : longest_us;
         curl->easy_getinfo(transfers[i].handle, CURLINFO_RESPONSE_CODE, &gets[i].status);
+        curl->easy_getinfo(transfers[i].handle, CURLINFO_RETRY_AFTER, &after_s);
+        if (gets[i].status == 429) {
+            *pause_s = after_s < 1 ? 1 : after_s < PAUSE_S_MAX ? (long)after_s : PAUSE_S_MAX;
+        }
         curl->multi_remove_handle(client->multi, transfers[i].handle);
         curl->easy_cleanup(transfers[i].handle);
     }
+    client->elapsed_us += longest_us + *pause_s * 1000000;
     if (code == CURLE_WRITE_ERROR) {
         return esk_fail(error, ESK_ERR_TOO_LARGE, "its responses are over %d MiB", BODIES_MIB_MAX);
     }
@@ -117,13 +140,34 @@ static enum esk_err get(struct esk_registry_client *base, struct esk_registry_ge
                             : esk_fail(error, ESK_ERR_UNAVAILABLE, "%s", curl->easy_strerror(code));
 }
 
+static enum esk_err get(struct esk_registry_client *base, struct esk_registry_get *gets,
+                        size_t count, struct esk_error *error) {
+    struct client *client = ESK_CONTAINER(base, struct client, base);
+    for (unsigned pauses = 0;; pauses++) {
+        long pause_s = 0;
+        enum esk_err err = send_all(client, gets, count, &pause_s, error);
+        base->is_late = client->pause_count >= PAUSES_UNTIL_LATE || client->elapsed_us >= LATE_US;
+        if (err != ESK_OK || pause_s == 0 || pauses == PAUSES_MAX) {
+            return err;
+        }
+        client->pause_count++;
+        for (long ms = 0; ms < pause_s * 1000 && !atomic_load(client->is_cancelled);
+             ms += CANCEL_CHECK_MS) {
+            (void)client->curl.multi_poll(client->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
+        }
+    }
+}
+
 enum esk_err esk_registry_client_create(const char *url, long connections,
                                         const struct esk_source_credentials *credentials,
                                         const atomic_bool *is_cancelled,
                                         struct esk_registry_client **client,
                                         struct esk_error *error) {
-    struct client made = {
-        .base = {get}, .url = url, .credentials = credentials, .is_cancelled = is_cancelled};
+    struct client made = {.base.get = get,
+
+                          .url = url,
+                          .credentials = credentials,
+                          .is_cancelled = is_cancelled};
     enum esk_err err = esk_curl_load(&made.curl, "schema_registry", error);
     if (err != ESK_OK) {
         return err;

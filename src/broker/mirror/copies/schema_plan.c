@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A copied text is stored as it is, even if Esker cannot parse it, because records carry its id. A
- * local version that equals the source's becomes the mirror's copy. */
+/* A copied text is stored as it is, even if Esker cannot parse it, because records carry its id.
+ * For the same reason, no plan makes an id unreadable. A version that the source has removed is
+ * only soft-deleted, and moves to a retained subject (see ESK_RETAINED_SUFFIX) if the source uses
+ * its number again. A local version that equals the source's becomes the mirror's copy. */
 #include "broker/mirror/copies/schema_plan_private.h"
 
 #include <stdlib.h>
@@ -20,13 +22,16 @@ static bool make_canonical(const struct esk_schemas *schemas, enum esk_schema_ty
     return is_made;
 }
 
-static bool is_same(const struct esk_schemas *schemas, const struct esk_schema *local,
+static bool is_same(const struct eski_schema_plan *plan, const struct esk_schema *local,
                     const struct esk_registry_version *version) {
+    const struct esk_schemas *schemas = &plan->catalogue->schemas;
     const struct esk_slice text = esk_slice(local->text->data, local->text->size);
     if (local->type != version->type) {
         return false;
     }
-    if (esk_slice_equal(text, version->text) && esk_slice_equal(local->links, version->links)) {
+    /* The references of a copy may lead to retained subjects. */
+    if (esk_slice_equal(text, version->text) &&
+        (local->mirror_id == plan->mirror_id || esk_slice_equal(local->links, version->links))) {
         return true;
     }
     struct esk_buffer here = {0}, there = {0};
@@ -38,124 +43,375 @@ static bool is_same(const struct esk_schemas *schemas, const struct esk_schema *
     return is_equal;
 }
 
-static enum esk_err check_id(const struct esk_schemas *schemas, const struct esk_schema *local,
-                             const struct esk_registry_version *version, struct esk_error *error) {
-    const struct esk_schema *holder =
-        local != NULL && local->id == version->id ? local : esk_schemas_find(schemas, version->id);
-    return holder == NULL || is_same(schemas, holder, version)
-               ? ESK_OK
-               : esk_fail(
-                     error, ESK_ERR_CONFLICT,
-                     "its id %u belongs to another schema here; permanently delete version %u of "
-                     "the local subject '%.100s'",
-                     version->id, holder->version, holder->subject->name);
+void eski_schema_plan_fini(struct eski_schema_plan *plan) {
+    esk_buffer_fini(&plan->subject);
+    esk_buffer_fini(&plan->links);
 }
 
-bool eski_schema_is_unchanged(const struct esk_catalogue *catalogue,
-                              const struct esk_registry_version *version) {
-    return version->id != 0 && version->id == version->copied_id &&
-           check_id(&catalogue->schemas, NULL, version, NULL) == ESK_OK;
+static const struct esk_schema *find_local(const struct eski_schema_plan *plan,
+                                           struct esk_slice subject, uint32_t number) {
+    return number == 0 ? NULL
+                       : esk_subject_version(
+                             esk_schemas_subject(&plan->catalogue->schemas, subject), number, true);
 }
 
-static enum esk_err check_creation(const struct esk_schemas *schemas,
-                                   const struct esk_registry_version *version,
-                                   struct esk_error *error) {
-    size_t size = version->text.size + version->links.size;
-    if (version->text.size == 0) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "the source lists it, but gives no text; delete that version on the "
-                        "source, or remove schema_registry from the mirror");
+static struct esk_slice subject_of(const struct esk_schema *schema) {
+    return esk_slice(schema->subject->name, schema->subject->name_size);
+}
+
+/* Returns the local schema that has the version's id but another meaning, or NULL. */
+static const struct esk_schema *find_rival(const struct eski_schema_plan *plan,
+                                           const struct esk_registry_version *version) {
+    const struct esk_schema *holder = find_local(plan, version->subject->name, version->number);
+    if (holder == NULL || holder->id != version->id) {
+        holder = esk_schemas_find(&plan->catalogue->schemas, version->id);
     }
-    if (version->type == 0) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "its type is not Avro, JSON Schema or Protobuf; delete that version on the "
-                        "source, or remove schema_registry from the mirror");
+    return holder == NULL || is_same(plan, holder, version) ? NULL : holder;
+}
+
+/* --- Subjects that the source no longer governs --- */
+
+/* Confluent's naming strategies append -key, -value or -RECORD, where RECORD has no hyphen. */
+bool eski_subject_is_promoted(const struct esk_catalogue *catalogue, uint64_t mirror_id,
+                              struct esk_slice subject) {
+    const uint8_t *hyphen = subject.size > 0 ? memrchr(subject.data, '-', subject.size) : NULL;
+    const struct esk_topic *topic =
+        hyphen ? esk_catalogue_find(catalogue,
+                                    esk_slice(subject.data, (size_t)(hyphen - subject.data)))
+               : NULL;
+    return topic != NULL && topic->mirror_id == mirror_id && !esk_topic_is_following(topic);
+}
+
+/* Before the first promotion, a local version is a conflict instead. */
+static bool has_local_version(const struct eski_schema_plan *plan,
+                              const struct esk_registry_subject *subject) {
+    const struct esk_mirrors *mirrors = &plan->catalogue->mirrors;
+    const struct esk_mirror *mirror = esk_mirrors_find_id(mirrors, plan->mirror_id);
+    const struct esk_subject *local = esk_schemas_subject(&plan->catalogue->schemas, subject->name);
+    if (mirror == NULL || !esk_mirror_has_promoted(mirror) || local == NULL) {
+        return false;
     }
-    if (size > ESK_SCHEMA_BYTES_MAX || size > ESK_SCHEMAS_BYTES_MAX - schemas->bytes) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "it is over %u MiB, or the registry is full; delete that version on the "
-                        "source, or remove schema_registry from the mirror",
-                        ESK_SCHEMA_BYTES_MAX >> 20);
-    }
-    struct esk_slice links = version->links;
-    for (struct esk_schema_link link; esk_schema_link_next(&links, &link);) {
-        if (link.version == 0 ||
-            !esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true)) {
-            return esk_fail(
-                error, ESK_ERR_CONFLICT,
-                "it refers to a version that is not copied; see the warning about that version");
+    for (uint32_t i = 0; i < local->count; i++) {
+        const struct esk_schema *schema = local->versions[i];
+        if (esk_mirrors_find_id(mirrors, schema->mirror_id) != NULL ||
+            (schema->is_deleted && schema->id < ESK_LOCAL_SCHEMA_ID_MIN)) {
+            continue;
+        }
+        const struct esk_registry_version *version =
+            esk_u64_map_get(&subject->versions, schema->version);
+        if (version == NULL || version->id != schema->id) {
+            return true;
         }
     }
+    return false;
+}
+
+static bool is_frozen(const struct eski_schema_plan *plan,
+                      const struct esk_registry_subject *subject) {
+    return plan->keeps_all ||
+           eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject->name) ||
+           has_local_version(plan, subject);
+}
+
+/* --- Creating versions --- */
+
+static struct esk_slice retained_name(struct esk_slice subject, struct esk_buffer *name) {
+    name->size = 0;
+    esk_buffer_append(name, subject.data, subject.size);
+    esk_buffer_append_text(name, ESK_RETAINED_SUFFIX);
+    return esk_buffer_slice(name);
+}
+
+/* Appends the reference so that it leads to the retained version with this id, if that exists. */
+static bool link_retained(struct eski_schema_plan *plan, struct esk_schema_link link, uint32_t id) {
+    link.subject = retained_name(link.subject, &plan->subject);
+    link.version = id;
+    const struct esk_schema *retained = find_local(plan, link.subject, id);
+    if (retained != NULL && retained->id == id) {
+        esk_schema_link_append(&plan->links, &link);
+        return true;
+    }
+    return false;
+}
+
+/* Sets plan->links to the version's references, each of which leads to the id that it has on the
+ * source. */
+static bool translate_links(struct eski_schema_plan *plan, struct esk_slice links) {
+    plan->links.size = 0;
+    for (struct esk_schema_link link; esk_schema_link_next(&links, &link);) {
+        const struct esk_registry_subject *subject =
+            esk_map_get(&plan->reading->subjects, link.subject);
+        const struct esk_registry_version *target =
+            subject ? esk_u64_map_get(&subject->versions, link.version) : NULL;
+        const struct esk_schema *local = find_local(plan, link.subject, link.version);
+        uint32_t id = target != NULL ? target->id : 0;
+        if (local != NULL && (id == 0 || id == local->id)) {
+            esk_schema_link_append(&plan->links, &link);
+        } else if (!link_retained(plan, link, id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+#define REMEDY "; delete that version on the source, or remove schema_registry from the mirror"
+
+/* `copy` lacks only its references, which are plan->links. */
+static enum esk_err create(struct eski_schema_plan *plan, struct esk_catalogue_mirror_schema copy,
+                           bool is_retained, struct esk_catalogue_change *entry,
+                           struct esk_error *error) {
+    size_t size = copy.text.size + plan->links.size;
+    copy.mirror = plan->mirror_id;
+    copy.references = esk_buffer_slice(&plan->links);
+    if (is_retained) {
+        copy.subject = retained_name(copy.subject, &plan->subject);
+        copy.version = copy.id;
+        copy.state = ESK_COPIED_DELETED;
+    }
+    if (copy.text.size == 0) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "the source lists it, but gives no text" REMEDY);
+    }
+    if (copy.type == 0) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "its type is not Avro, JSON Schema or Protobuf" REMEDY);
+    }
+    if (size > ESK_SCHEMA_BYTES_MAX ||
+        size > ESK_SCHEMAS_BYTES_MAX - plan->catalogue->schemas.bytes) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "it is over %u MiB, or the registry is full" REMEDY,
+                        ESK_SCHEMA_BYTES_MAX >> 20);
+    }
+    if (esk_schema_subject_check(copy.subject, NULL) != ESK_OK ||
+        find_local(plan, copy.subject, copy.version) != NULL) {
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "id %u cannot be retained, because the subject's name is too long or taken" REMEDY,
+            copy.id);
+    }
+    *entry =
+        (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SCHEMA, .mirror_schema = copy};
     return ESK_OK;
 }
 
-static enum esk_err check_removal(const struct esk_schemas *schemas, const struct esk_schema *local,
-                                  bool may_remove, struct esk_error *error) {
-    if (!may_remove && !local->is_deleted) {
-        return esk_fail(error, ESK_ERR_CONFLICT,
-                        "the source has none of the copied schemas any more, so they are kept; "
-                        "check schema_registry, or delete the version here");
+static enum esk_err copy_version(struct eski_schema_plan *plan,
+                                 const struct esk_registry_version *version, bool is_retained,
+                                 struct esk_catalogue_change *entry, struct esk_error *error) {
+    if (!translate_links(plan, version->links)) {
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "it refers to a version that is not copied; see the warning about that version");
     }
-    const struct esk_schema *referrer = esk_schemas_referrer(schemas, local, true, NULL);
-    return referrer == NULL ? ESK_OK
-                            : esk_fail(error, ESK_ERR_CONFLICT,
-                                       "the source has removed it, but subject '%.100s' refers to "
-                                       "it here; delete that subject",
-                                       referrer->subject->name);
+    return create(plan,
+                  (struct esk_catalogue_mirror_schema){
+                      .state = version->is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED,
+                      .version = version->number,
+                      .id = version->id,
+                      .type = (uint8_t)version->type,
+                      .subject = version->subject->name,
+                      .text = version->text},
+                  is_retained, entry, error);
 }
 
-enum esk_err eski_schema_plan_version(const struct esk_catalogue *catalogue, uint64_t mirror_id,
-                                      const struct esk_registry_version *version, bool may_remove,
-                                      struct esk_catalogue_change *entry, struct esk_error *error) {
-    const struct esk_schemas *schemas = &catalogue->schemas;
-    const struct esk_schema *local = esk_subject_version(
-        esk_schemas_subject(schemas, version->subject->name), version->number, true);
-    bool is_own = local != NULL && local->mirror_id == mirror_id;
-    struct esk_catalogue_mirror_schema copy = {.mirror = mirror_id,
-                                               .subject = version->subject->name,
-                                               .version = version->number,
-                                               .state = version->is_live ? ESK_COPIED_LIVE
-                                                                         : ESK_COPIED_DELETED};
-    enum esk_err err = check_id(schemas, local, version, error);
-    if (err != ESK_OK || (!version->is_listed && !is_own)) {
-        return err;
+/* Makes only the version's id readable. */
+static enum esk_err leave_out(struct eski_schema_plan *plan,
+                              const struct esk_registry_version *version,
+                              struct esk_catalogue_change *entry, struct esk_error *error) {
+    plan->is_left_out = version->is_live;
+    return version->id == 0 ||
+                   find_local(plan, retained_name(version->subject->name, &plan->subject),
+                              version->id) != NULL
+               ? ESK_OK
+               : copy_version(plan, version, true, entry, error);
+}
+
+/* --- Changing versions --- */
+
+static enum esk_err set_state(const struct eski_schema_plan *plan, const struct esk_schema *local,
+                              enum esk_copied_schema state, struct esk_catalogue_change *entry) {
+    *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SCHEMA,
+                                           .mirror_schema = {.mirror = plan->mirror_id,
+                                                             .state = (uint8_t)state,
+                                                             .version = local->version,
+                                                             .subject = subject_of(local)}};
+    return ESK_OK;
+}
+
+/* Sets plan->links to references to retained versions, or returns a version that is not retained
+ * yet. */
+static const struct esk_schema *retain_links(struct eski_schema_plan *plan,
+                                             struct esk_slice links) {
+    plan->links.size = 0;
+    for (struct esk_schema_link link; esk_schema_link_next(&links, &link);) {
+        const struct esk_schema *target = find_local(plan, link.subject, link.version);
+        if (target == NULL || esk_subject_unretained(link.subject).size < link.subject.size) {
+            esk_schema_link_append(&plan->links, &link);
+        } else if (!link_retained(plan, link, target->id)) {
+            return target;
+        }
     }
-    if (local == NULL) {
-        err = check_creation(schemas, version, error);
-        copy.id = version->id;
-        copy.type = (uint8_t)version->type;
-        copy.references = version->links;
-        copy.text = version->text;
-    } else if (!is_own && local->id != version->id) {
-        err = esk_fail(error, ESK_ERR_CONFLICT,
-                       "it has id %u on the source, but id %u here; "
-                       "permanently delete the local version",
-                       version->id, local->id);
-    } else if (!version->is_listed || (version->id != 0 && version->id != local->id)) {
-        err = check_removal(schemas, local, may_remove, error);
-        copy.state = ESK_COPIED_REMOVED;
-    } else if (is_own ? local->is_deleted != version->is_live
-                      : esk_mirrors_find_id(&catalogue->mirrors, local->mirror_id) != NULL) {
+    return NULL;
+}
+
+/* Takes one step in moving a version to its retained subject, after all that it refers to. */
+static enum esk_err displace(struct eski_schema_plan *plan, const struct esk_schema *schema,
+                             struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_schema *retained =
+        find_local(plan, retained_name(subject_of(schema), &plan->subject), schema->id);
+    if (retained != NULL && retained->id == schema->id) {
+        return set_state(plan, schema, ESK_COPIED_REMOVED, entry);
+    }
+    for (const struct esk_schema *target; (target = retain_links(plan, schema->links)) != NULL;) {
+        schema = target;
+    }
+    return create(plan,
+                  (struct esk_catalogue_mirror_schema){
+                      .id = schema->id,
+                      .type = (uint8_t)schema->type,
+                      .subject = subject_of(schema),
+                      .text = esk_slice(schema->text->data, schema->text->size)},
+                  true, entry, error);
+}
+
+/* The source has given the number of `local` to another schema. What refers to `local` moves first.
+ */
+static enum esk_err replace(struct eski_schema_plan *plan, const struct esk_schema *local,
+                            const struct esk_registry_version *version,
+                            struct esk_catalogue_change *entry, struct esk_error *error) {
+    for (const struct esk_schema *referrer;
+         (referrer = esk_schemas_referrer(&plan->catalogue->schemas, local, true, NULL)) != NULL;
+         local = referrer) {
+        const struct esk_slice subject = subject_of(referrer);
+        if (referrer->mirror_id != plan->mirror_id || !referrer->is_deleted ||
+            esk_subject_unretained(subject).size < subject.size) {
+            return leave_out(plan, version, entry, error);
+        }
+    }
+    return displace(plan, local, entry, error);
+}
+
+static enum esk_err plan_copy(struct eski_schema_plan *plan, const struct esk_schema *local,
+                              const struct esk_registry_version *version,
+                              struct esk_catalogue_change *entry, struct esk_error *error) {
+    if (version->id != 0 && version->id != local->id) {
+        return is_frozen(plan, version->subject) ? leave_out(plan, version, entry, error)
+                                                 : replace(plan, local, version, entry, error);
+    }
+    return local->is_deleted != version->is_live || is_frozen(plan, version->subject)
+               ? ESK_OK
+               : set_state(plan, local, version->is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED,
+                           entry);
+}
+
+enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
+                                      const struct esk_registry_version *version,
+                                      struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct esk_schema *local = find_local(plan, version->subject->name, version->number);
+    const struct esk_schema *rival = find_rival(plan, version);
+    plan->is_left_out = false;
+    if (rival != NULL) {
+        return esk_fail(error, ESK_ERR_CONFLICT,
+                        "its id %u belongs to another schema here; permanently delete version %u "
+                        "of the local subject '%.100s'",
+                        version->id, rival->version, rival->subject->name);
+    }
+    if (local != NULL && local->mirror_id == plan->mirror_id) {
+        return plan_copy(plan, local, version, entry, error);
+    }
+    if (!version->is_listed) {
         return ESK_OK;
     }
-    if (err == ESK_OK) {
-        *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SCHEMA,
-                                               .mirror_schema = copy};
+    if (local != NULL && local->id == version->id) {
+        bool is_live = is_frozen(plan, version->subject) ? !local->is_deleted : version->is_live;
+        return esk_mirrors_find_id(&plan->catalogue->mirrors, local->mirror_id) != NULL
+                   ? ESK_OK
+                   : set_state(plan, local, is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED, entry);
     }
-    return err;
+    if (has_local_version(plan, version->subject)) {
+        return leave_out(plan, version, entry, error);
+    }
+    return local == NULL ? copy_version(plan, version, false, entry, error)
+                         : esk_fail(error, ESK_ERR_CONFLICT,
+                                    "it has id %u on the source, but id %u here; permanently "
+                                    "delete the local version",
+                                    version->id, local->id);
 }
 
-void eski_schema_plan_settings(const struct esk_catalogue *catalogue,
+void eski_schema_plan_settings(const struct eski_schema_plan *plan,
                                const struct esk_registry_subject *subject,
                                struct esk_catalogue_change *entry) {
-    const struct esk_subject *local = esk_schemas_subject(&catalogue->schemas, subject->name);
-    struct esk_schema_settings settings = subject->name.size == 0 ? catalogue->schemas.settings
+    const struct esk_schemas *schemas = &plan->catalogue->schemas;
+    const struct esk_subject *local = esk_schemas_subject(schemas, subject->name);
+    struct esk_schema_settings settings = subject->name.size == 0 ? schemas->settings
                                           : local != NULL         ? local->settings
                                                                   : (struct esk_schema_settings){0};
-    if (settings.level != subject->settings.level ||
-        settings.normalize != subject->settings.normalize) {
+    if ((settings.level != subject->settings.level ||
+         settings.normalize != subject->settings.normalize) &&
+        !is_frozen(plan, subject)) {
         settings.level = subject->settings.level;
         settings.normalize = subject->settings.normalize;
         *entry = esk_schema_settings_entry(subject->name, settings);
     }
+}
+
+/* --- A source that has lost its data --- */
+
+/* A registry that starts again has lost most of the live copies, without their being soft-deleted
+ * first, and its ids are lower than before. */
+struct counts {
+    size_t subjects, versions, lost_subjects, lost_versions;
+    uint32_t highest_id, highest_lost_id;
+};
+
+static enum esk_err count_subject(const struct eski_schema_plan *plan,
+                                  const struct esk_registry_subject *subject, struct counts *counts,
+                                  struct esk_error *error) {
+    const struct counts before = *counts;
+    void *value;
+    for (size_t at = 0; esk_u64_map_next(&subject->versions, &at, NULL, &value);) {
+        const struct esk_registry_version *version = value;
+        const struct esk_schema *rival = find_rival(plan, version);
+        if (rival != NULL && rival->mirror_id == plan->mirror_id) {
+            return esk_fail(
+                error, ESK_ERR_CONFLICT,
+                "the source has given id %u to another schema, so the copies are kept as they are; "
+                "restore the "
+                "source's registry, or permanently delete version %u of subject '%.100s' here",
+                version->id, rival->version, rival->subject->name);
+        }
+        const struct esk_schema *local = find_local(plan, subject->name, version->number);
+        bool is_live = local != NULL && local->mirror_id == plan->mirror_id && !local->is_deleted;
+        uint32_t id = version->id != 0 ? version->id : version->copied_id;
+        if (subject->is_read ? version->is_listed : subject->is_listed) {
+            counts->highest_id = id > counts->highest_id ? id : counts->highest_id;
+            counts->versions += is_live;
+        } else if (is_live &&
+                   !eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject->name)) {
+            counts->highest_lost_id = id > counts->highest_lost_id ? id : counts->highest_lost_id;
+            counts->versions++;
+            counts->lost_versions++;
+        }
+    }
+    counts->subjects += counts->versions > before.versions;
+    counts->lost_subjects += counts->lost_versions > before.lost_versions;
+    return ESK_OK;
+}
+
+enum esk_err eski_schema_plan_check_source(const struct eski_schema_plan *plan,
+                                           struct esk_error *error) {
+    struct counts counts = {0};
+    void *subject;
+    for (size_t at = 0; esk_map_next(&plan->reading->subjects, &at, NULL, &subject);) {
+        if (count_subject(plan, subject, &counts, error) != ESK_OK) {
+            return ESK_ERR_CONFLICT;
+        }
+    }
+    if (2 * counts.lost_subjects > counts.subjects && 2 * counts.lost_versions > counts.versions &&
+        counts.highest_id < counts.highest_lost_id) {
+        return esk_fail(
+            error, ESK_ERR_CONFLICT,
+            "the source's registry has lost %zu of the %zu copied schemas, so they are kept; check "
+            "schema_registry and restore that registry, or delete their subjects here too",
+            counts.lost_versions, counts.versions);
+    }
+    return ESK_OK;
 }

@@ -7,17 +7,30 @@
 #include "broker/mirror/copies/registry.h"
 #include "catalogue/mirror_copies.h"
 
-/* Returns ESK_ERR_CONFLICT if the version cannot be copied now. Without `may_remove`, a copy that
- * is not soft-deleted is never removed. */
-enum esk_err eski_schema_plan_version(const struct esk_catalogue *catalogue, uint64_t mirror_id,
-                                      const struct esk_registry_version *version, bool may_remove,
+struct eski_schema_plan {
+    const struct esk_catalogue *catalogue;
+    uint64_t mirror_id;
+    const struct esk_registry_reading *reading;
+    bool keeps_all; /* The source has lost its data, so no copy is changed. */
+    /* The last planned version is readable by its id, but has no place in its subject. */
+    bool is_left_out;
+    struct esk_buffer subject, links; /* The last entry borrows them. */
+};
+
+void eski_schema_plan_fini(struct eski_schema_plan *plan);
+
+/* Returns ESK_ERR_CONFLICT if the source has evidently lost its data. */
+enum esk_err eski_schema_plan_check_source(const struct eski_schema_plan *plan,
+                                           struct esk_error *error);
+/* Returns ESK_ERR_CONFLICT if the version cannot be copied now. */
+enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
+                                      const struct esk_registry_version *version,
                                       struct esk_catalogue_change *entry, struct esk_error *error);
-void eski_schema_plan_settings(const struct esk_catalogue *catalogue,
+void eski_schema_plan_settings(const struct eski_schema_plan *plan,
                                const struct esk_registry_subject *subject,
                                struct esk_catalogue_change *entry);
-
-/* Returns whether the version was read again, and still equals its copy. */
-bool eski_schema_is_unchanged(const struct esk_catalogue *catalogue,
-                              const struct esk_registry_version *version);
+/* Returns whether the subject is named after a topic that the mirror has promoted. */
+bool eski_subject_is_promoted(const struct esk_catalogue *catalogue, uint64_t mirror_id,
+                              struct esk_slice subject);
 
 #endif

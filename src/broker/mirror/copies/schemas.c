@@ -11,7 +11,6 @@
 
 #include <stdlib.h>
 
-#define NAMED_VERSIONS_MAX 10
 /* Each TLS connection loads the authorities anew, so only a promotion uses many. */
 #define USUAL_CONNECTIONS 4
 
@@ -35,8 +34,7 @@ struct copy {
     struct esk_buffer items;
     size_t position;
     bool has_written; /* In this pass. */
-    /* Some copied version is still on the source, so it is the same registry. */
-    bool is_recognized;
+    struct eski_schema_plan plan;
     struct esk_change change;
 };
 
@@ -56,6 +54,7 @@ static void finish(struct copy *copy, enum esk_err err) {
     esk_broker_memory_release(step->shard, copy->reading.arena.bytes);
     esk_registry_reading_fini(&copy->reading);
     esk_buffer_fini(&copy->items);
+    eski_schema_plan_fini(&copy->plan);
     free(copy);
     eski_operation_end(step->shard);
     step->done(step, err);
@@ -70,17 +69,17 @@ static const struct item *current(const struct copy *copy) {
 
 static enum esk_err decide(struct esk_change *change, const struct esk_catalogue *catalogue,
                            struct esk_catalogue_change *entry, struct esk_error *error) {
-    const struct copy *copy = ESK_CONTAINER(change, struct copy, change);
+    struct copy *copy = ESK_CONTAINER(change, struct copy, change);
     const struct item *item = current(copy);
+    copy->plan.catalogue = catalogue;
     if (mirror_of(copy->step) == NULL) {
         return ESK_OK;
     }
     if (item->version == NULL) {
-        eski_schema_plan_settings(catalogue, item->subject, entry);
+        eski_schema_plan_settings(&copy->plan, item->subject, entry);
         return ESK_OK;
     }
-    enum esk_err err = eski_schema_plan_version(catalogue, copy->step->mirror_id, item->version,
-                                                copy->is_recognized, entry, error);
+    enum esk_err err = eski_schema_plan_version(&copy->plan, item->version, entry, error);
     if (err != ESK_OK) {
         esk_wrap(error, "version %u of the schema subject '%.100s'", item->version->number,
                  (const char *)item->subject->name.data);
@@ -88,31 +87,27 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     return err;
 }
 
-/* The first conflict becomes the step's error, which prevents a promotion. */
+/* A lost source, or else the first conflict, becomes the step's error, which prevents a promotion.
+ */
 static void report(struct copy *copy) {
     struct esk_mirror_step *step = copy->step;
-    size_t conflicts = 0, with_rules = 0;
     for (copy->position = 0; current(copy) != NULL; copy->position++) {
         const struct esk_registry_version *version = current(copy)->version;
         struct esk_catalogue_change entry = {0};
         struct esk_error error;
-        if (decide(&copy->change, &step->shard->catalogue, &entry, &error) == ESK_OK) {
-            if (version != NULL && version->has_rules && ++with_rules <= NAMED_VERSIONS_MAX) {
-                step->warn(step,
-                           "version %u of the schema subject '%.100s' is copied without its "
-                           "metadata and rules",
-                           version->number, (const char *)version->subject->name.data);
-            }
-        } else if (conflicts++ == 0) {
-            copy->error = error;
-        } else if (conflicts <= NAMED_VERSIONS_MAX) {
-            step->warn(step, "%s", error.text);
+        if (decide(&copy->change, &step->shard->catalogue, &entry, &error) != ESK_OK) {
+            step->warn(step, ESK_WARN_ERROR, "%s", error.text);
+            copy->error = copy->error.code != ESK_OK ? copy->error : error;
+        } else if (version != NULL && (version->has_rules || copy->plan.is_left_out)) {
+            step->warn(step, ESK_WARN_SCHEMA, "version %u of the schema subject '%.100s' is %s",
+                       version->number, (const char *)version->subject->name.data,
+                       copy->plan.is_left_out ? "readable here only by its id, because the subject "
+                                                "no longer follows the source; "
+                                                "register the schema here if producers need it"
+                                              : "copied without its metadata and rules");
         }
     }
-    if (conflicts > NAMED_VERSIONS_MAX) {
-        step->warn(step, "%zu more schema versions are not copied", conflicts - NAMED_VERSIONS_MAX);
-    }
-    finish(copy, conflicts > 0 ? ESK_ERR_CONFLICT : ESK_OK);
+    finish(copy, copy->error.code);
 }
 
 static void write_next(struct copy *copy);
@@ -177,20 +172,46 @@ static void list_items(struct copy *copy) {
         add_item(copy, (struct item){subject, NULL});
         for (size_t each = 0; esk_u64_map_next(&subject->versions, &each, NULL, &value);) {
             const struct esk_registry_version *version = value;
-            copy->is_recognized |= eski_schema_is_unchanged(&copy->shard->catalogue, version);
+
             add_item(copy, (struct item){subject, version});
         }
     }
     qsort(copy->items.data, copy->items.size / sizeof(struct item), sizeof(struct item),
           compare_items);
     if (postponed > 0) {
-        copy->step->warn(copy->step, "%zu schema subjects are still to be copied", postponed);
+        copy->step->warn(copy->step, ESK_WARN_SCHEMA, "%zu schema subjects are still to be copied",
+                         postponed);
+    }
+}
+
+static void judge_reading(struct copy *copy) {
+    static const char cut[] =
+        "the source's registry lists exactly 1000 subjects and ignores offset, so there may be "
+        "more; raise its limit (ccompat.max-subjects in Apicurio)";
+    const struct esk_registry_reading *reading = &copy->reading;
+    struct esk_mirror_step *step = copy->step;
+    copy->plan = (struct eski_schema_plan){
+        .catalogue = &copy->shard->catalogue, .mirror_id = step->mirror_id, .reading = reading};
+    if (eski_schema_plan_check_source(&copy->plan, &copy->error) != ESK_OK) {
+        copy->plan.keeps_all = true;
+        step->warn(step, ESK_WARN_FAILED, "%s", copy->error.text);
+    } else if (reading->may_be_cut && step->is_final && !step->is_forced) {
+        (void)esk_fail(&copy->error, ESK_ERR_CONFLICT, "%s, " ESK_MIRROR_INSIST, cut);
+    } else if (reading->may_be_cut) {
+        step->warn(step, ESK_WARN_SCHEMA, "%s", cut);
     }
     if (reading->skipped_count > 0) {
-        copy->step->warn(copy->step,
-                         "schema subjects in other contexts or with invalid names are not copied: "
-                         "'%s' and %zu more",
-                         reading->skipped_name, reading->skipped_count - 1);
+        step->warn(step, ESK_WARN_SCHEMA,
+                   "schema subjects in other contexts or with invalid names are not copied: '%s' "
+                   "and %zu more",
+                   reading->skipped_name, reading->skipped_count - 1);
+    }
+    if (reading->reads_all && reading->unread_count > 0) {
+        step->warn(
+            step, ESK_WARN_SCHEMA,
+            "the source's registry is too slow to read %zu copied subjects again; new schemas are "
+            "copied, but those subjects may lack deletions and settings from the last minutes",
+            reading->unread_count);
     }
 }
 
@@ -204,6 +225,7 @@ static void on_read(struct esk_mail *mail) {
         esk_wrap(&copy->error, "schemas are not copied from the registry %.100s", copy->url);
         finish(copy, ESK_ERR_UNAVAILABLE);
     } else {
+        judge_reading(copy);
         list_items(copy);
         write_next(copy);
     }
@@ -248,7 +270,12 @@ void esk_mirror_copy_schemas(struct esk_mirror_step *step) {
         const struct esk_schema *schema = ESK_CONTAINER(at, struct esk_schema, link);
         if (schema->mirror_id == step->mirror_id) {
             struct esk_slice subject = esk_slice_text(schema->subject->name);
-            esk_registry_reading_version(reading, subject, schema->version)->copied_id = schema->id;
+            struct esk_registry_version *version =
+                esk_registry_reading_version(reading, subject, schema->version);
+            version->copied_id = schema->id;
+            version->subject->follows_deletion |=
+                !schema->is_deleted &&
+                !eski_subject_is_promoted(&step->shard->catalogue, step->mirror_id, subject);
             reading->next_id = schema->id < reading->next_id ? reading->next_id : schema->id + 1;
         }
     }

@@ -22,6 +22,7 @@ struct reading {
     size_t aborted_count, begun_count;
     struct esk_u64_map aborting; /* The producers that are inside an aborted transaction. */
     struct esk_buffer inflated;
+    struct esk_buffer renumbered;
     bool is_done;
     struct esk_error *error;
 };
@@ -85,6 +86,42 @@ static enum esk_copy_role decide_role(struct reading *reading,
     return ESK_COPY_ABORT_MARKER;
 }
 
+/* Kafka does not check the offset deltas of an uncompressed batch, and counts one offset for each
+ * record. If the deltas are wrong, writes the batch to `renumbered` with those offsets. */
+static void renumber(struct esk_slice batch, const struct esk_batch_header *header,
+                     struct esk_buffer *renumbered) {
+    if (esk_batch_codec(header) != ESK_CODEC_NONE ||
+        header->record_count != (int64_t)header->last_offset_delta + 1 ||
+        !esk_batch_crc_valid(batch.data, header)) {
+        return;
+    }
+    struct esk_reader records = esk_reader(
+        esk_slice(batch.data + ESK_BATCH_HEADER_BYTES, batch.size - ESK_BATCH_HEADER_BYTES));
+    bool has_changed = false;
+    esk_buffer_append(renumbered, batch.data, ESK_BATCH_HEADER_BYTES);
+    for (int32_t i = 0; i < header->record_count && !records.failed; i++) {
+        const struct esk_slice record = esk_read_bytes(&records, (size_t)esk_read_varint(&records));
+        struct esk_reader fields = esk_reader(record);
+        (void)esk_read_u8(&fields);     /* The attributes. */
+        (void)esk_read_varint(&fields); /* The timestamp delta. */
+        size_t head_size = record.size - esk_reader_left(&fields);
+        has_changed |= esk_read_varint(&fields) != i;
+        records.failed |= fields.failed;
+        if (!records.failed) {
+            esk_buffer_varint(renumbered,
+                              (int64_t)(head_size + esk_varint_size(i) + esk_reader_left(&fields)));
+            esk_buffer_append(renumbered, record.data, head_size);
+            esk_buffer_varint(renumbered, i);
+            esk_buffer_append(renumbered, fields.at, esk_reader_left(&fields));
+        }
+    }
+    if (has_changed && !records.failed && esk_reader_left(&records) == 0) {
+        esk_batch_seal(renumbered->data, (uint32_t)renumbered->size);
+    } else {
+        renumbered->size = 0;
+    }
+}
+
 static enum esk_err check_records(struct reading *reading, struct esk_slice batch,
                                   const struct esk_batch_header *header,
                                   struct esk_slice *records) {
@@ -110,7 +147,18 @@ static enum esk_err read_batch(struct reading *reading, struct esk_slice batch) 
     struct esk_batch_header header;
     struct esk_slice records = {0};
     enum esk_err err = esk_batch_parse(batch, &header, reading->error);
-    err = err ? err : check_records(reading, batch, &header, &records);
+    if (err != ESK_OK) {
+        return err;
+    }
+    reading->renumbered.size = 0;
+    if ((err = check_records(reading, batch, &header, &records)) == ESK_ERR_CORRUPT) {
+        renumber(batch, &header, &reading->renumbered);
+    }
+    if (reading->renumbered.size > 0) {
+        batch = esk_buffer_slice(&reading->renumbered);
+        err = esk_batch_parse(batch, &header, reading->error);
+        err = err ? err : check_records(reading, batch, &header, &records);
+    }
     if (err != ESK_OK) {
         return err;
     }
@@ -194,6 +242,7 @@ enum esk_err esk_mirror_batches_read(const struct esk_kafka_fetch_response_parti
         rest = esk_slice(rest.data + size, rest.size - size);
     }
     esk_inflater_keep_buffer(&reading.inflated);
+    esk_buffer_fini(&reading.renumbered);
     esk_u64_map_fini(&reading.aborting);
     free(reading.aborted);
     return err;

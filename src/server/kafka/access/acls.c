@@ -3,7 +3,7 @@
  * keys appear as ALLOW ACLs for any host, and can be deleted. CreateAcls never creates a grant. */
 #include "server/kafka/access/handlers.h"
 
-#include "broker/access/acls.h"
+#include "broker/access/mirrored_acls.h"
 #include "server/kafka/access/users_private.h"
 
 #define FILTERS_MAX 1000 /* Most filters in one DeleteAcls; each filter scans every ACL. */
@@ -89,6 +89,14 @@ static bool has_same_pattern(const struct esk_acl *a, const struct esk_acl *b) {
            esk_slice_equal(a->name, b->name);
 }
 
+/* Returns the tagged field by which a mirror asks for its own list, or NULL. */
+static const struct esk_kafka_unknown_tag *mirror_tag(const struct esk_kafka_call *call) {
+    static const struct esk_kafka_unknown_tag tag = {
+        NULL, ESK_MIRROR_ACL_TAG, {(const void *)"", 0}};
+    const struct esk_kafka_describe_acls_request *request = call->request;
+    return request->unknown_tags != NULL && request->unknown_tags->tag == tag.tag ? &tag : NULL;
+}
+
 static const void *list_by_resource(struct esk_kafka_call *call) {
     const struct esk_acl_rows *rows = call->state;
     struct esk_kafka_describe_acls_response *response = esk_kafka_alloc(call, 1, sizeof *response);
@@ -96,6 +104,7 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
     struct esk_kafka_describe_acls_response_acl_description *shown;
     response->resources.items = ESK_KAFKA_NEW(call, resources, rows->count);
     ESK_KAFKA_NEW(call, shown, rows->count);
+    response->unknown_tags = mirror_tag(call);
     for (size_t i = 0; i < rows->count; i++) {
         const struct esk_acl *acl = &rows->items[i].acl;
         if (i > 0 && esk_acl_compare(&rows->items[i - 1].acl, acl) == 0) {
@@ -113,6 +122,7 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
         shown->host = acl->host;
         shown->operation = (int8_t)acl->operation;
         shown->permission_type = (int8_t)acl->permission;
+        shown->unknown_tags = rows->items[i].key_id != 0 ? response->unknown_tags : NULL;
         shown++;
     }
     return response;
@@ -129,7 +139,8 @@ void esk_kafka_describe_acls(struct esk_kafka_call *call) {
         return;
     }
     struct esk_acl_rows *rows = call->state = esk_kafka_alloc(call, 1, sizeof *rows);
-    *rows = list_rows(call, &filter);
+    *rows = mirror_tag(call) != NULL ? esk_broker_acl_list_for_mirror(call->broker, &call->arena)
+                                     : list_rows(call, &filter);
     esk_kafka_charge(call, call->arena.bytes);
     esk_kafka_answer_listing(call, rows->count, list_by_resource);
 }

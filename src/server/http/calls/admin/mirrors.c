@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the requests to /admin/mirrors, and writes their responses. */
+#include "broker/mirror/control/patterns.h"
 #include "server/http/calls/admin/mirrors_private.h"
 
 #include <inttypes.h>
@@ -20,21 +21,44 @@ static void write_if_known(struct esk_json_writer *writer, const char *name, boo
     }
 }
 
-static void write_list(struct esk_json_writer *writer, const char *name, struct esk_slice list) {
-    esk_json_write_key(writer, name);
-    esk_json_open_array(writer);
-    for (struct esk_slice item; esk_mirror_list_next(&list, &item);) {
-        esk_json_write_string(writer, item);
+/* A list of exclusions is omitted if it is empty. */
+static void write_patterns(struct esk_json_writer *writer, const char *name, struct esk_slice list,
+                           bool excludes) {
+    struct esk_slice item;
+    bool has_item = esk_mirror_patterns_next(&list, excludes, &item);
+    if (has_item || !excludes) {
+        esk_json_write_key(writer, name);
+        esk_json_open_array(writer);
+        for (; has_item; has_item = esk_mirror_patterns_next(&list, excludes, &item)) {
+            esk_json_write_string(writer, item);
+        }
+        esk_json_close_array(writer);
     }
-    esk_json_close_array(writer);
+}
+
+/* Writes the elements of an array from texts that are each followed by a NUL. */
+static void write_texts(struct esk_json_writer *writer, const struct esk_buffer *texts) {
+    for (size_t at = 0; at < texts->size; at += strlen((const char *)texts->data + at) + 1) {
+        esk_json_write_text(writer, (const char *)texts->data + at);
+    }
+}
+
+static void write_state(struct esk_json_writer *writer,
+                        const struct esk_catalogue_mirror_defined *settings, bool has_failed) {
+    eski_write_text(writer, "state",
+                    has_failed                                ? "failed"
+                    : settings->phase == ESK_MIRROR_FOLLOWING ? "following"
+                                                              : "promoted");
 }
 
 static void write_settings(struct esk_json_writer *writer,
                            const struct esk_catalogue_mirror_defined *settings) {
     write_text_or_null(writer, "name", settings->name);
     write_text_or_null(writer, "bootstrap_servers", settings->bootstrap_servers);
-    write_list(writer, "topics", settings->topics);
-    write_list(writer, "groups", settings->groups);
+    write_patterns(writer, "topics", settings->topics, false);
+    write_patterns(writer, "groups", settings->groups, false);
+    write_patterns(writer, "exclude_topics", settings->topics, true);
+    write_patterns(writer, "exclude_groups", settings->groups, true);
     esk_json_write_key(writer, "acls");
     esk_json_write_bool(writer, settings->acls);
     write_text_or_null(writer, "schema_registry", settings->schema_registry);
@@ -64,15 +88,62 @@ static void write_partition(struct esk_json_writer *writer,
     esk_json_close_object(writer);
 }
 
-static void write_status(struct esk_json_writer *writer,
-                         const struct esk_mirror_operation *operation) {
-    const char *warnings = (const char *)operation->warnings.data;
+static void write_warnings(struct esk_json_writer *writer,
+                           const struct esk_mirror_warnings *warnings) {
     esk_json_write_key(writer, "warnings");
     esk_json_open_array(writer);
-    for (size_t at = 0; at < operation->warnings.size; at += strlen(warnings + at) + 1) {
-        esk_json_write_text(writer, warnings + at);
+    for (size_t kind = 0; kind < ESK_WARNING_KINDS; kind++) {
+        write_texts(writer, &warnings->groups[kind].texts);
     }
     esk_json_close_array(writer);
+    esk_json_write_key(writer, "warning_groups");
+    esk_json_open_array(writer);
+    for (size_t kind = 0; kind < ESK_WARNING_KINDS; kind++) {
+        if (warnings->groups[kind].count > 0) {
+            esk_json_open_object(writer);
+            eski_write_text(writer, "kind", esk_mirror_warning_kinds[kind].name);
+            eski_write_text(writer, "severity", esk_mirror_warning_kinds[kind].severity);
+            eski_write_text(writer, "heading", esk_mirror_warning_kinds[kind].heading);
+            eski_write_number(writer, "count", warnings->groups[kind].count);
+            eski_write_number(writer, "listed", warnings->groups[kind].listed_count);
+            esk_json_close_object(writer);
+        }
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_deletion(struct esk_json_writer *writer,
+                           const struct esk_mirror_operation *operation) {
+    if (operation->removed_acl_count + operation->kept_acls.size > 0) {
+        eski_write_number(writer, "removed_acls", operation->removed_acl_count);
+        esk_json_write_key(writer, "kept_acls");
+        esk_json_open_array(writer);
+        write_texts(writer, &operation->kept_acls);
+        esk_json_close_array(writer);
+    }
+}
+
+static void write_mirrors(struct esk_json_writer *writer, const struct esk_mirrors *mirrors,
+                          const uint64_t failed_ids[ESK_MIRRORS_MAX]) {
+    esk_json_write_key(writer, "mirrors");
+    esk_json_open_array(writer);
+    for (size_t i = 0; i < mirrors->count; i++) {
+        bool has_failed = false;
+        for (size_t j = 0; j < ESK_MIRRORS_MAX; j++) {
+            has_failed |= failed_ids[j] == mirrors->all[i].settings.id;
+        }
+        esk_json_open_object(writer);
+        write_settings(writer, &mirrors->all[i].settings);
+        write_state(writer, &mirrors->all[i].settings, has_failed);
+        esk_json_close_object(writer);
+    }
+    esk_json_close_array(writer);
+}
+
+static void write_status(struct esk_json_writer *writer,
+                         const struct esk_mirror_operation *operation) {
+    write_state(writer, &operation->settings, operation->has_failed);
+    write_warnings(writer, &operation->warnings);
     esk_json_write_key(writer, "partitions");
     esk_json_open_array(writer);
     for (size_t i = 0; i < operation->partition_count; i++) {
@@ -119,7 +190,11 @@ static void respond(struct esk_mirror_operation *operation, enum esk_err err) {
     esk_json_open_object(&writer);
     if (operation->verb == ESK_MIRROR_VERIFY) {
         write_comparison(&writer, operation);
-    } else if (operation->verb != ESK_MIRROR_DELETE) {
+    } else if (operation->verb == ESK_MIRROR_DELETE) {
+        write_deletion(&writer, operation);
+    } else if (operation->verb == ESK_MIRROR_LIST) {
+        write_mirrors(&writer, esk_broker_mirrors(request->broker), operation->failed_ids);
+    } else {
         write_settings(&writer, &operation->settings);
     }
     if (operation->partitions != NULL) {
@@ -130,27 +205,15 @@ static void respond(struct esk_mirror_operation *operation, enum esk_err err) {
     esk_respond(request, operation->verb == ESK_MIRROR_CREATE ? 201 : 200);
 }
 
-void eski_mirror_list_run(struct esk_request *request) {
-    const struct esk_mirrors *mirrors = esk_broker_mirrors(request->broker);
-    struct esk_json_writer writer = esk_respond_begin(request);
-    esk_json_open_object(&writer);
-    esk_json_write_key(&writer, "mirrors");
-    esk_json_open_array(&writer);
-    for (size_t i = 0; i < mirrors->count; i++) {
-        esk_json_open_object(&writer);
-        write_settings(&writer, &mirrors->all[i].settings);
-        esk_json_close_object(&writer);
-    }
-    esk_json_close_array(&writer);
-    esk_json_close_object(&writer);
-    esk_respond(request, 200);
-}
-
 static void run_verb(struct esk_request *request, enum esk_mirror_verb verb) {
     struct esk_mirror_operation *operation = eski_mirror_operation(request);
     operation->verb = verb;
     operation->done = respond;
     esk_broker_mirror(request->broker, operation);
+}
+
+void eski_mirror_list_run(struct esk_request *request) {
+    run_verb(request, ESK_MIRROR_LIST);
 }
 
 void eski_mirror_create_run(struct esk_request *request) {

@@ -96,8 +96,9 @@ static enum esk_err read_target(struct esk_request *request, const char *flag, b
 static enum esk_err read_settings(struct esk_request *request, const struct esk_json_value *body,
                                   bool has_name, struct esk_error *error) {
     static const char *const fields[] = {
-        "name",        "bootstrap_servers", "topics", "groups", "acls", "schema_registry",
-        "credentials", "bytes_per_sec",     NULL};
+        "name",           "bootstrap_servers", "topics",      "groups",
+        "acls",           "schema_registry",   "credentials", "bytes_per_sec",
+        "exclude_topics", "exclude_groups",    NULL};
     struct esk_mirror_operation *operation = eski_mirror_operation(request);
     struct esk_catalogue_mirror_defined *to = &operation->settings;
     struct esk_json_value value;
@@ -111,6 +112,10 @@ static enum esk_err read_settings(struct esk_request *request, const struct esk_
     err = err ? err : read_text(request, body, "credentials", true, &to->credentials, error);
     err = err ? err : read_list(request, body, "topics", &to->topics, error);
     err = err ? err : read_list(request, body, "groups", &to->groups, error);
+    err =
+        err ? err : read_list(request, body, "exclude_topics", &operation->excluded_topics, error);
+    err =
+        err ? err : read_list(request, body, "exclude_groups", &operation->excluded_groups, error);
     operation->gives_acls = err == ESK_OK && esk_json_find(body, "acls", &value);
     if (operation->gives_acls && value.type != ESK_JSON_BOOL) {
         return esk_fail(error, ESK_ERR_INVALID, "acls must be true or false");
@@ -160,18 +165,30 @@ enum esk_err eski_mirror_delete_read(struct esk_request *request, const struct e
 
 /* --- Actions --- */
 
-/* Reads `topics` and, unless `field` is NULL, that text. */
+static enum esk_err read_flag(const struct esk_json_value *body, const char *name, bool *flag,
+                              struct esk_error *error) {
+    struct esk_json_value value;
+    if (!esk_json_find(body, name, &value)) {
+        return ESK_OK;
+    }
+    *flag = value.type == ESK_JSON_BOOL && value.boolean;
+    return value.type == ESK_JSON_BOOL
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", name);
+}
+
+/* Reads `topics`, which is the first of the known `fields`, and the text of the second, if any. */
 static enum esk_err read_action(struct esk_request *request, const struct esk_json_value *body,
-                                const char *field, struct esk_slice *text,
+                                const char *const *fields, struct esk_slice *text,
                                 struct esk_error *error) {
     struct esk_slice *topics = &eski_mirror_operation(request)->topics;
     enum esk_err err = esk_body_object(body, error);
-    err = err ? err : esk_body_check("", body, (const char *[]){"topics", field, NULL}, error);
+    err = err ? err : esk_body_check("", body, fields, error);
     err = err ? err : read_list(request, body, "topics", topics, error);
     if (err == ESK_OK && topics->data != NULL && topics->size == 0) {
         return esk_fail(error, ESK_ERR_INVALID, "topics is empty; omit it to choose all topics");
     }
-    return err || field == NULL ? err : read_text(request, body, field, true, text, error);
+    return err || fields[1] == NULL ? err : read_text(request, body, fields[1], true, text, error);
 }
 
 static bool take_number(struct esk_slice *rest, int64_t high, uint64_t *number,
@@ -189,7 +206,9 @@ enum esk_err eski_mirror_verify_read(struct esk_request *request, const struct e
                                      struct esk_error *error) {
     struct esk_slice rest = {0}, topic = {0};
     enum esk_err err = read_target(request, NULL, NULL, error);
-    err = err ? err : read_action(request, body, "cursor", &rest, error);
+    err =
+        err ? err
+            : read_action(request, body, (const char *[]){"topics", "cursor", NULL}, &rest, error);
     if (err != ESK_OK || rest.size == 0) {
         return err;
     }
@@ -215,7 +234,13 @@ enum esk_err eski_mirror_promote_read(struct esk_request *request,
                                       const struct esk_json_value *body, struct esk_error *error) {
     struct esk_slice choice = {0};
     enum esk_err err = read_target(request, NULL, NULL, error);
-    err = err ? err : read_action(request, body, "offsets", &choice, error);
+    err = err ? err
+              : read_action(request, body,
+                            (const char *[]){"topics", "offsets", "dry_run", "force", NULL},
+                            &choice, error);
+    err =
+        err ? err : read_flag(body, "dry_run", &eski_mirror_operation(request)->is_dry_run, error);
+    err = err ? err : read_flag(body, "force", &eski_mirror_operation(request)->is_forced, error);
     if (err != ESK_OK || choice.size == 0) {
         return err;
     }
@@ -231,5 +256,5 @@ enum esk_err eski_mirror_failover_read(struct esk_request *request,
                                        const struct esk_json_value *body, struct esk_error *error) {
     enum esk_err err =
         read_target(request, "no_gap", &eski_mirror_operation(request)->has_no_gap, error);
-    return err ? err : read_action(request, body, NULL, NULL, error);
+    return err ? err : read_action(request, body, (const char *[]){"topics", NULL}, NULL, error);
 }

@@ -76,6 +76,10 @@ static void write_totals(const struct esk_caller *caller, struct esk_json_writer
     eski_write_number(writer, "bytes_in", topic->totals.bytes_in);
     eski_write_number(writer, "records_out", topic->totals.records_out);
     eski_write_number(writer, "bytes_out", topic->totals.bytes_out);
+    if (topic->config.mirror_phase == ESK_MIRROR_FOLLOWING) {
+        esk_json_write_key(writer, "mirrored");
+        esk_json_write_bool(writer, true);
+    }
     write_troubled(writer, "unavailable_partitions", topic, true);
     write_troubled(writer, "leaderless_partitions", topic, false);
     esk_json_close_object(writer);

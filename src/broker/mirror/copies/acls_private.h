@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The step that copies ACLs: acl_reading.c chooses those that keep their meaning here,
+ * acl_freezing.c keeps them away from promoted topics, and acls.c writes the differences. */
+#ifndef ESK_BROKER_MIRROR_COPIES_ACLS_PRIVATE_H
+#define ESK_BROKER_MIRROR_COPIES_ACLS_PRIVATE_H
+
+#include "broker/core/broker_private.h"
+#include "broker/mirror/copies/acl_names.h"
+#include "broker/mirror/step.h"
+#include "broker/source/source.h"
+#include "catalogue/mirror_copies.h"
+
+enum eski_acl_source {
+    ESKI_SOURCE_KAFKA,
+    ESKI_SOURCE_ESKER,     /* It marks what only an API key may use. */
+    ESKI_SOURCE_OLD_ESKER, /* Release 0.4, whose grants cannot be told from ACLs. */
+};
+
+/* The keys of both maps are ACLs in their stored form. */
+struct eski_wanted_acls {
+    struct esk_mirror_step *step;
+    enum eski_acl_source source;
+    struct esk_map wanted;
+    struct esk_map grants;    /* Known to be grants, so they are not kept for promoted topics. */
+    struct esk_error refusal; /* Set if a DENY is lost. */
+};
+
+/* Fills `wanted` and `grants`, and warns of what is omitted. */
+void eski_acls_read(struct eski_wanted_acls *acls,
+                    const struct esk_kafka_describe_acls_response *response);
+bool eski_acls_suggest_esker(const struct esk_kafka_describe_acls_response *response);
+/* Changes `wanted` so that writing it changes no right on a promoted topic. */
+void eski_acls_freeze(struct eski_wanted_acls *acls, const struct esk_mirror *mirror);
+/* Lists one entry's worth of the literal ACLs that promoted topics need before a prefixed or
+ * wildcard ACL is removed, and adds them to `wanted`. Returns their number. */
+size_t eski_acls_list_replacements(struct eski_wanted_acls *acls, const struct esk_mirror *mirror,
+                                   struct esk_buffer *list);
+
+void eski_acls_put(struct esk_map *map, const struct esk_acl *acl);
+
+/* An ACL as it appears in a warning. */
+struct eski_acl_text {
+    char text[300];
+};
+struct eski_acl_text eski_acl_text(const struct esk_acl *acl);
+
+#endif
