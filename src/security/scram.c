@@ -22,11 +22,15 @@ size_t esk_scram_digest_bytes(enum esk_scram_hash hash) {
     return hashes[hash].bytes;
 }
 
+static void hmac_with(enum esk_scram_hash hash, struct esk_slice key, struct esk_slice text,
+                      uint8_t *out) {
+    int result = gnutls_hmac_fast(hashes[hash].mac, key.data, key.size, text.data, text.size, out);
+    ESK_ASSERT(result == GNUTLS_E_SUCCESS);
+}
+
 static void hmac(enum esk_scram_hash hash, const uint8_t *key, struct esk_slice text,
                  uint8_t *out) {
-    int result =
-        gnutls_hmac_fast(hashes[hash].mac, key, hashes[hash].bytes, text.data, text.size, out);
-    ESK_ASSERT(result == GNUTLS_E_SUCCESS);
+    hmac_with(hash, esk_slice(key, hashes[hash].bytes), text, out);
 }
 
 /* Hashes the ClientKey into the StoredKey, and wipes the ClientKey, which is enough to log in. */
@@ -38,15 +42,14 @@ static void digest_and_wipe(enum esk_scram_hash hash, uint8_t *client_key, uint8
 
 void esk_scram_from_salted(enum esk_scram_hash hash, struct esk_slice salted, struct esk_slice salt,
                            uint32_t iterations, struct esk_scram_verifier *verifier) {
-    ESK_ASSERT(salted.size == hashes[hash].bytes);
     ESK_ASSERT(salt.size <= ESK_SCRAM_SALT_BYTES_MAX);
     uint8_t client_key[ESK_SCRAM_DIGEST_BYTES_MAX];
     *verifier =
         (struct esk_scram_verifier){.iterations = iterations, .salt_bytes = (uint8_t)salt.size};
     memcpy(verifier->salt, salt.data, salt.size);
-    hmac(hash, salted.data, esk_slice_text("Client Key"), client_key);
+    hmac_with(hash, salted, esk_slice_text("Client Key"), client_key);
     digest_and_wipe(hash, client_key, verifier->stored_key);
-    hmac(hash, salted.data, esk_slice_text("Server Key"), verifier->server_key);
+    hmac_with(hash, salted, esk_slice_text("Server Key"), verifier->server_key);
 }
 
 static struct esk_slice salt_password(enum esk_scram_hash hash, struct esk_slice password,

@@ -365,9 +365,14 @@ def test_a_user_made_through_this_door_outlives_kill_and_stop(guarded, admin):
         log_in(guarded.kafka(), "sesame", "SCRAM-SHA-512", "bob")
 
 
+def test_a_salted_password_of_another_length_is_stored_as_in_kafka(admin):
+    assert alter(admin, credential(SaltedPassword=b"short")) == [Errors.NONE]
+    assert credentials(admin, "alice") == {"alice": {2: 5000}}
+
+
 def test_wrong_credentials_change_nothing(admin):
     for wrong in ({"Name": ""}, {"Iterations": 4095}, {"Iterations": 16385}, {"Salt": bytes(129)},
-                  {"Mechanism": 1}):
+                  {"SaltedPassword": b""}, {"SaltedPassword": bytes(1025)}):
         assert alter(admin, credential(**wrong)) == [Errors.UNACCEPTABLE_CREDENTIAL]
     assert alter(admin, credential("a\nb"), deletions=[credential(Mechanism=3)]) == [
         Errors.UNSUPPORTED_SASL_MECHANISM, Errors.INVALID_REQUEST]

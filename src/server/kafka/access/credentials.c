@@ -5,6 +5,7 @@
 
 #include "server/kafka/access/users_private.h"
 
+#define SALTED_BYTES_MAX 1024
 #define FIRST_MECHANISM 1 /* Kafka's value for SCRAM-SHA-256; SCRAM-SHA-512 is the next value. */
 #define NAMED_TWICE "the request names the user twice"
 
@@ -119,7 +120,7 @@ static struct eski_entry_result open_entry_result(struct alteration *alteration,
 }
 
 /* Returns why the credential is unacceptable, or NULL if it is valid. */
-static const char *problem_of(const upsertion *given, enum esk_scram_hash hash) {
+static const char *problem_of(const upsertion *given) {
     if (given->iterations < ESK_SCRAM_ITERATIONS_MIN ||
         given->iterations > ESK_SCRAM_ITERATIONS_MAX) {
         return "iterations must be 4096 to 16384";
@@ -127,9 +128,10 @@ static const char *problem_of(const upsertion *given, enum esk_scram_hash hash) 
     if (given->salt.size == 0 || given->salt.size > ESK_SCRAM_SALT_BYTES_MAX) {
         return "the salt must have 1 to 128 bytes";
     }
-    return given->salted_password.size == esk_scram_digest_bytes(hash)
-               ? NULL
-               : "the salted password must be as long as the mechanism's hash";
+    /* Kafka accepts a length that no password can yield, and clients' tests send one. */
+    return given->salted_password.size == 0 || given->salted_password.size > SALTED_BYTES_MAX
+               ? "the salted password must have 1 to 1024 bytes"
+               : NULL;
 }
 
 static void queue_upsertion(struct alteration *alteration, const upsertion *given) {
@@ -139,7 +141,7 @@ static void queue_upsertion(struct alteration *alteration, const upsertion *give
         return;
     }
     enum esk_scram_hash hash = (enum esk_scram_hash)(given->mechanism - FIRST_MECHANISM);
-    const char *problem = problem_of(given, hash);
+    const char *problem = problem_of(given);
     if (problem != NULL) {
         eski_entry_result_refuse(entry_result, ESK_KAFKA_ERR_UNACCEPTABLE_CREDENTIAL, problem);
         return;
