@@ -42,7 +42,7 @@ def test_a_segment_is_deleted_only_if_the_rest_reaches_retention_bytes(broker, c
     size = fill_segments(kafka, "t")
     for limit, start in (7 * size + 1, 0), (7 * size, 3), (4096, 6), (1, 9):
         assert alter(kafka, "t", {"retention.bytes": str(limit)}) == Errors.NONE
-        assert "open_segments_kept" not in run_retention(client)
+        run_retention(client)
         assert offset(kafka, "t") == start
 
 
@@ -161,3 +161,24 @@ def ephemeral_kafka(folder):
 def test_a_broker_with_default_options_compacts_unasked(broker):
     create(broker.kafka(), "t", EAGER)
     await_compaction(broker.kafka())
+
+
+@pytest.mark.slow
+def test_passes_over_idle_compacted_partitions_send_almost_nothing(make_cluster):
+    """Retention passes serve as the clock, because they have the same interval and a metric."""
+    partitions = 30
+    cluster = make_cluster(3, "--compaction-interval", "10ms", "--retention-interval", "10ms")
+    broker = cluster[1]
+    broker.client().create_topic("t", partitions, cleanup_policy="compact", segment_ms=0)
+    broker.client().produce("t", *({"key": "k", "value": "v", "partition": partition}
+                                   for partition in list(range(partitions)) * 2))
+    until(lambda: len(broker.client().values("t", partitions - 1)) == 1)
+
+    def bytes_per_pass():
+        passes, sent = (metric(broker, name)
+                        for name in ("cleanup_passes_total", "cluster_sent_bytes_total"))
+        until(lambda: metric(broker, "cleanup_passes_total") > passes + 200)
+        return (metric(broker, "cluster_sent_bytes_total") - sent) / \
+            (metric(broker, "cleanup_passes_total") - passes)
+
+    until(lambda: bytes_per_pass() < 2 * partitions)

@@ -424,16 +424,17 @@ static void expire_idle_producers(struct eski_retention *retention,
     }
 }
 
-/* Returns whether this pass keeps the active segment only because it is not sealed. */
+/* Returns whether this pass keeps an active segment that is too old or too large. */
 static bool open_segment_has_expired(const struct esk_partition *partition) {
     if (!is_retained_here(partition) || esk_partition_is_mirrored(partition)) {
         return false;
     }
     const struct esk_topic_config *settings = &partition->settings;
     const struct eski_segment *segment = eski_active_segment(partition);
-    return segment->bytes > 0 && (is_old(partition, segment, esk_partition_time_ms(partition))
-                                      ? !settings->seal_expired
-                                      : eski_rest_reaches(0, settings->retention_bytes));
+    if (is_old(partition, segment, esk_partition_time_ms(partition))) {
+        return segment->bytes > 0 && !settings->seal_expired;
+    }
+    return settings->retention_bytes >= 0 && segment->bytes > (uint64_t)settings->retention_bytes;
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {

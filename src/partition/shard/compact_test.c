@@ -400,6 +400,24 @@ static void a_full_disk_leaves_the_partition_as_it_is(void **state) {
     expect_newest(world, RECORDS);
 }
 
+static void a_compaction_that_keeps_failing_is_retried_less_often(void **state) {
+    struct world *world = *state;
+    struct pass pass;
+    assert_int_equal(world_start(world), ESK_OK);
+    write_many(world, 0, RECORDS);
+    advance(world, UINT64_C(5000000000));
+    fill_disk(world, 100);
+    for (int i = 0; i < 5; i++) { /* The first pass fails, and so do the retries 1, 2 and 4. */
+        run_quiet_pass(world, &pass);
+    }
+    world->fake.disk.capacity = 1u << 30;
+    for (int retry = 5; retry <= 8; retry++) {
+        run_quiet_pass(world, &pass);
+        assert_int_equal(pass.pass.segments_compacted > 0, retry == 8);
+    }
+    expect_newest(world, RECORDS);
+}
+
 static void retained(struct esk_retention_pass *pass) {
     pass->link.next = NULL;
 }
@@ -597,6 +615,7 @@ int main(void) {
         TEST(a_full_disk_is_compacted_with_the_room_of_the_ballast),
         TEST(a_segment_that_does_not_fit_is_compacted_after_later_ones),
         TEST(a_full_disk_leaves_the_partition_as_it_is),
+        TEST(a_compaction_that_keeps_failing_is_retried_less_often),
         TEST(retention_waits_for_a_running_rewrite),
         TEST(emptied_segments_expire_only_with_later_records),
         TEST(retention_on_demand_first_checkpoints_expired_segments),
