@@ -479,6 +479,7 @@ static enum esk_err open_listeners(struct startup *startup, struct esk_error *er
     options.shard_count = startup->shard_count;
     options.broker = startup->broker;
     options.log = startup->log;
+    options.is_in_cluster = startup->network != NULL;
     startup->server = esk_server_create(&options);
     startup->other_metrics =
         esk_alloc_zeroed(startup->shard_count, 2 * sizeof(struct esk_metrics *));

@@ -13,6 +13,9 @@
 
 /* The pause before a retry starts at 1 ms, and doubles at most this many times. */
 #define PAUSE_DOUBLINGS_MAX 7
+/* A retry that is due this long after the call's deadline is dropped. The node was paused, and the
+ * client may have repeated its request elsewhere. */
+#define OVERDUE_NS ESK_NS_PER_S
 /* Idle ordered queues are freed only when there are more queues than this plus twice the number
  * that the last sweep kept. */
 #define IDLE_QUEUES 1024
@@ -292,6 +295,11 @@ static void advance_queue(struct ordered_queue *ordered_queue) {
 }
 
 static void resume_call(struct eski_rpc_call *call) {
+    if (call->state == CALL_PAUSED &&
+        esk_loop_now_ns(call->home->loop) > call->deadline_ns + OVERDUE_NS) {
+        esk_rpc_expedite(call->rpc);
+        return;
+    }
     set_state(call, CALL_READY);
     esk_list_remove(&call->watch.link);
     if (call->ordered_queue == NULL) {

@@ -40,6 +40,10 @@ static enum esk_err check_request(struct esk_transaction_request *request) {
         return esk_fail(&rpc->error, ESK_ERR_INTERNAL,
                         "the transactional id belongs to another coordinator");
     }
+    if (!esk_coordinator_term_is_active(rpc->server,
+                                        (uint32_t)(rpc->group_id - ESK_FIRST_OFFSET_GROUP))) {
+        return ESK_ERR_NOT_LEADER;
+    }
     enum esk_err err = esk_transactional_id_check(request->id, &rpc->error);
     if (err == ESK_OK && request->command.action == ESK_TRANSACTION_INIT &&
         (request->command.timeout_ms == 0 || request->command.timeout_ms > most_ms)) {
@@ -50,7 +54,8 @@ static enum esk_err check_request(struct esk_transaction_request *request) {
 
 static void queue_request(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_transaction_request *request = (struct esk_transaction_request *)rpc;
-    enum esk_err err = partition == NULL ? ESK_ERR_INTERNAL : check_request(request);
+    enum esk_err err = check_request(request);
+    (void)partition;
     if (err != ESK_OK) {
         esk_rpc_respond(rpc, err);
         return;
@@ -80,6 +85,10 @@ void esk_broker_transact(struct esk_broker_shard *shard, struct esk_transaction_
         .wait_ms = ESK_RPC_TIMEOUT_MS, /* The coordinator may wait this long for the markers. */
         .done = request->rpc.done,
     };
+    if (request->no_forwarding) {
+        request->rpc.node = esk_broker_node(shard);
+        request->rpc.deadline_ns = 1; /* The time for retries has already passed. */
+    }
     esk_rpc_send(shard, &request->rpc);
 }
 

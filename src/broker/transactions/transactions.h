@@ -20,6 +20,9 @@ struct esk_transaction_request {
     struct esk_rpc rpc;
     struct esk_slice id;
     struct esk_transaction_command command;
+    /* Only this node serves the request, and only in its current coordinator term. Otherwise the
+     * request fails with ESK_ERR_UNAVAILABLE, and is not retried. */
+    bool no_forwarding;
     /* Output: the id and epoch that the producer continues with. */
     struct esk_producer_id_and_epoch producer;
     /* Output: the transaction's serial number, for the verification guards of the command's

@@ -9,6 +9,7 @@
 #include "runtime/loop.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -139,7 +140,19 @@ static bool can_read(const struct esk_connection *connection) {
     return connection->wants_input && connection->readable && !connection->input_ended;
 }
 
+/* Returns whether the client gave up while this node was paused. The client may have repeated its
+ * requests at another node and continued, so that the old requests would now undo later work: an
+ * old commit would move a group back, and an old deletion would remove a re-created topic. */
+static bool was_left_during_pause(struct esk_connection *connection) {
+    struct pollfd socket = {.fd = connection->fd, .events = POLLRDHUP};
+    return eski_deadlines_is_waking(connection->shard) && poll(&socket, 1, 0) > 0;
+}
+
 static void serve(struct esk_connection *connection) {
+    if (was_left_during_pause(connection)) {
+        connection->is_aborted = true;
+        return;
+    }
     if (connection->output_bytes && connection->writable) {
         flush(connection);
     }

@@ -21,6 +21,9 @@ void eski_shard_ready(struct eski_shard *shard, struct esk_connection *connectio
 
 /* deadlines.c */
 void eski_deadlines_init(struct eski_shard *shard);
+void eski_deadlines_open(struct eski_shard *shard); /* Runs in the shard's loop. */
+/* Returns whether this node of a cluster has just resumed after a pause of seconds. */
+bool eski_deadlines_is_waking(struct eski_shard *shard);
 /* Starts the tick timer, which runs while the shard has connections. */
 void eski_deadlines_start(struct eski_shard *shard);
 void eski_deadlines_schedule(struct esk_connection *connection);

@@ -16,6 +16,10 @@
 
 #define TICK_NS ((uint64_t)ESKI_TICK_MS * ESK_NS_PER_MS)
 #define TRIM_TICKS 8 /* The block pools are trimmed every 2 s. */
+/* A timer that is this many ticks late shows that the process was paused: 2 s. */
+#define PAUSE_TICKS 8
+/* The time after a pause in which the shard reads what has arrived meanwhile: 2 s. */
+#define WAKING_TICKS 8
 
 static uint64_t current_tick(struct eski_shard *shard) {
     return esk_loop_now_ns(shard->loop) / TICK_NS;
@@ -43,9 +47,22 @@ static bool out_of_time(struct eski_shard *shard) {
     return true;
 }
 
+static bool is_in_cluster(const struct eski_shard *shard) {
+    return shard->server->options.is_in_cluster;
+}
+
+bool eski_deadlines_is_waking(struct eski_shard *shard) {
+    uint64_t now = current_tick(shard);
+    if (shard->is_ticking && now > shard->tick_number + PAUSE_TICKS && is_in_cluster(shard)) {
+        shard->waking_until_tick = now + WAKING_TICKS;
+    }
+    return now < shard->waking_until_tick;
+}
+
 static void on_tick(struct esk_timer *timer) {
     struct eski_shard *shard = ESK_CONTAINER(timer, struct eski_shard, tick);
     uint64_t now = current_tick(shard);
+    (void)eski_deadlines_is_waking(shard);
     while (shard->tick_number < now) {
         uint64_t tick = shard->tick_number + 1;
         struct esk_link *link;
@@ -75,6 +92,7 @@ static void on_tick(struct esk_timer *timer) {
         eski_listener_resume_all(shard->server);
         goes_on |= atomic_load(&shard->server->is_paused);
     }
+    goes_on |= is_in_cluster(shard); /* Only a running timer can show a pause. */
     shard->is_ticking = goes_on;
     if (goes_on) {
         start_timer(shard, (now + 1) * TICK_NS);
@@ -86,6 +104,12 @@ void eski_deadlines_init(struct eski_shard *shard) {
         esk_list_init(&shard->wheel[i]);
     }
     shard->tick.run = on_tick;
+}
+
+void eski_deadlines_open(struct eski_shard *shard) {
+    if (is_in_cluster(shard)) {
+        eski_deadlines_start(shard);
+    }
 }
 
 void eski_deadlines_start(struct eski_shard *shard) {

@@ -20,6 +20,9 @@ struct esk_server_options {
     /* Buffered input is charged to its memory budget; NULL for no budget. */
     struct esk_broker *broker;
     const struct esk_log *log;
+    /* Clients can turn to other nodes, so after a pause of this process the requests of those that
+     * have disconnected meanwhile are dropped. */
+    bool is_in_cluster;
     uint32_t handshake_ms;    /* The time allowed from accept to the end of the TLS handshake. */
     uint32_t connections_max; /* 0 means as many as the descriptor limit allows. */
     /* A client that reads none of its pending output for this long is dropped. */

@@ -91,6 +91,7 @@ void eski_shard_open(struct eski_shard *shard) {
         esk_broker_set_connection_source(shard->broker, &shard->source);
     }
     shard->window = esk_alloc(ESK_CONNECTION_WINDOW_BYTES + ESK_CONNECTION_PADDING_BYTES);
+    eski_deadlines_open(shard);
 }
 
 void eski_shard_stop(struct eski_shard *shard) {

@@ -57,6 +57,7 @@ struct eski_shard {
     bool is_ticking;
     uint64_t tick_number; /* The last tick whose wheel slot was emptied. */
     uint64_t trim_due_tick;
+    uint64_t waking_until_tick; /* See eski_deadlines_is_waking. */
     struct esk_link wheel[ESKI_WHEEL_SLOTS];
     struct eski_block_pool small;
     struct eski_block_pool large;

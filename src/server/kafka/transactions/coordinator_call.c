@@ -2,6 +2,7 @@
 /* Calls the transaction coordinator and maps its errors to Kafka's; see coordinator_call.h. */
 #include "server/kafka/transactions/coordinator_call.h"
 
+#include "server/connection/connection.h"
 #include "server/kafka/protocol/server.h"
 
 struct coordinator_call {
@@ -47,21 +48,38 @@ int16_t esk_kafka_verification_code(int16_t code, bool knows_abortable, int16_t 
     return code;
 }
 
-static void on_transacted(struct esk_rpc *rpc, enum esk_err err) {
-    struct coordinator_call *coordinator_call = (struct coordinator_call *)rpc;
-    if (err != ESK_OK) {
-        coordinator_call->request.producer = (struct esk_producer_id_and_epoch){-1, -1};
-    }
-    if (err == ESK_ERR_FORBIDDEN) {
-        esk_kafka_note_refused(coordinator_call->call, coordinator_call->request.id);
-    }
-    coordinator_call->done(
-        coordinator_call->call, &coordinator_call->request,
-        esk_kafka_transaction_code(coordinator_call->call, err, rpc->error.text));
+/* A client that has disconnected may have aborted its transaction and begun the next one. Unless
+ * each transaction has its own epoch, the old request would count as part of the new transaction.
+ */
+static enum esk_err check_connected(const struct esk_kafka_call *call, struct esk_error *error) {
+    return esk_connection_is_abandoned(call->session->connection)
+               ? esk_fail(error, ESK_ERR_UNAVAILABLE, "the client has closed its connection")
+               : ESK_OK;
 }
 
-void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
-                        struct esk_transaction_command command, esk_kafka_transacted *done) {
+static void on_transacted(struct esk_rpc *rpc, enum esk_err err) {
+    struct coordinator_call *coordinator_call = (struct coordinator_call *)rpc;
+    struct esk_transaction_request *request = &coordinator_call->request;
+    struct esk_kafka_call *call = coordinator_call->call;
+    if (err == ESK_OK && request->command.action == ESK_TRANSACTION_VERIFY) {
+        err = check_connected(call, &rpc->error);
+    }
+    if (err != ESK_OK) {
+        request->producer = (struct esk_producer_id_and_epoch){-1, -1};
+    }
+    if (err == ESK_ERR_FORBIDDEN) {
+        esk_kafka_note_refused(call, request->id);
+    }
+    int16_t code = esk_kafka_transaction_code(call, err, rpc->error.text);
+    if (err == ESK_ERR_UNAVAILABLE && request->no_forwarding) {
+        code = ESK_KAFKA_ERR_NOT_COORDINATOR;
+    }
+    coordinator_call->done(call, request, code);
+}
+
+static void send_command(struct esk_kafka_call *call, struct esk_slice id,
+                         struct esk_transaction_command command, bool no_forwarding,
+                         esk_kafka_transacted *done) {
     struct coordinator_call *coordinator_call = esk_kafka_alloc(call, 1, sizeof(*coordinator_call));
     struct esk_rpc *rpc = &coordinator_call->request.rpc;
     /* An operator's abort has been authorized on the cluster instead. */
@@ -77,9 +95,22 @@ void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
     coordinator_call->request.rpc.done = on_transacted;
     coordinator_call->request.id = id;
     coordinator_call->request.command = command;
+    coordinator_call->request.no_forwarding = no_forwarding;
     if (esk_rule_refuses(rule)) {
         on_transacted(rpc, ESK_ERR_FORBIDDEN);
+    } else if (no_forwarding && check_connected(call, &rpc->error) != ESK_OK) {
+        on_transacted(rpc, ESK_ERR_UNAVAILABLE);
     } else {
         esk_broker_transact(call->broker, &coordinator_call->request);
     }
+}
+
+void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
+                        struct esk_transaction_command command, esk_kafka_transacted *done) {
+    send_command(call, id, command, false, done);
+}
+
+void esk_kafka_transact_here(struct esk_kafka_call *call, struct esk_slice id,
+                             struct esk_transaction_command command, esk_kafka_transacted *done) {
+    send_command(call, id, command, true, done);
 }

@@ -16,6 +16,11 @@ typedef void esk_kafka_transacted(struct esk_kafka_call *call,
  * `id` and command.groups must stay valid until `done`. */
 void esk_kafka_transact(struct esk_kafka_call *call, struct esk_slice id,
                         struct esk_transaction_command command, esk_kafka_transacted *done);
+/* Like esk_kafka_transact, but fails with NOT_COORDINATOR unless this node is the coordinator. A
+ * producer's own requests take this way: a forwarded or retried one could reach the coordinator
+ * after the producer has repeated it, and would then act on the producer's next transaction. */
+void esk_kafka_transact_here(struct esk_kafka_call *call, struct esk_slice id,
+                             struct esk_transaction_command command, esk_kafka_transacted *done);
 /* Returns the Kafka error for any error from broker/transactions, and counts a failure. `text` may
  * be NULL. */
 int16_t esk_kafka_transaction_code(struct esk_kafka_call *call, enum esk_err err, const char *text);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A producer's requests to its transaction coordinator: InitProducerId, AddPartitionsToTxn,
- * AddOffsetsToTxn and EndTxn (KIP-98, KIP-890). Any node accepts them and forwards them to the
- * coordinator. */
+ * AddOffsetsToTxn and EndTxn (KIP-98, KIP-890). Only the coordinator serves them. */
 #include "server/kafka/transactions/handlers.h"
 
 #include "broker/groups/request.h"
@@ -55,7 +54,7 @@ void esk_kafka_init_transactions(struct esk_kafka_call *call) {
         .producer = {request->producer_id, request->producer_epoch},
         .timeout_ms = (uint32_t)request->transaction_timeout_ms,
     };
-    esk_kafka_transact(call, request->transactional_id, command, answer_init);
+    esk_kafka_transact_here(call, request->transactional_id, command, answer_init);
 }
 
 /* --- AddPartitionsToTxn: adds all of a transaction's partitions or none --- */
@@ -144,7 +143,7 @@ static void add_on(struct esk_kafka_call *call, const struct esk_transaction_req
             }
         } else if (addition->command.group_count == addition->count &&
                    addition->begun <= TRANSACTIONS_MAX) {
-            esk_kafka_transact(call, asked->transactional_id, addition->command, add_on);
+            esk_kafka_transact_here(call, asked->transactional_id, addition->command, add_on);
             return;
         }
         fill_results(call, ESK_KAFKA_ERR_OPERATION_NOT_ATTEMPTED);
@@ -211,7 +210,7 @@ void esk_kafka_add_offsets_to_txn(struct esk_kafka_call *call) {
         .group_count = 1,
     };
     command.groups[0] = esk_broker_coordinator_raft_group(call->broker, request->group_id);
-    esk_kafka_transact(call, request->transactional_id, command, answer_offsets_added);
+    esk_kafka_transact_here(call, request->transactional_id, command, answer_offsets_added);
 }
 
 /* --- EndTxn --- */
@@ -233,5 +232,5 @@ void esk_kafka_end_txn(struct esk_kafka_call *call) {
         .producer = {request->producer_id, request->producer_epoch},
         .raises_epoch = call->version >= END_RAISES_VERSION,
     };
-    esk_kafka_transact(call, request->transactional_id, command, answer_end);
+    esk_kafka_transact_here(call, request->transactional_id, command, answer_end);
 }
