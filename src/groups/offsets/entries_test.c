@@ -251,6 +251,7 @@ static void every_kind_round_trips_and_malformed_payloads_are_rejected(void **st
     check("offsets.transaction_changed");
     check("offsets.transaction_forgotten");
     check("offsets.offsets_staged");
+    check("offsets.offsets_staged_in_order");
     check("offsets.offsets_marked");
     check("offsets.topic_dropped");
     check("offsets.named_topic_dropped");

@@ -498,7 +498,8 @@ static enum esk_err machine_apply(struct esk_state_machine *machine, const struc
                                      change.transaction_forgotten.transactional_id);
         return ESK_OK;
     case ESK_OFFSETS_OFFSETS_STAGED:
-        return esk_staged_add(&offsets->staged, &change.offsets_staged, error);
+    case ESK_OFFSETS_OFFSETS_STAGED_IN_ORDER:
+        return esk_staged_add(&offsets->staged, &change, error);
     case ESK_OFFSETS_OFFSETS_MARKED:
         esk_staged_end(&offsets->staged, &change.offsets_marked, commit_stage);
         return ESK_OK;

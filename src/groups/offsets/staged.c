@@ -53,17 +53,51 @@ void esk_staged_fini(struct esk_staged *staged) {
 
 /* --- Applying log entries to the staged commits --- */
 
-static struct esk_staged_commits *obtain_stage(struct esk_staged *staged,
-                                               const struct esk_offsets_offsets_staged *change) {
-    EACH_STAGE(stage, staged) {
-        if (stage->producer_id == change->producer_id && stage->serial == change->serial &&
-            is_of_group(stage, change->group)) {
-            return stage;
+static bool is_of_change(const struct esk_staged_commits *stage,
+                         const struct esk_offsets_offsets_staged *change) {
+    return stage->producer_id == change->producer_id && stage->serial == change->serial &&
+           is_of_group(stage, change->group);
+}
+
+static void remove_commits(struct esk_staged *staged, struct esk_staged_commits *stage,
+                           const struct esk_committed *named, size_t count) {
+    staged->bytes -= bytes_of_stage(stage);
+    esk_commits_remove(&stage->commits, named, count);
+    staged->bytes += bytes_of_stage(stage);
+}
+
+/* Removes what the transaction has staged for these partitions before, so that its stages need no
+ * more memory than a single one. */
+static void forget_own(struct esk_staged *staged, const struct esk_offsets_offsets_staged *change,
+                       const struct esk_committed *named, size_t count) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
+        bool is_own = is_of_change(stage, change);
+        if (is_own) {
+            remove_commits(staged, stage, named, count);
         }
+        stage = is_own && stage->commits.count == 0 ? destroy_stage(staged, stage)
+                                                    : stage_after(staged, &stage->link);
+    }
+}
+
+static struct esk_staged_commits *obtain_stage(struct esk_staged *staged,
+                                               const struct esk_offsets_offsets_staged *change,
+                                               bool is_in_order) {
+    struct esk_staged_commits *own = NULL;
+    EACH_STAGE(stage, staged) {
+        if (is_of_change(stage, change) && (stage->is_in_order || !is_in_order)) {
+            own = stage;
+        } else if (is_in_order && is_of_group(stage, change->group)) {
+            own = NULL;
+        }
+    }
+    if (own != NULL) {
+        return own;
     }
     struct esk_staged_commits *stage = esk_alloc_zeroed(1, sizeof(*stage) + change->group.size);
     stage->producer_id = change->producer_id;
     stage->serial = change->serial;
+    stage->is_in_order = is_in_order;
     stage->group_size = change->group.size;
     memcpy(stage->group, change->group.data, change->group.size);
     esk_list_append(&staged->stages, &stage->link);
@@ -71,9 +105,9 @@ static struct esk_staged_commits *obtain_stage(struct esk_staged *staged,
     return stage;
 }
 
-enum esk_err esk_staged_add(struct esk_staged *staged,
-                            const struct esk_offsets_offsets_staged *change,
-                            struct esk_error *error) {
+static enum esk_err add_commits(struct esk_staged *staged,
+                                const struct esk_offsets_offsets_staged *change, bool is_in_order,
+                                struct esk_error *error) {
     struct esk_committed *changes = NULL;
     size_t count;
     if (esk_id_check(change->group, "group", NULL) != ESK_OK) {
@@ -82,13 +116,37 @@ enum esk_err esk_staged_add(struct esk_staged *staged,
     enum esk_err err = esk_commits_decode(change->commits, &changes, &count, error);
     if (err == ESK_OK &&
         !esk_participants_have_ended(&staged->ended, change->producer_id, change->serial)) {
-        struct esk_staged_commits *stage = obtain_stage(staged, change);
+        if (is_in_order) {
+            forget_own(staged, change, changes, count);
+        }
+        struct esk_staged_commits *stage = obtain_stage(staged, change, is_in_order);
         staged->bytes -= bytes_of_stage(stage);
         esk_commits_change(&stage->commits, changes, count);
         staged->bytes += bytes_of_stage(stage);
     }
     free(changes);
     return err;
+}
+
+enum esk_err esk_staged_add(struct esk_staged *staged, const struct esk_offsets_change *entry,
+                            struct esk_error *error) {
+    if (entry->kind == ESK_OFFSETS_OFFSETS_STAGED) {
+        return add_commits(staged, &entry->offsets_staged, false, error);
+    }
+    const struct esk_offsets_offsets_staged_in_order *fields = &entry->offsets_staged_in_order;
+    const struct esk_offsets_offsets_staged change = {fields->producer_id, fields->serial,
+                                                      fields->group, fields->commits};
+    return add_commits(staged, &change, true, error);
+}
+
+/* Of two transactions that commit a partition's offset, the one that wrote last wins. */
+static void supersede_earlier(struct esk_staged *staged, const struct esk_staged_commits *winner) {
+    for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages);
+         winner->is_in_order && stage != winner; stage = stage_after(staged, &stage->link)) {
+        if (is_of_group(stage, esk_slice(winner->group, winner->group_size))) {
+            remove_commits(staged, stage, winner->commits.items, winner->commits.count);
+        }
+    }
 }
 
 void esk_staged_end(struct esk_staged *staged, const struct esk_offsets_offsets_marked *change,
@@ -105,6 +163,7 @@ void esk_staged_end(struct esk_staged *staged, const struct esk_offsets_offsets_
     for (struct esk_staged_commits *stage = stage_after(staged, &staged->stages); stage != NULL;) {
         bool ends = stage->producer_id == change->producer_id && stage->serial <= change->serial;
         if (ends && change->commits && stage->serial == change->serial) {
+            supersede_earlier(staged, stage);
             commit(staged, stage);
         }
         stage = ends ? destroy_stage(staged, stage) : stage_after(staged, &stage->link);
@@ -130,9 +189,7 @@ void esk_staged_drop_partitions(struct esk_staged *staged, struct esk_slice grou
                                 const struct esk_committed *named, size_t count) {
     EACH_STAGE(stage, staged) {
         if (is_of_group(stage, group)) {
-            staged->bytes -= bytes_of_stage(stage);
-            esk_commits_remove(&stage->commits, named, count);
-            staged->bytes += bytes_of_stage(stage);
+            remove_commits(staged, stage, named, count);
         }
     }
 }
@@ -146,13 +203,19 @@ static struct esk_block *encode_change(const struct esk_offsets_change *change) 
 }
 
 struct esk_block *esk_staged_payload(uint64_t producer_id, uint64_t serial, struct esk_slice group,
-                                     const struct esk_committed *changes, size_t count) {
+                                     const struct esk_committed *changes, size_t count,
+                                     bool is_in_order) {
     struct esk_buffer bytes = {0};
     esk_commits_encode(changes, count, &bytes);
-    struct esk_block *block = encode_change(&(struct esk_offsets_change){
+    const struct esk_offsets_change plain = {
         .kind = ESK_OFFSETS_OFFSETS_STAGED,
         .offsets_staged = {producer_id, serial, group, esk_buffer_slice(&bytes)},
-    });
+    };
+    const struct esk_offsets_change in_order = {
+        .kind = ESK_OFFSETS_OFFSETS_STAGED_IN_ORDER,
+        .offsets_staged_in_order = {producer_id, serial, group, esk_buffer_slice(&bytes)},
+    };
+    struct esk_block *block = encode_change(is_in_order ? &in_order : &plain);
     esk_buffer_fini(&bytes);
     return block;
 }
@@ -176,7 +239,8 @@ void esk_staged_snapshot(const struct esk_staged *staged,
     EACH_STAGE(stage, staged) {
         struct esk_block *payload = esk_staged_payload(
             stage->producer_id, stage->serial, esk_slice(stage->group, stage->group_size),
-            stage->commits.items, ESK_MUTATED(STAGED_NOT_IN_SNAPSHOT) ? 0 : stage->commits.count);
+            stage->commits.items, ESK_MUTATED(STAGED_NOT_IN_SNAPSHOT) ? 0 : stage->commits.count,
+            stage->is_in_order);
         emit(context, esk_slice(payload->data, payload->size));
         esk_block_release(payload);
     }

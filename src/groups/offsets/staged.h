@@ -16,6 +16,9 @@
 struct esk_staged_commits {
     struct esk_link link;
     uint64_t producer_id, serial;
+    /* The stage comes from offsets_staged_in_order, so the earlier stages in the list were written
+     * before it. A transaction has several such stages if others wrote in between. */
+    bool is_in_order;
     struct esk_commits commits;
     size_t group_size;
     uint8_t group[];
@@ -30,8 +33,8 @@ struct esk_staged {
 void esk_staged_init(struct esk_staged *staged);
 void esk_staged_fini(struct esk_staged *staged);
 
-enum esk_err esk_staged_add(struct esk_staged *staged,
-                            const struct esk_offsets_offsets_staged *change,
+/* Applies the entry offsets_staged or offsets_staged_in_order. */
+enum esk_err esk_staged_add(struct esk_staged *staged, const struct esk_offsets_change *entry,
                             struct esk_error *error);
 /* Applies a transaction marker by removing the producer's staged commits whose serial, which
  * numbers the producer's transactions, is at or below the marker's. If the marker commits, first
@@ -55,7 +58,8 @@ struct esk_commits esk_staged_overlay(const struct esk_staged *staged, struct es
 
 /* Both build the payload of a log entry. The caller owns the returned block. */
 struct esk_block *esk_staged_payload(uint64_t producer_id, uint64_t serial, struct esk_slice group,
-                                     const struct esk_committed *changes, size_t count);
+                                     const struct esk_committed *changes, size_t count,
+                                     bool is_in_order);
 struct esk_block *esk_staged_marker_payload(const struct esk_marker *marker, int64_t time_ms);
 
 #endif
