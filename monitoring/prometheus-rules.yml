@@ -254,6 +254,13 @@ groups:
       severity: warning
     annotations:
       summary: "The limit producer_memory is over 80 % used, or refuses work. Use fewer producer ids, or raise --memory."
+  - alert: EskerLimitKafkaProducerMemory
+    expr: "increase(esker_limit_refusals_total{limit='kafka_producer_memory'}[10m]) > 0 or esker_limit_used{limit='kafka_producer_memory'} / (esker_limit_max{limit='kafka_producer_memory'} > 0) > 0.8"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit kafka_producer_memory is over 80 % used, or refuses work. Reuse the producers of the client that the log event producer-refused names, or raise --memory."
   - alert: EskerLimitProducerIdsPerKey
     expr: "increase(esker_limit_refusals_total{limit='producer_ids_per_key'}[10m]) > 0 or esker_limit_used{limit='producer_ids_per_key'} / (esker_limit_max{limit='producer_ids_per_key'} > 0) > 0.8"
     for: 1m

@@ -90,12 +90,15 @@ struct esk_submit {
     /* Validates an ESK_ENTRY_BATCH whose header has a producer id against that producer's state, in
      * submit order (KIP-98). The block needs ESK_SEQUENCE_TRAILER_BYTES of spare capacity. A
      * duplicate gets the original's offset once the original is durable. Validation fails with
-     * ESK_ERR_SEQUENCE_GAP or ESK_ERR_PRODUCER_EPOCH. */
+     * ESK_ERR_SEQUENCE_GAP, ESK_ERR_PRODUCER_EPOCH, ESK_ERR_PRODUCER_UNKNOWN (the sequence belongs
+     * to an earlier transaction) or ESK_ERR_LIMIT (no memory for a new producer). */
     bool is_idempotent;
     /* For a transactional batch, the coordinator's proof that the partition is in the transaction
      * (KIP-890). If it does not hold, the submit fails with ESK_ERR_TRANSACTION_STATE. */
     struct esk_verification_guard verification_guard;
     uint64_t owner; /* The owner of the sending API key, shown in producer lists; 0 if none. */
+    /* Whose memory the producer's state counts as: `owner`, or else a hash of Kafka's client id. */
+    uint64_t client_id;
     /* The writer distinguishes null from empty values, so only its null values are tombstones. */
     bool keeps_empty_values;
     /* The batch is written only if its first record gets expected_offset, and is then strict.

@@ -15,6 +15,7 @@
 #define ESK_PARTITION_SEQUENCES_H
 
 #include "model/limits.h"
+#include "observe/limits.h"
 #include "partition/shard.h"
 
 /* The maximum size of the trailer after a sequenced entry's batch
@@ -123,5 +124,7 @@ void esk_partition_producer_states(const struct esk_partition *partition, size_t
                                    struct esk_buffer *views);
 void esk_shard_producer_states(const struct esk_shard *shard, size_t most,
                                struct esk_buffer *views);
+/* Returns the memory of the Kafka producer states that the shard must keep, and its limit. */
+struct esk_limit_usage esk_shard_producer_state_usage(struct esk_shard *shard);
 
 #endif

@@ -74,6 +74,7 @@ static void append_run(struct esk_mail *mail) {
         .is_idempotent = (int64_t)esk_load_u64(head + ESK_BATCH_AT_PRODUCER_ID) >= 0,
         .keeps_empty_values = true,
         .owner = append->owner,
+        .client_id = append->client_id,
         .verification_guard = append->verification_guard,
         .done = on_written,
     };

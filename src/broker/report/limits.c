@@ -5,6 +5,7 @@
 #include "broker/report/scrape_private.h"
 #include "broker/topics/topics.h"
 #include "broker/transactions/transaction_coordinator_private.h"
+#include "partition/sequences.h"
 
 static void keep_fullest(struct esk_limit_usage *fullest, struct esk_limit_usage usage) {
     esk_limit_keep_fullest(fullest, usage.used, usage.max);
@@ -70,6 +71,8 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
                            shard->broker->memory_share);
     esk_limit_keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_counter_get(&log->producer_bytes),
                            eski_producer_memory_max(shard->broker));
+    keep_fullest(&usage[ESK_LIMIT_KAFKA_PRODUCER_MEMORY],
+                 esk_shard_producer_state_usage(shard->log));
     esk_limit_keep_fullest(&usage[ESK_LIMIT_MEMBER_MEMORY], members->bytes, members->bytes_max);
     esk_limit_keep_fullest(&usage[ESK_LIMIT_GROUP_MEMBERS], 0, ESK_GROUP_MEMBERS_MAX);
     keep_fullest(&usage[ESK_LIMIT_TRANSACTIONAL_ID_MEMORY], eski_transactional_id_memory(shard));

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the states of Kafka's producers in memory. They may use half of a shard's producer memory,
- * beyond which the least recently used are evicted. The other half stays available to named
- * producers, which are refused when the memory is full. */
+/* Validates and applies the batches of Kafka's producers, and expires their states. */
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"
@@ -10,114 +8,29 @@
 
 #include <stdlib.h>
 
-/* The memory counted for one producer's state, including its slot in the map. */
-#define WINDOW_BYTES (sizeof(struct eski_producer_state) + 48)
 /* The most producer states that one ESK_ENTRY_EXPIRE_PRODUCERS entry expires, which takes about 1
  * ms. */
 #define ENDED_MAX 10000
-
-/* --- Creating and evicting producer states --- */
-
-static void unlink_window(struct eski_producer_state *window) {
-    if (window->producers->state_cursor == &window->in_partition) {
-        window->producers->state_cursor = window->in_partition.next;
-    }
-    esk_list_remove(&window->in_partition);
-    esk_list_remove(&window->in_shard);
-}
-
-static void destroy_window(struct eski_producer_state *window) {
-    struct eski_producers *producers = window->producers;
-    unlink_window(window);
-    esk_u64_map_remove(&producers->states_by_id, window->id);
-    producers->index->state_count--;
-    eski_producer_bytes_count(producers->index, 0, WINDOW_BYTES);
-    free(window);
-}
-
-struct eski_producer_state *eski_producer_state_use(struct eski_producers *producers, uint64_t id) {
-    struct eski_producer_state *window = esk_u64_map_get(&producers->states_by_id, id);
-    if (window == NULL) {
-        window = esk_alloc(sizeof(*window));
-        *window = (struct eski_producer_state){.producers = producers, .id = id};
-        esk_u64_map_put(&producers->states_by_id, id, window);
-        producers->index->state_count++;
-        eski_producer_bytes_count(producers->index, WINDOW_BYTES, 0);
-    } else {
-        unlink_window(window);
-    }
-    esk_list_append(&producers->states, &window->in_partition);
-    esk_list_append(&producers->index->states, &window->in_shard);
-    /* The snapshot in progress must not miss this state. */
-    if (producers->state_cursor == &producers->states) {
-        producers->state_cursor = &window->in_partition;
-    }
-    return window;
-}
-
-static size_t windows_max(const struct eski_producer_index *index) {
-    return index->bytes_max == 0 ? SIZE_MAX : index->bytes_max / 2 / WINDOW_BYTES;
-}
-
-/* States with in-flight entries were used most recently, so the first of them ends the eviction. */
-void eski_producer_state_trim(struct eski_producer_index *index) {
-    while (index->state_count > windows_max(index)) {
-        struct eski_producer_state *window =
-            ESK_CONTAINER(index->states.next, struct eski_producer_state, in_shard);
-        if (window->in_flight > 0) {
-            return;
-        }
-        destroy_window(window);
-    }
-}
 
 void eski_producer_state_discard(struct eski_producers *producers) {
     for (struct esk_link *link = producers->states.next; link != &producers->states;) {
         struct eski_producer_state *window =
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
         link = link->next;
-        window->submitted = window->applied;
-        window->in_flight = 0;
+        free(window->in_flight);
+        window->in_flight = NULL;
         if (window->applied.count == 0) {
-            destroy_window(window);
+            eski_producer_state_destroy(window);
         }
     }
 }
 
 bool eski_producer_state_reap(struct eski_producers *producers, size_t most) {
     for (; most > 0 && !esk_list_empty(&producers->states); most--) {
-        destroy_window(
+        eski_producer_state_destroy(
             ESK_CONTAINER(producers->states.next, struct eski_producer_state, in_partition));
     }
     return esk_list_empty(&producers->states);
-}
-
-static int compare_uses(const void *a, const void *b) {
-    const struct eski_producer_state *left = *(struct eski_producer_state *const *)a;
-    const struct eski_producer_state *right = *(struct eski_producer_state *const *)b;
-    if (left->used_ms != right->used_ms) {
-        return left->used_ms < right->used_ms ? -1 : 1;
-    }
-    return left->index < right->index ? -1 : left->index > right->index;
-}
-
-void eski_producer_state_sort_and_trim(struct eski_producer_index *index, bool is_last) {
-    size_t count = index->state_count;
-    if (!is_last && count / 2 <= windows_max(index)) {
-        return;
-    }
-    struct eski_producer_state **windows =
-        esk_alloc((count + 1) * sizeof(struct eski_producer_state *));
-    struct esk_link *link = index->states.next;
-    for (size_t i = 0; i < count; i++, link = link->next) {
-        windows[i] = ESK_CONTAINER(link, struct eski_producer_state, in_shard);
-    }
-    qsort(windows, count, sizeof(struct eski_producer_state *), compare_uses);
-    for (size_t i = 0; i < count; i++) {
-        eski_producer_state_use(windows[i]->producers, windows[i]->id);
-    }
-    free(windows);
-    eski_producer_state_trim(index);
 }
 
 /* --- Validating and applying a producer's batches --- */
@@ -166,30 +79,44 @@ static enum eski_batch_verdict validate_batch(const struct eski_last_batches *la
     return ESKI_BATCH_OUT_OF_ORDER;
 }
 
-enum eski_batch_verdict eski_producer_state_submit(struct eski_producers *producers,
-                                                   const struct esk_batch_header *header,
-                                                   uint64_t *base_offset) {
-    ESK_ASSERT(header->producer_id >= 0);
-    if (header->base_sequence < 0) {
-        return ESKI_BATCH_OUT_OF_ORDER;
-    }
-    struct eski_producer_state *window =
-        esk_u64_map_get(&producers->states_by_id, (uint64_t)header->producer_id);
+static const struct eski_last_batches *submitted_batches(const struct eski_producer_state *window) {
+    static const struct eski_last_batches none = {0};
     if (window == NULL) {
-        window = eski_producer_state_use(producers, (uint64_t)header->producer_id);
+        return &none;
     }
-    enum eski_batch_verdict verdict = validate_batch(&window->submitted, header, base_offset);
-    if (ESK_MUTATED(REPEAT_WRITTEN_TWICE) && verdict == ESKI_BATCH_DUPLICATE) {
-        verdict = validate_batch(&window->applied, header, base_offset);
+    return window->in_flight != NULL ? &window->in_flight->submitted : &window->applied;
+}
+
+static void add_in_flight(struct eski_producer_state *window, const struct esk_batch_header *header,
+                          uint64_t base_offset, bool begins_anew, uint64_t owner) {
+    if (window->in_flight == NULL) {
+        window->in_flight = esk_alloc(sizeof(*window->in_flight));
+        *window->in_flight = (struct eski_batches_in_flight){.submitted = window->applied};
     }
-    if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
-        remember_batch(&window->submitted, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW);
-        window->in_flight++;
-        esk_list_remove(&window->in_shard);
-        esk_list_append(&producers->index->states, &window->in_shard);
-        eski_producer_state_trim(producers->index);
+    remember_batch(&window->in_flight->submitted, header, base_offset, begins_anew);
+    window->in_flight->count++;
+    window->in_flight->owner = owner;
+}
+
+/* Returns whether a transactional batch that does not continue the producer's sequence goes back to
+ * a sequence from before its transaction. librdkafka sends such a batch after an abort during which
+ * a response was lost: it gives the sequence of the aborted records to new ones. A batch in flight
+ * belongs to the current transaction, because the previous marker has been applied. */
+static bool reuses_sequence(const struct eski_producer_state *window,
+                            const struct esk_batch_header *header, enum eski_batch_verdict verdict,
+                            uint64_t original_offset) {
+    const struct esk_participant *open =
+        esk_participants_find_open(&window->producers->transactions.participants, window->id);
+    const struct eski_last_batches *applied = &window->applied;
+    if (applied->count == 0 || applied->epoch != header->producer_epoch) {
+        return false;
     }
-    return verdict;
+    if (verdict == ESKI_BATCH_DUPLICATE) {
+        return open != NULL ? original_offset < open->first_offset
+                            : original_offset <= applied->batches[0].base_offset;
+    }
+    int32_t behind = sequence_after(applied->batches[0].last_sequence, -header->base_sequence);
+    return verdict == ESKI_BATCH_OUT_OF_ORDER && open == NULL && behind < INT32_MAX / 2;
 }
 
 /* Returns whether a transaction's first batch is missing. A producer without a state may normally
@@ -210,7 +137,7 @@ static bool has_other_owner(const struct eski_producers *producers, uint64_t id,
     const struct eski_producer_state *window = esk_u64_map_get(&producers->states_by_id, id);
     uint64_t known = 0;
     if (window != NULL) {
-        known = window->in_flight > 0 ? window->submitted_owner : window->owner;
+        known = window->in_flight != NULL ? window->in_flight->owner : window->owner;
     }
     return owner != 0 && (!esk_producer_id_fits(id, owner) || (known != 0 && known != owner));
 }
@@ -218,8 +145,10 @@ static bool has_other_owner(const struct eski_producers *producers, uint64_t id,
 enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *producers,
                                                   const struct esk_batch_header *header,
                                                   struct esk_verification_guard verification_guard,
-                                                  uint64_t owner, uint64_t *base_offset) {
+                                                  uint64_t owner, uint64_t client_id,
+                                                  uint64_t *base_offset) {
     uint64_t id = (uint64_t)header->producer_id;
+    ESK_ASSERT(header->producer_id >= 0);
     ESK_ASSERT((verification_guard.serial > 0) ==
                ((header->attributes & ESK_BATCH_TRANSACTIONAL) != 0));
     if (header->attributes & ESK_BATCH_CONTROL) {
@@ -235,14 +164,27 @@ enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *produce
         ESK_OK) {
         return ESKI_BATCH_OUTSIDE_TRANSACTION;
     }
-    if (skips_first_batch(producers, header, verification_guard)) {
+    if (header->base_sequence < 0 || skips_first_batch(producers, header, verification_guard)) {
         return ESKI_BATCH_OUT_OF_ORDER;
     }
-    enum eski_batch_verdict verdict = eski_producer_state_submit(producers, header, base_offset);
-    if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
-        struct eski_producer_state *window = esk_u64_map_get(&producers->states_by_id, id);
-        window->submitted_owner = owner;
+    struct eski_producer_state *window = esk_u64_map_get(&producers->states_by_id, id);
+    enum eski_batch_verdict verdict =
+        validate_batch(submitted_batches(window), header, base_offset);
+    if (ESK_MUTATED(REPEAT_WRITTEN_TWICE) && verdict == ESKI_BATCH_DUPLICATE) {
+        verdict = validate_batch(&window->applied, header, base_offset);
     }
+    if (verdict != ESKI_BATCH_CONTINUES && verdict != ESKI_BATCH_BEGINS_ANEW) {
+        bool is_reused =
+            verification_guard.serial > 0 && reuses_sequence(window, header, verdict, *base_offset);
+        return is_reused ? ESKI_BATCH_SEQUENCE_REUSED : verdict;
+    }
+    if (window == NULL && !eski_producer_state_may_begin(producers, header, client_id)) {
+        return ESKI_BATCH_NO_MEMORY;
+    }
+    window = window != NULL ? window : eski_producer_state_use(producers, id);
+    add_in_flight(window, header, *base_offset, verdict == ESKI_BATCH_BEGINS_ANEW, owner);
+    eski_producer_state_touch(window, client_id);
+    eski_producer_state_trim(producers->index);
     return verdict;
 }
 
@@ -254,6 +196,10 @@ enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict) {
         return ESK_ERR_FORBIDDEN;
     case ESKI_BATCH_OUTSIDE_TRANSACTION:
         return ESK_ERR_TRANSACTION_STATE;
+    case ESKI_BATCH_SEQUENCE_REUSED:
+        return ESK_ERR_PRODUCER_UNKNOWN;
+    case ESKI_BATCH_NO_MEMORY:
+        return ESK_ERR_LIMIT;
     case ESKI_BATCH_MARKED_ALREADY:
         return ESK_OK;
     default:
@@ -270,7 +216,13 @@ void eski_producer_state_apply(struct eski_producers *producers,
         eski_producers_mark_changed(producers, index);
     }
     if (header->attributes & ESK_BATCH_CONTROL) {
-        return; /* A marker has no sequence. */
+        /* A marker has no sequence, but lets the state become idle. */
+        struct eski_producer_state *ended =
+            esk_u64_map_get(&producers->states_by_id, (uint64_t)header->producer_id);
+        if (ended != NULL && ended->client != NULL) {
+            eski_producer_state_touch(ended, 0);
+        }
+        return;
     }
     struct eski_producer_state *window =
         eski_producer_state_use(producers, (uint64_t)header->producer_id);
@@ -282,10 +234,11 @@ void eski_producer_state_apply(struct eski_producers *producers,
     window->owner = trailer->owner;
     window->used_ms = trailer->used_ms;
     window->timestamp_ms = header->max_timestamp_ms;
-    if (window->in_flight > 0) {
-        window->in_flight--;
-    } else { /* The entry is being replayed, or came from another leader. */
-        window->submitted = window->applied;
+    if (window->in_flight == NULL) { /* The entry is being replayed, or came from another leader. */
+        eski_producer_state_touch(window, trailer->owner);
+    } else if (--window->in_flight->count == 0) {
+        free(window->in_flight);
+        window->in_flight = NULL;
     }
     eski_producers_mark_changed(producers, index);
 }
@@ -298,7 +251,8 @@ uint64_t eski_producer_state_idle_index(const struct eski_producers *producers, 
     for (size_t i = 0; i < ENDED_MAX && link != &producers->states; i++, link = link->next) {
         const struct eski_producer_state *window =
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
-        if (window->used_ms > now_ms - ESKI_PRODUCER_STATE_IDLE_MS) {
+        if (window->used_ms > now_ms - ESKI_PRODUCER_STATE_IDLE_MS ||
+            esk_participants_find_open(&producers->transactions.participants, window->id) != NULL) {
             break;
         }
         index = window->index > index ? window->index : index;
@@ -316,8 +270,8 @@ void eski_producer_state_expire(struct eski_producers *producers, uint64_t idle_
             return;
         }
         window->applied.count = 0;
-        if (window->in_flight == 0) {
-            destroy_window(window);
+        if (window->in_flight == NULL) {
+            eski_producer_state_destroy(window);
         }
     }
 }

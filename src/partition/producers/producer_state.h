@@ -3,21 +3,25 @@
  * numbers its records with 31-bit sequences within an epoch. It retries only whole batches, and
  * only its last five.
  *
- * Each state has two copies of those batches: `submitted`, against which new batches are validated,
- * and `applied`, which snapshots store. Each entry records whether it continues the state or resets
- * it, so a replay builds the same state whether or not the shard had evicted it.
+ * Snapshots store the applied batches. While batches are in flight, a state has a second copy,
+ * against which new batches are validated. Each entry records whether it continues the state or
+ * resets it, so a replay builds the same state whether or not the shard had evicted it.
  *
  * Functions run in the shard's event loop or, before the start, in the recovery thread. */
 #ifndef ESK_PARTITION_PRODUCERS_PRODUCER_STATE_H
 #define ESK_PARTITION_PRODUCERS_PRODUCER_STATE_H
 
 #include "model/record_batch.h"
+#include "observe/limits.h"
 #include "partition/producers/windows.h"
 
 /* The most batches that a Kafka client may have in flight. */
 #define ESKI_PRODUCER_STATE_BATCHES 5
 /* An idle producer expires after a day, the default of Kafka's producer.id.expiration.ms. */
 #define ESKI_PRODUCER_STATE_IDLE_MS 86400000
+/* A state is never evicted within ten minutes of its last batch. That is twice librdkafka's default
+ * delivery timeout, and five times that of the Java client. */
+#define ESKI_PRODUCER_STATE_KEPT_MS 600000
 #define ESKI_PRODUCER_STATE_KIND 2 /* The kind of a producer state's part in a snapshot. */
 
 struct eski_last_batches {
@@ -29,14 +33,19 @@ struct eski_last_batches {
     } batches[ESKI_PRODUCER_STATE_BATCHES]; /* The newest batch comes first. */
 };
 
+struct eski_batches_in_flight {
+    struct eski_last_batches submitted;
+    uint32_t count; /* The number of unapplied entries. */
+    uint64_t owner; /* The owner of the API key that sent the last one. */
+};
+
 struct eski_producer_state {
     struct eski_producers *producers;
     uint64_t id;
     struct esk_link in_partition, in_shard;
-    struct eski_last_batches submitted, applied;
-    /* The number of unapplied entries. The state is not evicted while there are any. */
-    uint32_t in_flight;
-    uint64_t submitted_owner; /* The owner of the API key that sent the last in-flight entry. */
+    struct eski_state_client *client; /* NULL while the state is idle. */
+    struct eski_last_batches applied;
+    struct eski_batches_in_flight *in_flight; /* NULL if all entries are applied. */
     /* These members describe the producer's last applied entry. */
     uint64_t index;
     uint64_t owner;
@@ -53,7 +62,7 @@ struct eski_producer_state_trailer {
     bool commits;    /* For a marker, true means commit and false means abort. */
 };
 
-/* --- producer_state.c: validating and applying batches, eviction and expiry --- */
+/* --- producer_state.c: validating and applying batches, and expiry --- */
 
 enum eski_batch_verdict {
     ESKI_BATCH_CONTINUES,
@@ -64,20 +73,18 @@ enum eski_batch_verdict {
     ESKI_BATCH_OTHER_OWNER,
     ESKI_BATCH_OUTSIDE_TRANSACTION,
     ESKI_BATCH_MARKED_ALREADY,
+    ESKI_BATCH_SEQUENCE_REUSED, /* An earlier transaction has used the batch's sequence. */
+    ESKI_BATCH_NO_MEMORY,
 };
-/* Validates the epoch and sequence of a batch that would be written at *base_offset. An accepted
- * batch counts as in flight from now on. For a duplicate, sets *base_offset to the original's
- * offset. */
-enum eski_batch_verdict eski_producer_state_submit(struct eski_producers *producers,
-                                                   const struct esk_batch_header *header,
-                                                   uint64_t *base_offset);
-/* Like eski_producer_state_submit, but also checks ownership and transaction state. Transactional
- * batches and markers must have a verification guard. `owner` is the owner of the sender's API key,
- * or 0 without authentication. */
+/* Validates the epoch, sequence, owner and transaction of a batch that would be written at
+ * *base_offset. An accepted batch counts as in flight from now on. For a duplicate, sets
+ * *base_offset to the original's offset. Transactional batches and markers must have a verification
+ * guard. `owner` and client_id are those of struct esk_submit. */
 enum eski_batch_verdict eski_producer_state_admit(struct eski_producers *producers,
                                                   const struct esk_batch_header *header,
                                                   struct esk_verification_guard verification_guard,
-                                                  uint64_t owner, uint64_t *base_offset);
+                                                  uint64_t owner, uint64_t client_id,
+                                                  uint64_t *base_offset);
 /* Returns the result for a batch that is neither written nor a duplicate. */
 enum esk_err eski_batch_verdict_err(enum eski_batch_verdict verdict);
 void eski_producer_state_apply(struct eski_producers *producers,
@@ -90,18 +97,31 @@ uint64_t eski_producer_state_idle_index(const struct eski_producers *producers, 
 /* Applies an ESK_ENTRY_EXPIRE_PRODUCERS entry. */
 void eski_producer_state_expire(struct eski_producers *producers, uint64_t idle_index);
 
-/* Finds or creates the producer's state, and marks it as the most recently used. */
-struct eski_producer_state *eski_producer_state_use(struct eski_producers *producers, uint64_t id);
-/* Evicts the least recently used producer states until the shard is within its memory limit. */
-void eski_producer_state_trim(struct eski_producer_index *index);
 /* Discards the in-flight batches of all states. */
 void eski_producer_state_discard(struct eski_producers *producers);
 /* Frees up to `most` states. Returns false if more remain. */
 bool eski_producer_state_reap(struct eski_producers *producers, size_t most);
-/* Sorts the shard's states by last use and evicts the excess, because recovery loads them partition
- * by partition. Blocks. Unless is_last is set, acts only above twice the limit. */
-void eski_producer_state_sort_and_trim(struct eski_producer_index *index, bool is_last);
 void eski_producer_state_view(const struct eski_producer_state *window, struct esk_buffer *views);
+
+/* --- state_memory.c: keeping the states within the shard's memory limit --- */
+
+/* Finds or creates the producer's state, and marks it as the most recently used. */
+struct eski_producer_state *eski_producer_state_use(struct eski_producers *producers, uint64_t id);
+/* Marks the state as the shard's most recently used. It counts for client_id, unless that is 0. */
+void eski_producer_state_touch(struct eski_producer_state *state, uint64_t client_id);
+void eski_producer_state_destroy(struct eski_producer_state *state);
+/* Returns whether the batch of a producer without a state may create one. */
+bool eski_producer_state_may_begin(struct eski_producers *producers,
+                                   const struct esk_batch_header *header, uint64_t client_id);
+/* Evicts idle states until the shard is within its memory limit or none is left. */
+void eski_producer_state_trim(struct eski_producer_index *index);
+/* Files a state that was read from a snapshot. May evict idle states, including this one. */
+void eski_producer_state_loaded(struct eski_producer_state *state);
+/* Sorts the shard's states by last use and evicts the excess, because recovery loads them partition
+ * by partition. Blocks. */
+void eski_producer_state_sort_and_trim(struct eski_producer_index *index);
+/* Returns the memory of the states that may not be evicted, and its limit. */
+struct esk_limit_usage eski_producer_state_usage(struct eski_producer_index *index);
 
 /* --- producer_state_format.c: encoding trailers and snapshots --- */
 

@@ -140,10 +140,9 @@ enum esk_err eski_producer_state_decode(struct eski_producers *producers, struct
                         "the window of producer %llu has fields that this program does not know",
                         (unsigned long long)window->id);
     }
-    window->submitted = window->applied;
     if (window->index > producers->applied_index) {
         producers->applied_index = window->index;
     }
-    eski_producer_state_sort_and_trim(producers->index, false);
+    eski_producer_state_loaded(window);
     return ESK_OK;
 }

@@ -25,11 +25,16 @@ void eski_producer_index_init(struct eski_producer_index *index, uint64_t bytes_
                               struct esk_counter *counter) {
     *index = (struct eski_producer_index){.bytes_max = bytes_max, .counter = counter};
     esk_u64_map_init(&index->rings);
-    esk_list_init(&index->states);
+    esk_u64_map_init(&index->clients);
+    for (size_t list = 0; list < ESKI_STATE_LISTS; list++) {
+        esk_list_init(&index->states[list]);
+    }
 }
 
 void eski_producer_index_fini(struct eski_producer_index *index) {
     esk_u64_map_fini(&index->rings);
+    esk_u64_map_fini(&index->clients);
+    free(index->refused);
 }
 
 bool eski_producer_index_has_room(const struct eski_producer_index *index) {

@@ -11,6 +11,16 @@
 #include "partition/producers/transactions.h"
 #include "partition/sequences.h"
 
+struct eski_producers;
+
+/* The lists of a shard's Kafka producer states (state_memory.c). */
+enum eski_state_list {
+    ESKI_STATES_RECENT,
+    ESKI_STATES_IN_TRANSACTION, /* Not recent, but the producer has an open transaction. */
+    ESKI_STATES_IDLE,           /* Only these may be evicted. */
+    ESKI_STATE_LISTS,
+};
+
 /* All windows of a shard, indexed by producer id. */
 struct eski_producer_index {
     struct esk_u64_map rings;
@@ -18,8 +28,13 @@ struct eski_producer_index {
     uint64_t bytes_max; /* 0 for no limit. */
     struct esk_counter *counter;
     /* Kafka producers' states (producer_state.h), the least recently used first. */
-    struct esk_link states;
+    struct esk_link states[ESKI_STATE_LISTS];
     size_t state_count;
+    size_t used_state_count;            /* The states that are not idle. */
+    struct esk_u64_map clients;         /* Counts those states for each user or client id. */
+    struct eski_refused_batch *refused; /* NULL until a producer has been refused. */
+    /* Returns the partition's clock. If NULL, no state becomes idle. */
+    int64_t (*time_ms)(const struct eski_producers *producers);
 };
 
 /* The producer state of one partition, with the other state that is stored in the same snapshot. */

@@ -3,13 +3,14 @@
  * clock or the memory limit. */
 #include "support/partition/shard_fixture.h"
 
+#include "base/hash.h"
 #include "base/time_units.h"
 #include "partition/producers/producer_state.h"
 
 static int setup(void **state) {
     struct world *world = world_create(false);
     *state = world;
-    world->options.producer_bytes_max = 8000; /* Holds about a dozen producers. */
+    world->options.producer_bytes_max = 8000; /* Holds 17 producers. */
     assert_int_equal(world_start(world), ESK_OK);
     return 0;
 }
@@ -93,7 +94,7 @@ static void full_memory_forgets_the_longest_unused(void **state) {
     for (int32_t i = 0; i < 40; i++) {
         assert_int_equal(send_one(world, 0, i), i);
         assert_int_equal(send_one(world, 101 + 2 * i, 0), i + 1);
-        advance(world, 1000000);
+        advance(world, 90 * ESK_NS_PER_S);
     }
     /* The evicted producer starts over, and a replay must do the same. */
     assert_int_equal(send_one(world, 1, 70), 41);
@@ -107,6 +108,76 @@ static void full_memory_forgets_the_longest_unused(void **state) {
         advance(world, (uint64_t)life * ESK_NS_PER_HOUR);
         assert_int_equal(world_crash(world), ESK_OK);
     }
+}
+
+static enum esk_err send_as(struct world *world, uint64_t client_id, int64_t id, int32_t sequence) {
+    struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
+                                     .block = batch_of(id, sequence),
+                                     .record_count = 1,
+                                     .is_idempotent = true,
+                                     .client_id = client_id,
+                                     .done = write_done}};
+    esk_partition_submit(world->partitions[id % 2], &write.submit);
+    run_all(world);
+    return write.err;
+}
+
+static void recent_producers_are_kept_and_the_largest_client_is_refused_first(void **state) {
+    struct world *world = *state;
+    int64_t id = 0;
+    while (send_as(world, 1, id, 0) == ESK_OK) {
+        id++;
+    }
+    int64_t refused = id++;
+    assert_in_range(refused, 10, 30);
+    assert_int_equal(send_as(world, 2, id, 0), ESK_OK);
+    while (send_as(world, (uint64_t)id, id + 1, 0) == ESK_OK) {
+        id++;
+    }
+    struct esk_limit_usage usage = esk_shard_producer_state_usage(world->shard);
+    assert_in_range(usage.used, usage.max * 9 / 10, usage.max);
+    advance(world, 570 * ESK_NS_PER_S);
+    assert_int_equal(world_crash(world), ESK_OK);
+    assert_int_equal(send_one(world, 0, 0), 0);
+    assert_int_equal(send_as(world, 1, refused, 0), ESK_ERR_LIMIT);
+    advance(world, 31 * ESK_NS_PER_S);
+    /* Now there is room, but the second batch must not overtake the first. */
+    assert_int_equal(send_as(world, 1, refused, 1), ESK_ERR_LIMIT);
+    assert_int_equal(send_as(world, 1, refused, 0), ESK_OK);
+    assert_int_equal(send_as(world, 1, refused, 1), ESK_OK);
+}
+
+static int64_t send_in_transaction(struct world *world) {
+    struct esk_block *batch = batch_of(0, 0);
+    esk_store_u16(batch->data + ESK_BATCH_AT_ATTRIBUTES, ESK_BATCH_TRANSACTIONAL);
+    esk_store_u32(batch->data + ESK_BATCH_AT_CRC,
+                  esk_crc32c(0, batch->data + ESK_BATCH_AT_ATTRIBUTES,
+                             batch->size - ESK_BATCH_AT_ATTRIBUTES));
+    struct write write = {.submit = {.kind = ESK_ENTRY_BATCH,
+                                     .block = batch,
+                                     .record_count = 1,
+                                     .is_idempotent = true,
+                                     .verification_guard.serial = 1,
+                                     .done = write_done}};
+    esk_partition_submit(world->partitions[0], &write.submit);
+    run_all(world);
+    assert_int_equal(write.err, ESK_OK);
+    return (int64_t)write.submit.base_offset;
+}
+
+static void a_producer_with_an_open_transaction_is_never_forgotten(void **state) {
+    struct world *world = *state;
+    struct esk_retention_pass pass = {.done = pass_done};
+    assert_int_equal(send_in_transaction(world), 0);
+    for (int64_t id = 1; id < 50; id++) {
+        assert_int_equal(send_as(world, 1, id, 0), ESK_OK);
+        advance(world, ESK_NS_PER_HOUR);
+    }
+    esk_shard_run_retention(world->shard, &pass);
+    run_all(world);
+    assert_int_equal(send_in_transaction(world), 0);
+    assert_int_equal(world_crash(world), ESK_OK);
+    assert_int_equal(send_in_transaction(world), 0);
 }
 
 /* --- Tests of the encoding of producer state --- */
@@ -202,6 +273,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_window_ends_after_a_day_unused_and_stays_ended, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(full_memory_forgets_the_longest_unused, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            recent_producers_are_kept_and_the_largest_client_is_refused_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_producer_with_an_open_transaction_is_never_forgotten,
+                                        setup, teardown),
         cmocka_unit_test(trailers_and_snapshots_have_the_golden_bytes),
         cmocka_unit_test(a_snapshot_misses_no_window_that_is_used_meanwhile),
     };

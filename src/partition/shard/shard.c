@@ -22,6 +22,10 @@ static void journal_failed(void *context, const struct esk_error *error) {
     eski_shard_fail(context, error);
 }
 
+static int64_t producers_time_ms(const struct eski_producers *producers) {
+    return esk_partition_time_ms(ESK_CONTAINER(producers, struct esk_partition, producers));
+}
+
 struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     struct esk_shard *made = esk_alloc_zeroed(1, sizeof(*made));
     made->options = *options;
@@ -44,6 +48,7 @@ struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     esk_u64_map_init(&made->partitions);
     eski_producer_index_init(&made->producers, options->producer_bytes_max,
                              &made->metrics.producer_bytes);
+    made->producers.time_ms = producers_time_ms;
     esk_list_init(&made->admission.waiting);
     eski_reads_init(&made->reads);
     eski_batch_cache_init(&made->batch_cache);
@@ -131,7 +136,7 @@ enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
         return err;
     }
     shard->options.salvage = NULL;
-    eski_producer_state_sort_and_trim(&shard->producers, true);
+    eski_producer_state_sort_and_trim(&shard->producers);
     shard->writer = esk_worker_create(shard->platform, "writer", 1);
     return ESK_OK;
 }

@@ -185,9 +185,17 @@ void esk_partition_producer_states(const struct esk_partition *partition, size_t
 void esk_shard_producer_states(const struct esk_shard *shard, size_t most,
                                struct esk_buffer *views) {
     eski_assert_in_loop(shard);
-    const struct esk_link *head = &shard->producers.states;
-    for (struct esk_link *link = head->previous; link != head && most-- > 0;
-         link = link->previous) {
-        eski_producer_state_view(ESK_CONTAINER(link, struct eski_producer_state, in_shard), views);
+    for (size_t list = 0; list < ESKI_STATE_LISTS; list++) {
+        const struct esk_link *head = &shard->producers.states[list];
+        for (struct esk_link *link = head->previous; link != head && most > 0;
+             link = link->previous, most--) {
+            eski_producer_state_view(ESK_CONTAINER(link, struct eski_producer_state, in_shard),
+                                     views);
+        }
     }
+}
+
+struct esk_limit_usage esk_shard_producer_state_usage(struct esk_shard *shard) {
+    eski_assert_in_loop(shard);
+    return eski_producer_state_usage(&shard->producers);
 }

@@ -118,7 +118,7 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
     submit->base_offset = partition->submit.offset;
     enum eski_batch_verdict verdict =
         eski_producer_state_admit(&partition->producers, &header, submit->verification_guard,
-                                  submit->owner, &submit->base_offset);
+                                  submit->owner, submit->client_id, &submit->base_offset);
     if (verdict == ESKI_BATCH_CONTINUES || verdict == ESKI_BATCH_BEGINS_ANEW) {
         const struct eski_producer_state_trailer trailer = {
             .begins_anew = verdict == ESKI_BATCH_BEGINS_ANEW,
@@ -132,6 +132,9 @@ static bool admit_idempotent(struct esk_submit *submit, size_t *trailer_bytes) {
         return true;
     }
     eski_tail_bytes_release(partition->shard, block->size);
+    if (verdict == ESKI_BATCH_NO_MEMORY) {
+        esk_limit_refuse(ESK_LIMIT_KAFKA_PRODUCER_MEMORY);
+    }
     if (verdict == ESKI_BATCH_DUPLICATE) {
         esk_block_release(block);
         submit->block = NULL;

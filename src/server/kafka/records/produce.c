@@ -7,6 +7,7 @@
  * a helper thread or for verification by the transaction coordinator. */
 #include "server/kafka/records/handlers.h"
 
+#include "base/hash.h"
 #include "base/time_units.h"
 #include "broker/access/quotas.h"
 #include "broker/produce/append.h"
@@ -30,6 +31,8 @@
 #define ABORTABLE_VERSION 11
 #define IMPLICIT_ADD_VERSION 12 /* KIP-890: the client skips AddPartitionsToTxn. */
 
+#define LOGGED_NAME_BYTES_MAX 256
+#define REFUSAL_LOG_INTERVAL_NS (10 * ESK_NS_PER_S)
 #define LEADER_VERSION 10 /* First version with leader hints (KIP-951). */
 
 struct part {
@@ -54,6 +57,7 @@ struct produce {
     uint64_t stored_bytes;
     struct eski_validation_costs costs;
     uint32_t writing;
+    const char *client_id; /* For the log. The request is gone when the appends complete. */
 };
 
 static uint64_t now_ns(const struct esk_kafka_call *call) {
@@ -73,6 +77,45 @@ static void answer_produce(struct esk_kafka_call *call) {
     esk_kafka_answer(call, produce->acks == 0 ? NULL : &produce->response);
 }
 
+static const char *log_text(struct esk_kafka_call *call, struct esk_slice name) {
+    size_t size = name.size < LOGGED_NAME_BYTES_MAX ? name.size : LOGGED_NAME_BYTES_MAX;
+    char *text = esk_kafka_alloc(call, size + 1, 1);
+    return size == 0 ? text : memcpy(text, name.data, size);
+}
+
+/* Names the client that was refused for lack of memory, which is one of those that hold the most.
+ */
+static void log_refused_producer(struct esk_kafka_call *call) {
+    static atomic_uint_fast64_t due_ns;
+    uint_fast64_t seen_ns = atomic_load(&due_ns);
+    if (now_ns(call) >= seen_ns &&
+        atomic_compare_exchange_strong(&due_ns, &seen_ns, now_ns(call) + REFUSAL_LOG_INTERVAL_NS)) {
+        ESK_LOG(call->options->log, ESK_LOG_WARN, "producer-refused",
+                "a new producer must retry, because the memory for producers is full",
+                esk_field_text("client_id", ((struct produce *)call->state)->client_id),
+                esk_field_text("user", log_text(call, esk_caller_name(call->caller))),
+                esk_field_text("client", call->session->client_host + 1));
+    }
+}
+
+/* Sets the error of a batch that the partition refused because of its producer. */
+static void explain_producer_error(const struct eski_batch_validation *validation,
+                                   enum esk_err err) {
+    if (err == ESK_ERR_FORBIDDEN) {
+        validation->result->error_message =
+            esk_slice_text("this producer id belongs to another key");
+    } else if (err == ESK_ERR_PRODUCER_UNKNOWN) {
+        /* Clients react to this error by aborting and raising their epoch. */
+        validation->result->error_code = ESK_KAFKA_ERR_UNKNOWN_PRODUCER_ID;
+        validation->result->error_message =
+            esk_slice_text("an earlier transaction has used this sequence; abort the transaction");
+    } else if (err == ESK_ERR_LIMIT) {
+        validation->result->error_message =
+            esk_slice_text("the memory for producers is full; reuse producers, or raise --memory");
+        log_refused_producer(validation->call);
+    }
+}
+
 static void on_appended(struct esk_append *append, enum esk_err err) {
     const struct eski_batch_validation *validation =
         &ESK_CONTAINER(append, struct part, append)->validation;
@@ -84,9 +127,8 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
         validation->result->base_offset = (int64_t)append->base_offset;
     } else {
         validation->result->error_code = eski_kafka_partition_code(validation->call, err);
-        validation->result->error_message =
-            esk_slice_text(err == ESK_ERR_FORBIDDEN ? "this producer id belongs to another key"
-                                                    : esk_err_meaning(err));
+        validation->result->error_message = esk_slice_text(esk_err_meaning(err));
+        explain_producer_error(validation, err);
         if (validation->result->error_code == ESK_KAFKA_ERR_NOT_ENOUGH_REPLICAS &&
             !esk_broker_has_majority(validation->call->broker, append->group_id)) {
             /* Another node may be the leader by now, and only NOT_LEADER_OR_FOLLOWER makes the Java
@@ -116,6 +158,9 @@ static void on_appended(struct esk_append *append, enum esk_err err) {
 
 static void append_parts(struct esk_kafka_call *call) {
     struct produce *produce = call->state;
+    uint64_t client_id = call->caller->owner != 0
+                             ? call->caller->owner
+                             : esk_hash64(call->client_id.data, call->client_id.size);
     for (struct part *part = produce->parts; part != NULL; part = part->next) {
         if (part->validation.batch == NULL) {
             produce->has_failure = true;
@@ -123,6 +168,7 @@ static void append_parts(struct esk_kafka_call *call) {
         }
         part->append.batch = part->validation.batch;
         part->append.owner = call->caller->owner;
+        part->append.client_id = client_id;
         part->append.needs_min_in_sync = produce->acks == ACKS_ALL;
         part->append.may_wait = produce->may_wait;
         part->append.done = on_appended;
@@ -345,6 +391,7 @@ void esk_kafka_produce(struct esk_kafka_call *call) {
     struct esk_kafka_produce_response_topic_produce_response *topics;
     struct produce *produce = call->state = esk_kafka_alloc(call, 1, sizeof *produce);
     produce->acks = request->acks;
+    produce->client_id = log_text(call, call->client_id);
     produce->end = &produce->parts;
     produce->response.responses.count = request->topic_data.count;
     produce->response.responses.items = ESK_KAFKA_NEW(call, topics, request->topic_data.count);

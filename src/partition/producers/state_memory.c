@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the states of Kafka's producers within half of a shard's producer memory. The other half
+ * stays available to named producers.
+ *
+ * A state is in use while its producer has an open transaction or has written in the last ten
+ * minutes. Such a state is never forgotten, because a retry would then be written twice. Idle
+ * states make room for others, the least recently used first. If the states in use leave no room,
+ * the leader refuses producers that are new to a partition. A follower cannot refuse, so its shard
+ * may exceed the limit by what the other nodes have admitted. */
+#include "partition/producers/producer_state.h"
+
+#include "base/assert.h"
+
+#include <stdlib.h>
+
+/* The memory counted for one producer's state, including its slot in the map. */
+#define STATE_BYTES (sizeof(struct eski_producer_state) + 48)
+/* A client gets no further states once it holds this many times the free room. The client that
+ * holds the most is therefore refused first, and one client alone leaves a tenth to the others. */
+#define HELD_PER_FREE 9
+#define REFUSAL_SLOTS 1024
+/* How long a refused batch may take to be retried. */
+#define REFUSAL_MS 60000
+
+/* A user, or without authentication a client id. */
+struct eski_state_client {
+    uint64_t id;
+    size_t state_count; /* Counts only the states in use. */
+};
+
+/* The first batch of a producer that was refused in one partition. */
+struct eski_refused_batch {
+    uint64_t group_id;
+    int64_t producer_id;
+    int64_t until_ms;
+    int32_t sequence;
+    int16_t epoch;
+};
+
+static int64_t time_ms(const struct eski_producers *producers) {
+    return producers->index->time_ms != NULL ? producers->index->time_ms(producers) : 0;
+}
+
+static size_t states_max(const struct eski_producer_index *index) {
+    return index->bytes_max == 0 ? SIZE_MAX / HELD_PER_FREE : index->bytes_max / 2 / STATE_BYTES;
+}
+
+static struct eski_producer_state *first_state(struct eski_producer_index *index,
+                                               enum eski_state_list list) {
+    struct esk_link *link = esk_list_first(&index->states[list]);
+    return link == NULL ? NULL : ESK_CONTAINER(link, struct eski_producer_state, in_shard);
+}
+
+/* --- Moving states between the shard's lists --- */
+
+static void leave_client(struct eski_producer_state *state) {
+    struct eski_producer_index *index = state->producers->index;
+    if (state->client == NULL) {
+        return;
+    }
+    index->used_state_count--;
+    if (--state->client->state_count == 0) {
+        free(esk_u64_map_remove(&index->clients, state->client->id));
+    }
+    state->client = NULL;
+}
+
+static void move_to(struct eski_producer_state *state, enum eski_state_list list) {
+    esk_list_remove(&state->in_shard);
+    esk_list_append(&state->producers->index->states[list], &state->in_shard);
+    if (list == ESKI_STATES_IDLE) {
+        leave_client(state);
+    }
+}
+
+void eski_producer_state_touch(struct eski_producer_state *state, uint64_t client_id) {
+    struct eski_producer_index *index = state->producers->index;
+    move_to(state, ESKI_STATES_RECENT);
+    if (state->client != NULL && (client_id == 0 || state->client->id == client_id)) {
+        return;
+    }
+    leave_client(state);
+    state->client = esk_u64_map_get(&index->clients, client_id);
+    if (state->client == NULL) {
+        state->client = esk_alloc_zeroed(1, sizeof(*state->client));
+        state->client->id = client_id;
+        esk_u64_map_put(&index->clients, client_id, state->client);
+    }
+    state->client->state_count++;
+    index->used_state_count++;
+}
+
+/* Moves a state that is no longer recent to its list. Returns false if the state is recent. */
+static bool age_state(struct eski_producer_state *state) {
+    const struct eski_producers *producers = state->producers;
+    if (state->in_flight != NULL ||
+        state->used_ms > time_ms(producers) - ESKI_PRODUCER_STATE_KEPT_MS) {
+        return false;
+    }
+    bool is_open =
+        esk_participants_find_open(&producers->transactions.participants, state->id) != NULL;
+    move_to(state, is_open ? ESKI_STATES_IN_TRANSACTION : ESKI_STATES_IDLE);
+    return true;
+}
+
+static void age_states(struct eski_producer_index *index) {
+    struct eski_producer_state *state;
+    do {
+        state = first_state(index, ESKI_STATES_RECENT);
+    } while (state != NULL && age_state(state));
+}
+
+/* --- Creating and evicting producer states --- */
+
+static void leave_partition(struct eski_producer_state *state) {
+    if (state->producers->state_cursor == &state->in_partition) {
+        state->producers->state_cursor = state->in_partition.next;
+    }
+    esk_list_remove(&state->in_partition);
+}
+
+void eski_producer_state_destroy(struct eski_producer_state *state) {
+    struct eski_producers *producers = state->producers;
+    leave_partition(state);
+    leave_client(state);
+    esk_list_remove(&state->in_shard);
+    esk_u64_map_remove(&producers->states_by_id, state->id);
+    producers->index->state_count--;
+    eski_producer_bytes_count(producers->index, 0, STATE_BYTES);
+    free(state->in_flight);
+    free(state);
+}
+
+struct eski_producer_state *eski_producer_state_use(struct eski_producers *producers, uint64_t id) {
+    struct eski_producer_state *state = esk_u64_map_get(&producers->states_by_id, id);
+    if (state == NULL) {
+        state = esk_alloc(sizeof(*state));
+        *state = (struct eski_producer_state){.producers = producers, .id = id};
+        esk_list_init(&state->in_shard);
+        esk_u64_map_put(&producers->states_by_id, id, state);
+        producers->index->state_count++;
+        eski_producer_bytes_count(producers->index, STATE_BYTES, 0);
+    } else {
+        leave_partition(state);
+    }
+    esk_list_append(&producers->states, &state->in_partition);
+    eski_producer_state_touch(state, 0);
+    /* The snapshot in progress must not miss this state. */
+    if (producers->state_cursor == &producers->states) {
+        producers->state_cursor = &state->in_partition;
+    }
+    return state;
+}
+
+static void evict_idle(struct eski_producer_index *index, size_t kept) {
+    struct eski_producer_state *state;
+    while (index->state_count > kept && (state = first_state(index, ESKI_STATES_IDLE)) != NULL) {
+        eski_producer_state_destroy(state);
+    }
+}
+
+void eski_producer_state_trim(struct eski_producer_index *index) {
+    if (index->state_count > states_max(index)) {
+        age_states(index);
+        evict_idle(index, states_max(index));
+    }
+}
+
+/* Until all partitions are loaded, the order of the idle states is unknown. Eviction therefore
+ * begins only at twice the limit. */
+void eski_producer_state_loaded(struct eski_producer_state *state) {
+    struct eski_producer_index *index = state->producers->index;
+    eski_producer_state_touch(state, state->owner);
+    (void)age_state(state);
+    evict_idle(index, 2 * states_max(index));
+}
+
+static int compare_uses(const void *a, const void *b) {
+    const struct eski_producer_state *left = *(struct eski_producer_state *const *)a;
+    const struct eski_producer_state *right = *(struct eski_producer_state *const *)b;
+    if (left->used_ms != right->used_ms) {
+        return left->used_ms < right->used_ms ? -1 : 1;
+    }
+    return left->index < right->index ? -1 : left->index > right->index;
+}
+
+void eski_producer_state_sort_and_trim(struct eski_producer_index *index) {
+    struct eski_producer_state **states =
+        esk_alloc((index->state_count + 1) * sizeof(struct eski_producer_state *));
+    size_t count = 0;
+    for (size_t list = 0; list < ESKI_STATE_LISTS; list++) {
+        const struct esk_link *head = &index->states[list];
+        for (struct esk_link *link = head->next; link != head; link = link->next) {
+            states[count++] = ESK_CONTAINER(link, struct eski_producer_state, in_shard);
+        }
+    }
+    ESK_ASSERT(count == index->state_count);
+    qsort(states, count, sizeof(struct eski_producer_state *), compare_uses);
+    for (size_t i = 0; i < count; i++) {
+        eski_producer_state_use(states[i]->producers, states[i]->id);
+    }
+    free(states);
+    eski_producer_state_trim(index);
+}
+
+struct esk_limit_usage eski_producer_state_usage(struct eski_producer_index *index) {
+    age_states(index);
+    return (struct esk_limit_usage){index->used_state_count * STATE_BYTES, index->bytes_max / 2};
+}
+
+/* --- Refusing producers that are new to a partition --- */
+
+static bool has_room_for(struct eski_producer_index *index, uint64_t client_id) {
+    age_states(index);
+    const struct eski_state_client *client = esk_u64_map_get(&index->clients, client_id);
+    size_t most = states_max(index);
+    size_t room = most > index->used_state_count ? most - index->used_state_count : 0;
+    return (client != NULL ? client->state_count : 0) < HELD_PER_FREE * room;
+}
+
+/* A partition accepts any sequence from an unknown producer. If room became free between two
+ * pipelined batches, the second would overtake the first. So the refused batch is remembered, and
+ * the batches after it are refused too. Another refusal may take the slot, but rarely within the
+ * moment between two such batches. */
+bool eski_producer_state_may_begin(struct eski_producers *producers,
+                                   const struct esk_batch_header *header, uint64_t client_id) {
+    struct eski_producer_index *index = producers->index;
+    bool has_room = has_room_for(index, client_id);
+    if (index->refused == NULL) {
+        if (has_room) {
+            return true;
+        }
+        index->refused = esk_alloc_zeroed(REFUSAL_SLOTS, sizeof(*index->refused));
+    }
+    uint64_t hash = (uint64_t)header->producer_id * 31 + producers->group_id;
+    struct eski_refused_batch *slot = &index->refused[hash % REFUSAL_SLOTS];
+    bool is_known = slot->group_id == producers->group_id &&
+                    slot->producer_id == header->producer_id &&
+                    slot->epoch == header->producer_epoch && slot->until_ms > time_ms(producers);
+    if (is_known && header->base_sequence > slot->sequence) {
+        return false;
+    }
+    if (!has_room) {
+        *slot = (struct eski_refused_batch){producers->group_id, header->producer_id,
+                                            time_ms(producers) + REFUSAL_MS, header->base_sequence,
+                                            header->producer_epoch};
+    } else if (is_known) {
+        slot->until_ms = 0;
+    }
+    return has_room;
+}

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The state of Kafka's producers at its memory limit."""
+import pytest
+from harness.kafka import KafkaClient, batch
+from harness.kafka_errors import Errors
+from harness.losses import metric
+from harness.transactions import Producer, committed_values
+
+
+def write_everywhere(kafka, partitions):
+    """A new producer writes to every partition. Returns the error codes."""
+    producer_id = kafka.call("InitProducerId", 4, TransactionalId=None)["ProducerId"]
+    records = batch("other", producer_id=producer_id, epoch=0, sequence=0)
+    answer = kafka.call("Produce", 9, Acks=-1, TimeoutMs=30000, TopicData=[{
+        "Name": "t", "PartitionData": [{"Index": i, "Records": records} for i in partitions]}])
+    return {one["ErrorCode"] for one in answer["Responses"][0]["PartitionResponses"]}
+
+
+def limit(broker, kind):
+    return metric(broker, f'limit_{kind}{{limit="kafka_producer_memory"}}')
+
+
+def test_active_producers_are_kept_and_the_largest_client_retries(make_broker):
+    broker = make_broker("--memory", "32MiB", "--shards", "1")
+    broker.client().create_topic("t", partitions=101)
+    exact = Producer(broker.kafka())
+    assert exact.send("t", "debit") == Errors.NONE
+    greedy = KafkaClient(broker.door("kafka"), client_id="greedy")
+    codes = [write_everywhere(greedy, range(1, 101)) for _ in range(100)]
+    assert (codes[0], codes[-1]) == ({Errors.NONE}, {Errors.KAFKA_STORAGE_ERROR})
+    assert write_everywhere(broker.kafka(), range(1, 101)) == {Errors.NONE}
+    exact.sequences.clear()
+    exact.run(True, "t", "debit")
+    assert committed_values(exact.kafka, "t") == ["debit"]
+    assert 0.8 < limit(broker, "used") / limit(broker, "max") <= 1
+    assert limit(broker, "refusals_total") > 0
+    broker.wait_for_event("limit-reached", limit="kafka_producer_memory")
+    broker.wait_for_event("producer-refused", client_id="greedy")
+    greedy.close()
+
+
+@pytest.mark.slow
+def test_112_producers_on_1000_partitions_fit_into_512_mib(make_broker):
+    broker = make_broker("--memory", "512MiB")
+    broker.client().create_topic("t", partitions=1000)
+    kafka = broker.kafka()
+    for _ in range(112):
+        assert write_everywhere(kafka, range(1000)) == {Errors.NONE}
+    assert limit(broker, "used") < 0.8 * limit(broker, "max")
