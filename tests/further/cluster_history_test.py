@@ -16,7 +16,7 @@ from history.faults import FAULTS, inflict
 
 ROUNDS = int(os.environ.get("ESKER_FAULT_ROUNDS", "0"))
 NAMES = os.environ.get("ESKER_FAULT_NAMES", "").split() or list(FAULTS)
-SHORT = ["killed", "cut_off", "bridged", "cannot_dial", "slow_name", "journal_truncated",
+SHORT = ["killed", "paused", "cut_off", "bridged", "cannot_dial", "slow_name", "journal_truncated",
          "older_copy", "flipped_bits", "wrong_clock", "rolling_replacement", "many_partitions"]
 
 

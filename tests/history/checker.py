@@ -6,7 +6,7 @@ A history is a list of events, in order for each client. Every event has `client
   send       topic, partition, value, and `transaction` (its number) if it belongs to one
   ack        topic, partition, value, offset
   outcome    transaction, and `result`: committed or aborted. Without an outcome, either may hold
-  poll       topic, partition, offset, value; by a read_committed member of the client's own group
+  poll       topic, partition, offset, value; by a read_committed consumer
   commit     topic, partition, offset; an acknowledged commit of that group
   committed  topic, partition, offset; what the coordinator then answered, or -1 for no commit
 

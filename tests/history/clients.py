@@ -27,7 +27,8 @@ def prepare(folder: pathlib.Path) -> dict[str, list[Any]]:
                     DRIVERS / "Recorder.java"], check=True)
     return {"java": [*clients.JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
                      "-cp", f"{folder}:{jars}/*", "Recorder"],
-            "librdkafka": clients.python(DRIVERS / "recorder.py")}
+            "librdkafka": clients.python(DRIVERS / "recorder.py"),
+            "impatient": [*clients.python(DRIVERS / "recorder.py"), "impatient"]}
 
 
 def read_log(cluster: Any, topic: str, partition: int) -> dict[int, str]:
@@ -36,7 +37,8 @@ def read_log(cluster: Any, topic: str, partition: int) -> dict[int, str]:
 
     def has_all() -> bool:
         page = client.consume(topic, partition, max(log, default=-1) + 1, max_records=10000)
-        log.update({record["offset"]: record["value"] for record in page["records"]})
+        log.update({record["offset"]: record["value"].rstrip(".")
+                    for record in page["records"]})
         return bool(page["next_offset"] >= page["high_watermark"])
 
     cluster.until(has_all, f"the end of {topic}/{partition}")
@@ -49,7 +51,7 @@ class Clients:
         self.history: list[Event] = []
         self.changed = threading.Condition()
         for topic in TOPICS:
-            cluster[1].client().create_topic(topic, 3, segment_bytes=16384)
+            cluster[1].client().create_topic(topic, 3, segment_bytes=262144)
         addresses = ",".join(broker.door("kafka") for broker in cluster.settle())
         self.processes = {
             name: subprocess.Popen([*command, addresses], stdin=subprocess.PIPE,
@@ -82,8 +84,13 @@ class Clients:
         errors = (event for event in self.history if event["event"] == "error")
         assert done, f"no progress: {sorted(missing)}; the last errors: {list(errors)[-10:]}"
 
-    def advance(self) -> None:
-        """Waits until each client has written to every partition, read that, and committed."""
+    def advance(self, to_expiry: bool = False) -> None:
+        """Waits until each client has written to every partition, read that, and committed. With
+        to_expiry, waits instead until the Java client's delivery timeout has failed a record."""
+        if to_expiry:
+            self.wait_for({True}, lambda event: "Expiring" in event.get("text", ""),
+                          len(self.history))
+            return
         fresh: set[str] = set()
 
         def shown_by(event: Event) -> Any:
@@ -112,7 +119,7 @@ class Clients:
         self.cluster.until(lambda: not client.get("/admin/transactions").json["transactions"])
         logs = {place: read_log(self.cluster, *place) for place in PARTITIONS}
         self.wait_for({(name, "poll", log[max(log)])
-                       for name in self.processes for log in logs.values()},
+                       for name in (*self.processes, "lagging") for log in logs.values()},
                       lambda event: (event["client"], event["event"], event.get("value")), 0)
         offsets = {name: client.get(f"/groups/{name}-transactions/offsets").json["offsets"]
                    .get("plain", {}).get("0", -1) for name in self.processes}

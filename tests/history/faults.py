@@ -27,8 +27,10 @@ from harness.small_disks import MIB, SmallDisk, write, write_until
 from harness.waiting import until
 from history.clients import DRIVERS
 
-Advance = Callable[[], None]
+Advance = Callable[..., None]  # Clients.advance
 Fault = Callable[[Any, list[Any], Advance], Iterator[None]]
+# This outlasts the clients' default timeouts for requests, sessions and transactions.
+REQUEST_TIMEOUTS_S = 70
 
 
 def start_together(*brokers: Any) -> None:
@@ -65,6 +67,26 @@ def paused(victim: Any, _others: list[Any], _advance: Advance) -> Iterator[None]
         yield
     finally:
         victim.process.send_signal(signal.SIGCONT)
+
+
+def paused_for_long(victim: Any, others: list[Any], advance: Advance) -> Iterator[None]:
+    """The node wakes up with requests that their clients have long since repeated elsewhere."""
+    for _ in paused(victim, others, advance):
+        end = time.monotonic() + REQUEST_TIMEOUTS_S
+        while time.monotonic() < end:
+            yield
+
+
+def all_paused_for_long(victim: Any, others: list[Any], advance: Advance) -> Iterator[None]:
+    """Requests, sessions and transactions time out, and the Java client gives up on its records."""
+    try:
+        for broker in victim, *others:
+            pause(broker.process)
+        advance(to_expiry=True)
+    finally:
+        for broker in victim, *others:
+            broker.process.send_signal(signal.SIGCONT)
+    yield
 
 
 # Networks. Clients reach every node throughout.
@@ -353,6 +375,8 @@ FAULTS: dict[str, Fault] = {
     "killed": killed,
     "all_killed": all_killed,
     "paused": paused,
+    "paused_for_long": paused_for_long,
+    "all_paused_for_long": all_paused_for_long,
     "cut_off": cut_off,
     "bridged": bridged,
     "cannot_dial": cannot_dial,

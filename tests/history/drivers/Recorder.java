@@ -7,10 +7,12 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.serialization.*;
 
-/** Kafka's own clients, with default time-outs. They do the same as those of recorder.py. */
+/** Kafka's own clients, with default time-outs. They work like those of recorder.py. */
 public class Recorder {
     static final String NAME = "java";
     static final int PARTITIONS = 3;
+    static final int[] SIZES = {
+        200, 100, 1000, 200, 300, 9000, 200, 50, 500, 200, 100, 2000, 200, 300, 100, 200, 500};
     static final CountDownLatch ending = new CountDownLatch(1);
     static String servers;
 
@@ -54,7 +56,8 @@ public class Recorder {
     }
 
     static void send(Producer<String, String> producer, String topic, int partition, String value) {
-        producer.send(new ProducerRecord<>(topic, partition, null, value), (written, error) -> {
+        String padded = value + ".".repeat(SIZES[value.chars().sum() % SIZES.length] - value.length());
+        producer.send(new ProducerRecord<>(topic, partition, null, padded), (written, error) -> {
             if (error != null) {
                 record("error", "text", error);
             } else if (written.hasOffset()) {
@@ -141,7 +144,7 @@ public class Recorder {
             try {
                 for (var read : consumer.poll(Duration.ofMillis(300))) {
                     record("poll", "topic", read.topic(), "partition", read.partition(), "offset",
-                        read.offset(), "value", read.value());
+                        read.offset(), "value", read.value().replace(".", ""));
                     highest.merge(new TopicPartition(read.topic(), read.partition()),
                         new OffsetAndMetadata(read.offset() + 1),
                         (one, other) -> one.offset() > other.offset() ? one : other);

@@ -1,28 +1,38 @@
 # SPDX-License-Identifier: Apache-2.0
-"""librdkafka's clients, with default time-outs. They print the events of ../checker.py.
+"""librdkafka's clients. They print the events of ../checker.py.
 
-usage: recorder.py ADDRESSES. A line of input ends the producers, which then print `finished`.
+usage: recorder.py [NAME] ADDRESSES. The timeouts are the defaults. With the name `impatient`, the
+transactional producer's are shorter than most faults. A line of input ends the producers, which
+then print `finished`.
 """
 import itertools
 import json
 import os
 import sys
 import threading
+import time
 import traceback
+from collections.abc import Callable
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-NAME = "librdkafka"
+NAME = sys.argv[1] if len(sys.argv) > 2 else "librdkafka"
 PARTITIONS = 3
 PACE_S = 0.1
+# A value is padded to one of these sizes. The largest makes a batch that is sent from its file.
+SIZES = (200, 100, 1000, 200, 300, 9000, 200, 50, 500, 200, 100, 2000, 200, 300, 100, 200, 500)
+LAG_S = 10  # By this age, records have left the memory tail and the batch cache.
 # When all brokers are down, librdkafka by default forgets them and bootstraps again. Version 2.16
 # can then hang in send_offsets_to_transaction (confluentinc/librdkafka#5511). A consumer's main
 # thread can also stop for good if an OffsetForLeaderEpoch request was queued at that moment.
-SERVERS = {"bootstrap.servers": sys.argv[1], "log_level": 2, "metadata.recovery.strategy": "none"}
+SERVERS = {"bootstrap.servers": sys.argv[-1], "log_level": 2, "metadata.recovery.strategy": "none"}
 # The same call hangs when Metadata omits the group's last coordinator, until any connection of the
 # producer closes.
 TRANSACTIONAL = {"transactional.id": NAME, "connections.max.idle.ms": 20000}
+if NAME == "impatient":
+    TRANSACTIONAL |= {"socket.timeout.ms": 2000, "request.timeout.ms": 2000,
+                      "transaction.timeout.ms": 10000}
 ending = threading.Event()
 printing = threading.Lock()
 
@@ -32,9 +42,9 @@ def record(event: str, **fields: Any) -> None:
         print(json.dumps({"client": NAME, "event": event, **fields}), flush=True)
 
 
-def record_message(event: str, message: Any) -> None:
+def record_message(event: str, message: Any, **fields: str) -> None:
     record(event, topic=message.topic(), partition=message.partition(), offset=message.offset(),
-           value=message.value().decode())
+           value=message.value().decode().rstrip("."), **fields)
 
 
 def delivered(error: Any, message: Any) -> None:
@@ -46,7 +56,8 @@ def delivered(error: Any, message: Any) -> None:
 
 def send(producer: Producer, topic: str, partition: int, value: str, **fields: int) -> None:
     record("send", topic=topic, partition=partition, value=value, **fields)
-    producer.produce(topic, value, partition=partition, on_delivery=delivered)
+    size = SIZES[sum(value.encode()) % len(SIZES)]
+    producer.produce(topic, value.ljust(size, "."), partition=partition, on_delivery=delivered)
 
 
 def produce() -> None:
@@ -71,6 +82,51 @@ def start_transactional() -> Producer:
             record("error", text=str(error))
 
 
+def persist(call: Callable[[], None]) -> None:
+    """Repeats a commit or an abort whose outcome is still open."""
+    while True:
+        try:
+            call()
+            return
+        except KafkaException as error:
+            if not error.args[0].retriable():
+                raise
+
+
+def run_transaction(producer: Producer, group: Consumer, number: int) -> None:
+    producer.begin_transaction()
+    for partition in range(PARTITIONS):
+        send(producer, "transactional", partition, f"{NAME} {number}/{partition}",
+             transaction=number)
+    # This takes about as long as the batches, so an abort may find them still in flight.
+    producer.send_offsets_to_transaction([TopicPartition("plain", 0, number)],
+                                         group.consumer_group_metadata())
+    if number % 2 == 0:
+        persist(producer.commit_transaction)
+        record("outcome", transaction=number, result="committed")
+        return
+    if number % 4 == 3:
+        producer.flush()
+    else:
+        for partition in range(PARTITIONS):
+            send(producer, "transactional", partition, f"{NAME} {number}/{partition} in flight",
+                 transaction=number)
+        producer.flush(0.001)  # Sends the batches without waiting for their responses.
+    record("outcome", transaction=number, result="aborted")
+    persist(producer.abort_transaction)
+
+
+def recover(producer: Producer, error: KafkaException) -> Producer:
+    """Aborts and keeps the producer if it can, as applications do. It then keeps its sequence
+    numbers, and often its epoch."""
+    record("error", text=str(error))
+    try:
+        persist(producer.abort_transaction)
+    except KafkaException:
+        return start_transactional()
+    return producer
+
+
 def transact() -> None:
     group = Consumer(SERVERS | {"group.id": f"{NAME}-transactions"})
     producer = start_transactional()
@@ -78,23 +134,33 @@ def transact() -> None:
         if ending.wait(PACE_S):
             break
         try:
-            producer.begin_transaction()
-            for partition in range(PARTITIONS):
-                send(producer, "transactional", partition, f"{NAME} {number}/{partition}",
-                     transaction=number)
-            producer.send_offsets_to_transaction([TopicPartition("plain", 0, number)],
-                                                 group.consumer_group_metadata())
-            if number % 4 == 3:
-                producer.flush()
-                record("outcome", transaction=number, result="aborted")
-                producer.abort_transaction()
-            else:
-                producer.commit_transaction()
-                record("outcome", transaction=number, result="committed")
+            run_transaction(producer, group, number)
         except KafkaException as error:
-            record("error", text=str(error))
-            producer = start_transactional()
+            producer = recover(producer, error)
     record("finished", topic="transactional")
+
+
+def lag() -> None:
+    """Reads each record only when it is LAG_S old, as the client `lagging`. Every round has a new
+    consumer, so that nothing comes from an earlier prefetch."""
+    positions = {(topic, number): 0
+                 for topic in ("plain", "transactional") for number in range(PARTITIONS)}
+    while True:
+        ending.wait(LAG_S / 2)
+        newest_ms = 1000 * (time.time() + (LAG_S if ending.is_set() else -LAG_S))
+        consumer = Consumer(SERVERS | {"group.id": "lagging", "enable.auto.commit": False,
+                                       "auto.offset.reset": "error"})
+        consumer.assign([TopicPartition(*place, offset) for place, offset in positions.items()])
+        reached: set[tuple[str, int]] = set()
+        while len(reached) < len(positions) and (messages := consumer.consume(500, 2)):
+            for message in (message for message in messages if not message.error()):
+                place = message.topic(), message.partition()
+                if place in reached or message.timestamp()[1] > newest_ms:
+                    reached.add(place)
+                else:
+                    record_message("poll", message, client="lagging")
+                    positions[place] = message.offset() + 1
+        consumer.close()
 
 
 def consume() -> None:
@@ -129,7 +195,7 @@ def fail(details: Any) -> None:
 
 
 threading.excepthook = fail
-for work in produce, transact, consume:
+for work in [produce, transact, consume] + [lag] * (NAME == "librdkafka"):
     threading.Thread(target=work, daemon=True).start()
 sys.stdin.readline()
 ending.set()
