@@ -35,7 +35,7 @@ static void move_to_new_store(struct esk_aborted *aborted) {
     *aborted = (struct esk_aborted){store, store->ranges, count};
 }
 
-void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
+static void append_range(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
     if (aborted->store == NULL || aborted->store->used == aborted->store->capacity) {
         move_to_new_store(aborted);
     }
@@ -43,6 +43,42 @@ void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range
     ESK_ASSERT(aborted->ranges + aborted->count == store->ranges + store->used);
     store->ranges[store->used++] = *range;
     aborted->count++;
+}
+
+static struct esk_aborted_range with_stable_up_to(struct esk_aborted_range range, uint64_t offset) {
+    range.stable_offset = range.stable_offset < offset ? range.stable_offset : offset;
+    return range;
+}
+
+/* Builds a new list, because views may share the old one. */
+static void insert_range(struct esk_aborted *aborted, struct esk_aborted_range range) {
+    struct esk_aborted sorted = {0};
+    size_t place = aborted->count;
+    for (; place > 0 && aborted->ranges[place - 1].marker_offset > range.marker_offset; place--) {
+        range = with_stable_up_to(range, aborted->ranges[place - 1].first_offset);
+    }
+    for (size_t i = 0; i < place; i++) {
+        const struct esk_aborted_range earlier =
+            with_stable_up_to(aborted->ranges[i], range.first_offset);
+        append_range(&sorted, &earlier);
+    }
+    append_range(&sorted, &range);
+    for (size_t i = place; i < aborted->count; i++) {
+        append_range(&sorted, &aborted->ranges[i]);
+    }
+    esk_aborted_fini(aborted);
+    *aborted = sorted;
+}
+
+void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range *range) {
+    const struct esk_aborted_range *last =
+        aborted->count > 0 ? &aborted->ranges[aborted->count - 1] : NULL;
+    if (last != NULL &&
+        (last->marker_offset > range->marker_offset || last->stable_offset > range->first_offset)) {
+        insert_range(aborted, *range);
+    } else {
+        append_range(aborted, range);
+    }
 }
 
 static size_t count_ended_before(const struct esk_aborted *aborted, uint64_t offset) {
@@ -92,14 +128,19 @@ bool esk_aborted_has_batch(const struct esk_aborted *aborted,
     }
     for (size_t i = count_ended_before(aborted, offset); i < aborted->count; i++) {
         const struct esk_aborted_range *range = &aborted->ranges[i];
-        if (range->producer_id == (uint64_t)batch->producer_id) {
-            return range->first_offset <= offset;
+        if (range->producer_id == (uint64_t)batch->producer_id && range->first_offset <= offset) {
+            return true;
         }
         if (range->stable_offset > offset) {
             break;
         }
     }
     return false;
+}
+
+bool esk_aborted_has_marker_in(const struct esk_aborted *aborted, uint64_t from, uint64_t to) {
+    size_t first = count_ended_before(aborted, from);
+    return first < aborted->count && aborted->ranges[first].marker_offset < to;
 }
 
 void esk_aborted_collect(const struct esk_aborted *aborted, uint64_t from, uint64_t to,

@@ -23,7 +23,8 @@ struct esk_aborted {
     size_t count;
 };
 
-/* Appends a range. Must not be called on a view. */
+/* Adds a range. Must not be called on a view. The range normally follows all others. It may not in
+ * a recovered partition, which has ranges from the lost log, and the list is then copied. */
 void esk_aborted_add(struct esk_aborted *aborted, const struct esk_aborted_range *range);
 /* Removes the ranges whose markers are below start_offset. */
 void esk_aborted_trim(struct esk_aborted *aborted, uint64_t start_offset);
@@ -36,6 +37,8 @@ size_t esk_aborted_bytes(const struct esk_aborted *aborted);
 
 /* Returns whether the batch, which may be the marker, belongs to an aborted transaction. */
 bool esk_aborted_has_batch(const struct esk_aborted *aborted, const struct esk_batch_header *batch);
+/* Returns whether a marker has an offset in [from, to). */
+bool esk_aborted_has_marker_in(const struct esk_aborted *aborted, uint64_t from, uint64_t to);
 /* Appends to `ranges` a struct esk_aborted_range for each aborted transaction that begins in the
  * offsets [from, to). With takes_earlier, also appends the aborted transactions that begin earlier
  * and overlap that interval. */

@@ -16,4 +16,14 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error);
 
+struct esk_manifest_copy;
+/* Returns whether damage has cost the partition objects that the stored manifest lists. */
+bool esk_partition_lacks_uploads(const struct esk_partition *partition,
+                                 const struct esk_manifest_copy *stored);
+/* Takes stored->manifest as the partition's manifest, with its aborted transactions. If the uploads
+ * reach beyond the local log, the log continues at resume_offset. */
+enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
+                                        struct esk_manifest_copy *stored, uint64_t resume_offset,
+                                        struct esk_error *error);
+
 #endif

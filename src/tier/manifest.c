@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "tier/object.h"
 
 #include <stdlib.h>
 
@@ -56,6 +57,16 @@ void esk_manifest_sum(const struct esk_manifest *manifest, uint64_t offset, uint
             *object_count -= 1;
         }
     }
+}
+
+size_t esk_manifest_aborted_count(struct esk_slice aborted) {
+    return aborted.size / ESK_OBJECT_ABORTED_BYTES;
+}
+
+struct esk_aborted_range esk_manifest_aborted_at(struct esk_slice aborted, size_t position) {
+    const uint8_t *at = aborted.data + position * ESK_OBJECT_ABORTED_BYTES;
+    return (struct esk_aborted_range){esk_load_u64(at), esk_load_u64(at + 8), esk_load_u64(at + 16),
+                                      esk_load_u64(at + 24)};
 }
 
 /* --- Applying log entries to the manifest --- */

@@ -10,6 +10,7 @@
 #ifndef ESK_TIER_MANIFEST_H
 #define ESK_TIER_MANIFEST_H
 
+#include "model/aborted.h"
 #include "model/offset_gaps.h"
 #include "tier/manifest_items.h"
 
@@ -128,6 +129,10 @@ const struct esk_manifest_item *esk_manifest_item_at(const struct esk_manifest *
 /* Sums the batch bytes and the object counts of the items whose end offset is above `offset`. */
 void esk_manifest_sum(const struct esk_manifest *manifest, uint64_t offset, uint64_t *batch_bytes,
                       uint64_t *object_count);
+
+/* Read the `aborted` bytes of a copy or an entry. */
+size_t esk_manifest_aborted_count(struct esk_slice aborted);
+struct esk_aborted_range esk_manifest_aborted_at(struct esk_slice aborted, size_t position);
 
 /* --- manifest_format.c; decoding returns ESK_ERR_CORRUPT or ESK_ERR_VERSION --- */
 

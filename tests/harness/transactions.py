@@ -62,16 +62,20 @@ def stable_offset_of(kafka, group, topic):
     return found["ErrorCode"], found["CommittedOffset"]
 
 
-def committed_values(kafka, topic, partition=0, offset=0, bytes_max=1 << 20):
+def committed_values(kafka, topic, partition=0, offset=0, bytes_max=1 << 20, is_tiered=False):
     """Up to the stable offset, sifted as Kafka's consumers do it."""
-    values = []
+    values, wait = [], {}
     while True:
         asked = {"Partition": partition, "FetchOffset": offset, "PartitionMaxBytes": bytes_max}
-        page = kafka.call("Fetch", 12, ReplicaId=-1, IsolationLevel=1, Topics=[
+        page = kafka.call("Fetch", 12, ReplicaId=-1, IsolationLevel=1, **wait, Topics=[
             {"Topic": topic, "Partitions": [asked]}])["Responses"][0]["Partitions"][0]
         assert page["ErrorCode"] == Errors.NONE
         if offset >= page["LastStableOffset"]:
             return values
+        if is_tiered and not wait and not page["Records"]:  # The download has only begun.
+            wait = {"MinBytes": 1, "MaxWaitMs": 30000}
+            continue
+        wait = {}
         assert page["Records"]
         listed, dropped = page["AbortedTransactions"], set()
         for head in batches(page["Records"]):

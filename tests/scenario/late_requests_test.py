@@ -7,6 +7,7 @@ import socket
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka import Producer as Librdkafka
+
 from harness.broker import pause
 from harness.kafka import KafkaClient, frame
 from harness.kafka_errors import Errors

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The state of Kafka's producers at its memory limit."""
 import pytest
+
 from harness.kafka import KafkaClient, batch
 from harness.kafka_errors import Errors
 from harness.losses import metric

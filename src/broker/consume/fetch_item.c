@@ -105,16 +105,47 @@ static bool ends_records(const struct esk_fetch_item *item, const struct esk_bat
            esk_batch_end_offset(header) == eski_fetch_end(item);
 }
 
+/* A recovery may keep the records of an aborted transaction but lose its marker, whose offset then
+ * lies in a gap. A consumer would drop the producer's later records too, so it gets a new marker
+ * for each such transaction in the gap that ends at `end`. Returns false if one does not fit. */
+static bool take_lost_markers(struct esk_fetch_item *item, uint64_t end,
+                              const struct esk_aborted *aborted) {
+    struct esk_aborted ahead = esk_aborted_view(aborted, item->offset);
+    bool fits = true;
+    for (size_t i = 0; item->shard_fetch->fetch->ends_at_stable && fits && i < ahead.count &&
+                       ahead.ranges[i].marker_offset < end;
+         i++) {
+        struct esk_block *marker =
+            esk_marker_batch(&(struct esk_marker){.producer_id = ahead.ranges[i].producer_id}, -1);
+        esk_batch_patch(marker->data, (int64_t)ahead.ranges[i].marker_offset, -1);
+        fits = eski_fetch_take(item, (struct esk_fetch_part){.memory = {marker, 0, marker->size}},
+                               aborted);
+        esk_block_release(marker);
+    }
+    esk_aborted_fini(&ahead);
+    return fits;
+}
+
 bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_part *part,
                              const struct esk_aborted *aborted) {
     struct esk_fetch_part run = {.memory = {part->block, part->position, 0}};
     struct esk_batch_header header;
+    uint64_t next_offset = item->offset;
     for (uint32_t at = part->position, end = at + part->size;
          at < end && esk_batch_parse_stored(part->block->data + at, end - at, &header) == NULL &&
          (uint64_t)header.base_offset < eski_fetch_end(item);
          at += header.size_bytes) {
+        if (header.record_count > 0 && (uint64_t)header.base_offset > next_offset &&
+            esk_aborted_has_marker_in(aborted, next_offset, (uint64_t)header.base_offset)) {
+            if (!eski_fetch_take(item, run, aborted) ||
+                !take_lost_markers(item, (uint64_t)header.base_offset, aborted)) {
+                return false;
+            }
+            run.memory = (struct esk_read_part){part->block, at, 0};
+        }
         if (header.record_count > 0) {
             run.memory.size += header.size_bytes;
+            next_offset = esk_batch_end_offset(&header);
         } else if (!eski_fetch_take(item, run, aborted)) {
             return false;
         } else if (ends_records(item, &header)) {
@@ -128,6 +159,9 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
 }
 
 bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset) {
+    if (!take_lost_markers(item, offset, &item->shard_fetch->aborted) || item->bytes > 0) {
+        return false;
+    }
     if (offset < eski_fetch_end(item)) {
         item->offset = offset;
         return true;

@@ -82,11 +82,12 @@ static enum esk_err resume_log(const struct eski_reconciliation *work,
     bool has_gap = work->has_gap && row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING;
     esk_recovered_log_choose_resume(&row->log, has_gap);
     esk_partition_raise_epoch(row->partition, row->log.highest_epoch);
+    enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
     /* A log that is rebuilt from a manifest gets its offset gap from that manifest. */
-    bool needs_segment = has_gap && row->manifest.size == 0;
-    enum esk_err err = needs_segment
-                           ? esk_partition_skip_to(row->partition, row->log.resume_offset, error)
-                           : ESK_OK;
+    if (err == ESK_OK && row->manifest.size == 0 &&
+        row->log.resume_offset > esk_partition_end_offset(row->partition)) {
+        err = esk_partition_skip_to(row->partition, row->log.resume_offset, error);
+    }
     if (err != ESK_OK) {
         esk_wrap(error, "topic %s, partition %u", row->topic->name, row->number);
     }

@@ -23,6 +23,7 @@ struct eski_reconciled_log {
     struct esk_partition *partition;
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
+    bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
 };
 
 struct eski_reconciliation {
@@ -93,6 +94,9 @@ enum esk_err eski_steps_run(struct eski_reconciliation *work, struct esk_error *
 /* Reads the manifests in tiered storage, and adds their offsets to work->logs. */
 enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
                                            struct esk_error *error);
+/* Gives a damaged partition its stored manifest, after the resume offset is chosen. */
+enum esk_err eski_reconcile_take_uploads(const struct eski_reconciliation *work,
+                                         struct eski_reconciled_log *row, struct esk_error *error);
 /* Attaches to each lost partition the records that it has in tiered storage. */
 enum esk_err eski_reconcile_attach_manifests(struct eski_reconciliation *work,
                                              struct esk_error *error);

@@ -1,14 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reconciles recovered partitions with tiered storage. A lost partition gets back the records that
- * it had uploaded, as with `esk tier restore`. Any other partition continues above the uploaded
- * offsets. The object store is only read here. */
+/* Reconciles recovered partitions with tiered storage. A lost or damaged partition gets back the
+ * records that it had uploaded, as with `esk tier restore`. Any other partition continues above the
+ * uploaded offsets. The object store is only read here. */
 #include "broker/lifecycle/reconcile_private.h"
 
 #include "broker/tier/manifest_rebuild.h"
+#include "partition/gap.h"
 
 static bool is_lost(const struct eski_reconciliation *work, const struct eski_reconciled_log *row) {
     return row->log.end_offset == 0 &&
            esk_u64_map_get(&work->lost, esk_partition_group_id(row->partition)) != NULL;
+}
+
+static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_recovered_log *stored,
+                              const struct esk_manifest *manifest) {
+    int32_t epoch = manifest->items.at[manifest->items.count - 1].last_epoch;
+    log->start_offset = stored->start_offset;
+    log->end_offset = stored->end_offset > log->end_offset ? stored->end_offset : log->end_offset;
+    log->markers_end_offset = stored->markers_end_offset;
+    log->highest_epoch = epoch > log->highest_epoch ? epoch : log->highest_epoch;
 }
 
 static enum esk_err read_manifest(const struct eski_reconciliation *work, struct esk_tier *tier,
@@ -24,9 +34,10 @@ static enum esk_err read_manifest(const struct eski_reconciliation *work, struct
     if (stored.end_offset > row->log.highest_offset) {
         row->log.highest_offset = stored.end_offset;
     }
-    if (is_lost(work, row) && stored.end_offset > stored.start_offset) {
-        row->log.start_offset = stored.start_offset;
-        row->log.end_offset = stored.end_offset;
+    row->is_damaged =
+        err == ESK_OK && !is_lost(work, row) && esk_partition_lacks_uploads(row->partition, &copy);
+    if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
+        extend_by_uploads(&row->log, &stored, copy.manifest);
     } else {
         esk_buffer_fini(&row->manifest);
         row->manifest = (struct esk_buffer){0};
@@ -72,6 +83,32 @@ enum esk_err eski_reconcile_read_manifests(struct eski_reconciliation *work,
     return err;
 }
 
+static void log_recovered(const struct eski_reconciliation *work,
+                          const struct eski_reconciled_log *row) {
+    ESK_LOG(work->broker->options.log, ESK_LOG_WARN, "partition-from-tier",
+            "a partition has recovered the records that it had uploaded to tiered storage",
+            esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
+            esk_field_u64("end_offset", row->log.end_offset));
+}
+
+enum esk_err eski_reconcile_take_uploads(const struct eski_reconciliation *work,
+                                         struct eski_reconciled_log *row, struct esk_error *error) {
+    struct esk_manifest_copy copy = {0};
+    enum esk_err err = esk_manifest_copy_decode(esk_buffer_slice(&row->manifest), &copy, error);
+    if (err == ESK_OK) {
+        copy.manifest->is_borrowed |=
+            work->broker->shards[0].catalogue.tier_state.phase != ESK_TIER_STATE_OWN;
+        err = esk_partition_take_uploads(row->partition, &copy, row->log.resume_offset, error);
+    }
+    if (err == ESK_OK) {
+        log_recovered(work, row);
+    }
+    esk_manifest_destroy(copy.manifest);
+    esk_buffer_fini(&row->manifest);
+    row->manifest = (struct esk_buffer){0};
+    return err;
+}
+
 struct attachment {
     struct eski_reconciliation *work;
     uint64_t group_id;
@@ -94,10 +131,7 @@ static enum esk_err attach_manifest(struct eski_reconciliation *work,
     enum esk_err steps_err = eski_steps_run(work, err == ESK_OK ? error : &(struct esk_error){0});
     esk_manifest_destroy(copy.manifest);
     if (err == ESK_OK && steps_err == ESK_OK) {
-        ESK_LOG(work->broker->options.log, ESK_LOG_WARN, "partition-from-tier",
-                "a lost partition has recovered the records that it had uploaded to tiered storage",
-                esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
-                esk_field_u64("end_offset", row->log.end_offset));
+        log_recovered(work, row);
     }
     return err ? err : steps_err;
 }

@@ -31,6 +31,9 @@ void esk_manifest_describe(const struct esk_manifest_copy *copy, struct esk_reco
     log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != NULL
                             ? copy->start_offset
                             : log->end_offset;
+    size_t count = esk_manifest_aborted_count(copy->aborted);
+    log->markers_end_offset =
+        count > 0 ? esk_manifest_aborted_at(copy->aborted, count - 1).marker_offset + 1 : 0;
 }
 
 enum esk_err esk_manifest_entries(struct esk_manifest_copy copy,

@@ -15,7 +15,7 @@ enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_sta
                                 const struct esk_remote_owner *owner, struct esk_buffer *bytes,
                                 struct esk_manifest_copy *copy, struct esk_error *error);
 
-/* Sets the log's start_offset and end_offset to what the manifest covers. */
+/* Sets the log's start_offset, end_offset and markers_end_offset to what the manifest covers. */
 void esk_manifest_describe(const struct esk_manifest_copy *copy, struct esk_recovered_log *log);
 
 /* Creates the log entries that give an empty partition this manifest, after esk_manifest_inherit.

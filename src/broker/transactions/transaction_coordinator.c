@@ -98,6 +98,11 @@ static void start_drivers(struct esk_broker_shard *shard, uint32_t partition) {
     size_t position = 0;
     struct esk_slice id;
     void *value;
+    if (shard->broker->options.founds_new_cluster) {
+        /* The next start ends the transactions. A marker would make a lost partition non-empty
+         * before that start has given it back its uploads. */
+        return;
+    }
     eski_id_expiry_start(shard);
     while (esk_map_next(&shard->offsets[partition]->transactions.open, &position, &id, &value)) {
         const struct esk_transaction *state = value;

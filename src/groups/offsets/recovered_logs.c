@@ -21,6 +21,9 @@ void esk_recovered_log_record_commit(struct esk_recovered_log *log,
 void esk_recovered_log_choose_resume(struct esk_recovered_log *log, bool has_gap) {
     uint64_t known = log->highest_offset > log->end_offset ? log->highest_offset : log->end_offset;
     log->resume_offset = has_gap ? known + ESK_RESTORE_GAP : log->end_offset;
+    if (log->resume_offset < log->markers_end_offset) {
+        log->resume_offset = log->markers_end_offset;
+    }
 }
 
 bool esk_recovered_log_fit_commit(const struct esk_recovered_log *log,

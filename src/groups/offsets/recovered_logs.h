@@ -20,6 +20,10 @@ struct esk_recovered_log {
     /* The highest end offset (exclusive) that a committed offset or tiered storage shows the log to
      * have reached. */
     uint64_t highest_offset;
+    /* The offset after the last marker of an aborted transaction of which records were kept. New
+     * records must not get such an offset even if the marker is lost, or they would count as
+     * aborted. */
+    uint64_t markers_end_offset;
     int32_t highest_epoch;  /* The highest leader epoch in any committed offset. */
     uint64_t resume_offset; /* The offset that the first new record gets. */
 };
@@ -27,7 +31,8 @@ struct esk_recovered_log {
 void esk_recovered_log_record_commit(struct esk_recovered_log *log,
                                      const struct esk_committed *commit);
 /* Sets resume_offset. Call it after all committed offsets have been recorded. With has_gap, the log
- * resumes ESK_RESTORE_GAP after the highest known offset, and otherwise at end_offset. */
+ * resumes ESK_RESTORE_GAP after the highest known offset, and otherwise at end_offset or
+ * markers_end_offset. */
 void esk_recovered_log_choose_resume(struct esk_recovered_log *log, bool has_gap);
 /* Moves a commit that refers to lost records to resume_offset. Returns whether it changed. */
 bool esk_recovered_log_fit_commit(const struct esk_recovered_log *log,

@@ -3,7 +3,6 @@
 #include "partition/log/tier.h"
 
 #include "base/mutation.h"
-#include "tier/object.h"
 
 void eski_remote_aborted(const struct esk_partition *partition, uint64_t from, uint64_t to,
                          struct esk_buffer *out) {
@@ -26,10 +25,8 @@ void eski_remote_aborted(const struct esk_partition *partition, uint64_t from, u
 static void restore_aborted(struct eski_transactions *transactions, struct esk_slice bytes,
                             uint64_t index) {
     struct esk_aborted *aborted = &transactions->aborted;
-    for (size_t i = 0; i < bytes.size / ESK_OBJECT_ABORTED_BYTES; i++) {
-        const uint8_t *at = bytes.data + i * ESK_OBJECT_ABORTED_BYTES;
-        const struct esk_aborted_range range = {esk_load_u64(at), esk_load_u64(at + 8),
-                                                esk_load_u64(at + 16), esk_load_u64(at + 24)};
+    for (size_t i = 0; i < esk_manifest_aborted_count(bytes); i++) {
+        const struct esk_aborted_range range = esk_manifest_aborted_at(bytes, i);
         uint64_t last = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset : 0;
         if (range.marker_offset > last && range.first_offset < range.marker_offset &&
             range.stable_offset <= range.marker_offset + 1) {

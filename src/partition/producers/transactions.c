@@ -162,12 +162,12 @@ enum esk_err eski_transactions_decode(struct eski_transactions *transactions,
         decode_participant(&reader, &transactions->participants);
     }
     while (is_sound && esk_reader_left(&reader) > 0) {
-        uint64_t previous = range.marker_offset;
         range.producer_id = esk_read_uvarint(&reader);
         range.marker_offset += esk_read_uvarint(&reader);
         range.first_offset = range.marker_offset - esk_read_uvarint(&reader);
         range.stable_offset = range.marker_offset + 1 - esk_read_uvarint(&reader);
-        is_sound = range.marker_offset > previous && range.first_offset < range.marker_offset &&
+        /* A partition that release 0.4 restored without a gap may have its ranges out of order. */
+        is_sound = range.marker_offset <= INT64_MAX && range.first_offset < range.marker_offset &&
                    range.stable_offset <= range.marker_offset + 1;
         esk_aborted_add(&transactions->aborted, &range);
     }

@@ -49,7 +49,7 @@ static enum esk_err recover_sealed(struct esk_partition *partition,
     size_t named = 0;
     enum esk_err err = esk_segment_load(partition->shard->options.storage, partition->group_id,
                                         base_offset, &summary, NULL, error);
-    if (err == ESK_ERR_NOT_FOUND || (partition->recovery->is_from_files &&
+    if (err == ESK_ERR_NOT_FOUND || (partition->recovery->may_lack_files &&
                                      (err == ESK_ERR_CORRUPT || err == ESK_ERR_VERSION))) {
         leave_gap(partition, base_offset);
         return ESK_OK;
@@ -274,6 +274,9 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
          partition->recovery->has_strays)) {
         err = drop_strays(partition, error);
     }
+    if (err == ESK_OK && partition->recovery->has_rebuilt_state) {
+        err = eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){0}, error);
+    }
     if (err == ESK_OK) {
         eski_partition_check(partition);
     }
@@ -294,6 +297,12 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
         enum esk_err moved = esk_unopenable_snapshot_set_aside(partition->shard->options.storage,
                                                                partition->group_id, index, error);
         err = moved != ESK_OK ? moved : err;
+    }
+    if (partition->recovery->may_lack_files &&
+        (err == ESK_ERR_CORRUPT || err == ESK_ERR_NOT_FOUND || err == ESK_ERR_VERSION)) {
+        partition->recovery->has_lost_snapshot = true;
+        partition->checkpoint.snapshot_index = 0;
+        return ESK_OK;
     }
     if (err != ESK_OK) {
         return err;

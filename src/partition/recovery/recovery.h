@@ -37,6 +37,14 @@ struct eski_partition_recovery {
     bool is_from_files;      /* The replica is loaded without its journal entries. */
     bool is_padded;          /* Bytes missing from segment files were replaced with zeros. */
     bool has_failed_to_load; /* Another salvage pass is needed. */
+    bool may_lack_files; /* The replica is loaded even if its snapshot or old segments are gone. */
+    bool has_lost_snapshot;
+    uint64_t snapshot_offset; /* The snapshot is known to include the batches below this offset. */
+    bool
+        has_rebuilt_state; /* The state differs from the snapshot in a way that no entry records. */
+    /* The log start was moved past missing segments, from at least true_log_start. */
+    bool has_raised_log_start;
+    uint64_t true_log_start;
 };
 
 /* Frees partition->recovery, if the partition has one. */
@@ -61,10 +69,10 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
                                 const struct esk_partition_spec *spec,
                                 struct esk_raft_group_state *state, struct esk_error *error);
 /* These functions check the partition's files before and after the replay, respectively. They
- * return ESK_ERR_CORRUPT if the files do not match the journal, and they change no file. */
+ * return ESK_ERR_CORRUPT if the files do not match the journal, and they change no file. They also
+ * rebuild what a replica with may_lack_files lacks. */
 enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct esk_error *error);
-enum esk_err eski_salvage_check_replay(const struct esk_partition *partition,
-                                       struct esk_error *error);
+enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct esk_error *error);
 /* Ensures that a segment file has a header and at least `bytes` of batch data, padding with
  * zeros. */
 enum esk_err eski_segment_pad(const struct esk_partition *partition, uint64_t base_offset,
@@ -73,6 +81,16 @@ enum esk_err eski_segment_pad(const struct esk_partition *partition, uint64_t ba
  * `err`. */
 enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum esk_err err,
                                          const struct esk_error *error);
+
+/* --- rebuild.c: restoring what a damaged replica's snapshot or first segments held --- */
+
+/* Adds to the producer state the batches of the segments that it lacks. Precedes the replay. */
+enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error);
+/* Leaves missing segments to tiered storage, or else moves the log start past them. */
+void eski_rebuild_log_start(struct esk_partition *partition);
+/* Writes the rebuilt state as the snapshot of the checkpoint, which must cover all applied entries.
+ */
+enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_error *error);
 
 /* --- direct_writes.c: recovering batches from their references in the journal --- */
 

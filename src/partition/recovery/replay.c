@@ -3,6 +3,7 @@
  * the same code as live entries; later entries stay pending. Memory tails that exceed their limit
  * are flushed along the way. Blocks, and runs before anything is served. */
 #include "partition/recovery/recovery.h"
+#include "tier/manifest.h"
 
 #include "base/assert.h"
 #include "base/mutation.h"
@@ -40,7 +41,7 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
         }
         partition->checkpoint = state->checkpoint;
     }
-    return ESK_OK;
+    return partition->recovery->has_rebuilt_state ? eski_rebuild_store(partition, error) : ESK_OK;
 }
 
 /* Reserves `size` bytes of ballast and returns false if that fails. A full disk must not prevent
@@ -185,6 +186,10 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
         err = eski_apply(partition, &applied, error);
         ESK_REACHED(REPLAY);
     }
+    if (partition->recovery->has_lost_snapshot) { /* The entries are changes to a lost manifest. */
+        esk_manifest_destroy(partition->producers.manifest);
+        partition->producers.manifest = NULL;
+    }
     if (err != ESK_OK) {
         esk_wrap(error, "replay group %016llx", (unsigned long long)group_id);
         esk_deadlines_remove(&shard->segment_writer.oldest, &partition->flush.oldest);
@@ -216,7 +221,7 @@ enum esk_err esk_shard_replay(struct esk_shard *shard, uint64_t only_group,
  * snapshots, so a file with data beyond the last replayed entry proves such a loss. That does not
  * hold in a group that had other replicas: a snapshot installation may have left such files, and
  * the leader detects a loss there. */
-static enum esk_err verify(const struct esk_partition *partition, struct esk_error *error) {
+static enum esk_err verify(struct esk_partition *partition, struct esk_error *error) {
     const struct esk_shard *shard = partition->shard;
     uint64_t snapshot_index = 0;
     enum esk_err err = ESK_OK;

@@ -19,6 +19,8 @@
 enum source {
     FROM_JOURNAL,
     FROM_PADDED_SEGMENTS, /* Like FROM_JOURNAL, with missing segment data padded with zeros. */
+    FROM_REMAINING_FILES, /* Like FROM_JOURNAL, without a damaged snapshot or missing old segments.
+                           */
     FROM_FILES,
     FROM_NOTHING,
 };
@@ -43,6 +45,10 @@ static enum source next_source(const struct esk_partition *partition) {
     if (source == FROM_JOURNAL && partition->machine == NULL && !partition->recovery->is_salvaged &&
         !salvage->accepts_loss) {
         return FROM_PADDED_SEGMENTS;
+    }
+    if (source == FROM_JOURNAL && partition->machine == NULL && salvage->accepts_loss &&
+        !partition->recovery->is_from_files) {
+        return FROM_REMAINING_FILES;
     }
     return source == FROM_FILES || partition->recovery->is_from_files ? FROM_NOTHING : FROM_FILES;
 }
@@ -189,7 +195,7 @@ static enum esk_err find_files_end(const struct esk_partition *partition, uint64
 }
 
 /* Sets *index to the index of the newest snapshot file, or to 0 if none is readable. */
-static enum esk_err find_snapshot(const struct esk_partition *partition, uint64_t *index,
+static enum esk_err find_snapshot(struct esk_partition *partition, uint64_t *index,
                                   struct esk_error *error) {
     const struct esk_storage *storage = partition->shard->options.storage;
     uint8_t *payload = NULL;
@@ -200,7 +206,8 @@ static enum esk_err find_snapshot(const struct esk_partition *partition, uint64_
     }
     free(payload);
     if (partition->machine == NULL && is_damage(partition, err)) {
-        *index = 0; /* Keep the records even without their producer state. */
+        *index = 0; /* The producer state is rebuilt from the records. */
+        partition->recovery->has_lost_snapshot = true;
         return ESK_OK;
     }
     return err;
@@ -232,6 +239,12 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
         err = find_files_end(partition, &checkpoint.segment_offset, &end, error);
     }
     ESK_REACHED(REPLICA_FROM_FILES);
+    if (checkpoint.snapshot_index < state->checkpoint.snapshot_index) {
+        partition->recovery->has_lost_snapshot |= checkpoint.snapshot_index == 0;
+    } else {
+        partition->recovery->snapshot_offset = state->checkpoint.next_offset;
+    }
+    partition->recovery->true_log_start = state->checkpoint.log_start_offset;
     checkpoint.segment_bytes = end.bytes;
     checkpoint.next_offset = end.next_offset;
     /* Recovery clamps INT64_MAX to the current time. */
@@ -276,8 +289,9 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
     }
     source = source == FROM_JOURNAL && is_unknown ? FROM_FILES : source;
     partition->recovery->is_salvaged = true;
+    partition->recovery->may_lack_files = source != FROM_JOURNAL && partition->machine == NULL;
     enum esk_err err =
-        source != FROM_JOURNAL ? derive_state(partition, source, state, error) : ESK_OK;
+        source >= FROM_FILES ? derive_state(partition, source, state, error) : ESK_OK;
     if (salvage->accepts_loss) {
         state->term += ESK_TERM_GAP;
     } else {
@@ -294,10 +308,11 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
     if (partition->shard->options.salvage == NULL || partition->machine != NULL) {
         return ESK_OK;
     }
-    uint64_t first_offset = partition->segments[0]->base_offset;
-    if (partition->recovery->is_from_files && first_offset > eski_files_start(partition)) {
-        partition->log_start = partition->checkpoint.log_start_offset = first_offset;
-        partition->recovered.checkpoint = partition->checkpoint;
+    if (partition->recovery->is_from_files || partition->recovery->has_lost_snapshot) {
+        enum esk_err err = eski_rebuild_producers(partition, error);
+        if (err != ESK_OK) {
+            return err;
+        }
     }
     if (!cut->due) {
         return ESK_OK;
@@ -310,11 +325,13 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
     return err;
 }
 
-enum esk_err eski_salvage_check_replay(const struct esk_partition *partition,
-                                       struct esk_error *error) {
+enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct esk_error *error) {
     const struct esk_shard *shard = partition->shard;
     if (shard->options.salvage == NULL) {
         return ESK_OK;
+    }
+    if (partition->recovery->may_lack_files) {
+        eski_rebuild_log_start(partition);
     }
     if (partition->machine == NULL &&
         partition->segments[0]->base_offset > eski_files_start(partition)) {

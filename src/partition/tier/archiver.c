@@ -34,10 +34,11 @@ static const struct {
      * claim on the object store. */
     bool writes;
 } tasks[ESKI_ARCHIVER_TASKS] = {
-    {eski_archiver_task_open_page, true, false}, {eski_archiver_task_upload, false, true},
-    {eski_archiver_task_copy, true, true},       {eski_archiver_task_mirror, true, false},
-    {eski_archiver_task_adopt, true, true},      {eski_archiver_task_mark, true, true},
-    {eski_archiver_task_delete, true, true},     {eski_archiver_task_sweep, true, true},
+    {eski_archiver_task_open_page, true, false},   {eski_archiver_task_upload, false, true},
+    {eski_archiver_task_copy, true, true},         {eski_archiver_task_mirror, true, false},
+    {eski_archiver_task_adopt, true, true},        {eski_archiver_task_mark, true, true},
+    {eski_archiver_task_delete, true, true},       {eski_archiver_task_sweep, true, true},
+    {eski_archiver_task_check_store, false, true},
 };
 
 static struct esk_partition *partition_of(const struct eski_archiver *archiver) {
@@ -55,14 +56,17 @@ static void begin_due_task(struct eski_archiver *archiver) {
         archiver->term = esk_raft_group_term(partition->group);
         archiver->copied = (struct eski_uploaded_manifest){0};
         archiver->claim_asked_ns = 0;
+        archiver->is_stored_manifest_safe = false;
         eski_pending_uploads_drop(archiver, archiver->upload_count);
     }
     bool may_write = esk_partition_leads(partition) && esk_tier_is_writable(archiver->tier) &&
                      archiver->config.is_listed;
     for (unsigned tried = 0; tried < ESKI_ARCHIVER_TASKS && archiver->out == 0; tried++) {
         unsigned task = archiver->task = (archiver->task + 1) % ESKI_ARCHIVER_TASKS;
+        bool waits = eski_archiver_must_check_store(archiver) &&
+                     tasks[task].begin != eski_archiver_task_check_store;
         if (archiver->retry_ns[task] <= esk_loop_now_ns(partition->shard->loop) &&
-            (may_write || !tasks[task].writes) &&
+            ((may_write && !waits) || !tasks[task].writes) &&
             (eski_manifest_of(partition) != NULL || !tasks[task].needs_manifest)) {
             tasks[task].begin(archiver, partition);
         }
@@ -119,7 +123,8 @@ static void complete_job(struct esk_mail *mail) {
         esk_tier_report_failure(archiver->tier, &job->error);
     }
     bool is_same = partition != NULL && esk_raft_group_term(partition->group) == archiver->term &&
-                   eski_manifest_of(partition) != NULL;
+                   (eski_manifest_of(partition) != NULL ||
+                    tasks[archiver->task].begin == eski_archiver_task_check_store);
     job->complete(job, is_same ? partition : NULL);
     end_step(archiver, err);
 }

@@ -9,7 +9,7 @@
 
 #include "partition/log/tier.h"
 
-#define ESKI_ARCHIVER_TASKS 8
+#define ESKI_ARCHIVER_TASKS 9
 
 struct eski_archiver;
 
@@ -58,6 +58,7 @@ struct eski_archiver {
     } copied;
     /* The manifest items of the manifest pages that have a copy in a local file. */
     struct esk_manifest_items mirrored;
+    bool is_stored_manifest_safe; /* For stored_manifest.c: checked in this term. */
     /* The state of deletions.c. */
     /* When a renewal of the cluster's claim on the object store was requested; 0 if none is
      * awaited. */
@@ -84,6 +85,10 @@ eski_archiver_task eski_archiver_task_copy, eski_archiver_task_open_page,
     eski_archiver_task_mirror; /* manifest_sync.c */
 eski_archiver_task eski_archiver_task_adopt, eski_archiver_task_mark, eski_archiver_task_delete,
     eski_archiver_task_sweep; /* deletions.c */
+
+eski_archiver_task eski_archiver_task_check_store; /* stored_manifest.c */
+/* Returns whether the other tasks that write must wait for that task. */
+bool eski_archiver_must_check_store(const struct eski_archiver *archiver);
 
 /* Frees the first `count` pending uploads. */
 void eski_pending_uploads_drop(struct eski_archiver *archiver, size_t count);

@@ -33,6 +33,27 @@ enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t gr
     return is_damage ? ESK_OK : err;
 }
 
+enum esk_err esk_segment_visit_batches(
+    const struct esk_storage *storage, uint64_t group_id, const struct esk_segment_summary *summary,
+    void (*visit)(void *context, const struct esk_batch_header *header, struct esk_slice batch),
+    void *context, struct esk_error *error) {
+    const struct esk_compaction_input input = {.base_offset = summary->base_offset,
+                                               .end_offset = summary->end_offset,
+                                               .bytes = summary->bytes,
+                                               .revision = summary->revision};
+    struct esk_compaction_pace pace = {0};
+    struct eski_scan scan = {0};
+    struct esk_slice batch;
+    struct esk_batch_header header;
+    enum esk_err err = eski_scan_begin(&scan, storage, group_id, &input, &pace, error);
+    while (err == ESK_OK && (err = eski_scan_next(&scan, &batch, &header, error)) == ESK_OK &&
+           batch.size > 0) {
+        visit(context, &header, batch);
+    }
+    eski_scan_fini(&scan);
+    return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_VERSION ? ESK_ERR_CORRUPT : err;
+}
+
 enum esk_err esk_segment_set_aside(const struct esk_storage *storage, uint64_t group_id,
                                    const struct esk_segment_file *file, int64_t time_ms,
                                    struct esk_error *error) {

@@ -4,6 +4,7 @@
 #ifndef ESK_STORAGE_REPAIR_SALVAGE_H
 #define ESK_STORAGE_REPAIR_SALVAGE_H
 
+#include "model/record_batch.h"
 #include "storage/segment/segment.h"
 
 struct esk_segment_end {
@@ -17,6 +18,12 @@ struct esk_segment_end {
 enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t group_id,
                                   uint64_t base_offset, struct esk_segment_end *end,
                                   struct esk_error *error);
+
+/* Calls `visit` for each batch of the segment. Returns ESK_ERR_CORRUPT at the first damage. */
+enum esk_err esk_segment_visit_batches(
+    const struct esk_storage *storage, uint64_t group_id, const struct esk_segment_summary *summary,
+    void (*visit)(void *context, const struct esk_batch_header *header, struct esk_slice batch),
+    void *context, struct esk_error *error);
 
 /* Moves a segment file into <data-dir>/lost/<group>-<time_ms>, and removes its index. */
 enum esk_err esk_segment_set_aside(const struct esk_storage *storage, uint64_t group_id,

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rebuilds the state that a damaged replica's snapshot lacks, from what its segments still tell:
+ * open and aborted transactions, and the last batches of Kafka's producers. Without the aborted
+ * transactions, readers would get their records, and compaction would let those records replace
+ * committed ones. Blocks. */
+#include "partition/gap.h"
+#include "partition/log/gaps.h"
+#include "partition/log/tier.h"
+#include "partition/producers/producer_state.h"
+#include "partition/recovery/recovery.h"
+#include "partition/salvage.h"
+#include "storage/repair/salvage.h"
+
+/* A transaction's batches do not show its serial number. No marker has a lower one. */
+#define UNKNOWN_SERIAL 1
+
+struct scan {
+    struct esk_partition *partition;
+    const struct eski_segment *segment;
+    uint64_t next_offset;
+    /* The snapshot's transactions include the batches below this offset. */
+    uint64_t known_offset;
+};
+
+static uint64_t larger(uint64_t one, uint64_t other) {
+    return one > other ? one : other;
+}
+
+/* --- Deriving producer state from the batches --- */
+
+static void drop_open_below(struct eski_producers *producers, uint64_t offset) {
+    struct esk_participants *participants = &producers->transactions.participants;
+    const struct esk_participant *open;
+    while ((open = (const void *)esk_list_first(&participants->open)) != NULL &&
+           open->first_offset < offset) {
+        esk_participants_remove(participants, open->producer_id);
+    }
+}
+
+static void take_transactional(struct scan *scan, const struct esk_batch_header *header,
+                               struct esk_slice batch) {
+    struct eski_producers *producers = &scan->partition->producers;
+    bool is_marker = (header->attributes & ESK_BATCH_CONTROL) != 0;
+    const struct eski_producer_state_trailer trailer = {
+        .used_ms = scan->segment->timestamp_ms,
+        .serial = is_marker ? esk_marker_batch_serial(batch) : UNKNOWN_SERIAL,
+        .commits = is_marker && esk_marker_batch_commits(batch),
+    };
+    producers->transactions.index = 0; /* All batches count as part of the checkpoint's entry. */
+    eski_transactions_apply(&producers->transactions, header, &trailer,
+                            scan->partition->applied_index);
+}
+
+static void take_sequence(struct scan *scan, const struct esk_batch_header *header) {
+    struct esk_partition *partition = scan->partition;
+    int64_t age_ms = esk_partition_time_ms(partition) - scan->segment->timestamp_ms;
+    if (header->base_sequence < 0 || age_ms > ESKI_PRODUCER_STATE_IDLE_MS ||
+        partition->settings.mirror_phase != ESK_MIRROR_NONE) {
+        return;
+    }
+    struct eski_producer_state *state =
+        eski_producer_state_use(&partition->producers, (uint64_t)header->producer_id);
+    const struct eski_last_batches *last = &state->applied;
+    if (last->count == 0 || last->batches[0].base_offset < (uint64_t)header->base_offset) {
+        const struct eski_producer_state_trailer trailer = {
+            .begins_anew = last->epoch != header->producer_epoch,
+            .used_ms = scan->segment->timestamp_ms,
+            .owner = state->owner,
+        };
+        state->index = 0;
+        eski_producer_state_apply(&partition->producers, header, &trailer,
+                                  partition->applied_index);
+    }
+    eski_producer_state_loaded(state);
+}
+
+/* Compaction removes commit markers. It works from the log's start and removes all aborted records
+ * on its way, so the transactions whose records precede a removed batch have committed. */
+static void take_batch(void *context, const struct esk_batch_header *header,
+                       struct esk_slice batch) {
+    struct scan *scan = context;
+    struct eski_producers *producers = &scan->partition->producers;
+    uint64_t offset = (uint64_t)header->base_offset;
+    bool follows_removal = offset > scan->next_offset || header->record_count == 0;
+    if (follows_removal && offset >= scan->known_offset && !eski_segment_is_gap(scan->segment)) {
+        drop_open_below(producers, offset);
+    }
+    scan->next_offset = esk_batch_end_offset(header);
+    if (header->producer_id < 0 || header->record_count == 0) {
+        return;
+    }
+    if ((header->attributes & ESK_BATCH_TRANSACTIONAL) && offset >= scan->known_offset) {
+        take_transactional(scan, header, batch);
+    }
+    take_sequence(scan, header);
+    scan->partition->recovery->has_rebuilt_state = true;
+}
+
+/* Returns the offset after the last batch that has left a trace in the transactions. */
+static uint64_t transactions_end(const struct eski_transactions *transactions) {
+    const struct esk_aborted *aborted = &transactions->aborted;
+    uint64_t end = aborted->count > 0 ? aborted->ranges[aborted->count - 1].marker_offset + 1 : 0;
+    size_t position = 0;
+    for (void *row; esk_u64_map_next(&transactions->participants.by_id, &position, NULL, &row);) {
+        end = larger(end, ((const struct esk_participant *)row)->first_offset + 1);
+    }
+    return end;
+}
+
+/* Returns an offset below which the snapshot needs no additions. A node with peers reads only its
+ * last two segments, because the lost replica will almost always be replaced. */
+static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_t known_offset) {
+    uint64_t start = larger(known_offset, partition->recovery->snapshot_offset);
+    size_t count = partition->segment_count;
+    if (partition->recovery->has_lost_snapshot) {
+        return 0;
+    }
+    return partition->shard->options.salvage->accepts_loss || count < 2
+               ? start
+               : larger(start, partition->segments[count - 2]->base_offset);
+}
+
+enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
+    struct eski_producers *producers = &partition->producers;
+    struct scan scan = {partition, .known_offset = transactions_end(&producers->transactions)};
+    uint64_t start = choose_scan_start(partition, scan.known_offset);
+    enum esk_err err = ESK_OK;
+    scan.next_offset = eski_segment_at(partition, start)->base_offset;
+    for (size_t i = 0; i < partition->segment_count && err == ESK_OK; i++) {
+        const struct eski_segment *segment = scan.segment = partition->segments[i];
+        const struct esk_segment_summary summary = {.base_offset = segment->base_offset,
+                                                    .end_offset = segment->end_offset,
+                                                    .bytes = segment->bytes,
+                                                    .revision = segment->revision};
+        if (segment->end_offset > start && segment->bytes > 0) {
+            err = esk_segment_visit_batches(partition->shard->options.storage, partition->group_id,
+                                            &summary, take_batch, &scan, error);
+        }
+        if (err == ESK_ERR_CORRUPT) { /* The unread batches were not removed by compaction. */
+            scan.next_offset = segment->end_offset;
+            err = ESK_OK;
+        }
+    }
+    if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
+        drop_open_below(producers, UINT64_MAX); /* No coordinator here would end them. */
+    }
+    partition->recovery->has_rebuilt_state |= partition->recovery->has_lost_snapshot;
+    if (partition->recovery->has_rebuilt_state && producers->empty_stays_from == UINT64_MAX) {
+        producers->empty_stays_from = 0; /* An empty value may be a Kafka client's. */
+    }
+    eski_producers_count_aborted(producers);
+    return err;
+}
+
+/* --- Keeping the records that tiered storage has --- */
+
+/* Makes the manifest responsible for all offsets below the first local segment. */
+static void release_missing(struct esk_manifest *manifest, uint64_t local_start) {
+    manifest->end_offset = larger(manifest->end_offset, local_start);
+    manifest->released_offset = larger(manifest->released_offset, local_start);
+    /* These uploads may have completed, and the manifest in the object store may list them. As
+     * abandoned uploads they would be deleted. */
+    manifest->begun_count = 0;
+}
+
+void eski_rebuild_log_start(struct esk_partition *partition) {
+    struct eski_partition_recovery *recovery = partition->recovery;
+    struct esk_manifest *manifest = eski_manifest_of(partition);
+    uint64_t local_start = partition->segments[0]->base_offset;
+    if (local_start <= eski_files_start(partition)) {
+        return;
+    }
+    recovery->has_rebuilt_state = true;
+    if (manifest != NULL && esk_manifest_item_at(manifest, partition->log_start) != NULL) {
+        release_missing(manifest, local_start);
+        return;
+    }
+    recovery->true_log_start = larger(recovery->true_log_start, partition->log_start);
+    recovery->has_raised_log_start = true;
+    partition->log_start = local_start;
+}
+
+/* Adds the stored ranges to the partition's. A stored range replaces one with the same marker,
+ * whose beginning a scan of the local segments may have missed. */
+static void merge_aborted(struct eski_producers *producers, struct esk_slice stored) {
+    struct esk_aborted own = producers->transactions.aborted, merged = {0};
+    size_t taken = 0;
+    for (size_t i = 0; i < esk_manifest_aborted_count(stored); i++) {
+        const struct esk_aborted_range range = esk_manifest_aborted_at(stored, i);
+        for (; taken < own.count && own.ranges[taken].marker_offset <= range.marker_offset;
+             taken++) {
+            if (own.ranges[taken].marker_offset < range.marker_offset) {
+                esk_aborted_add(&merged, &own.ranges[taken]);
+            }
+        }
+        esk_aborted_add(&merged, &range);
+    }
+    for (; taken < own.count; taken++) {
+        esk_aborted_add(&merged, &own.ranges[taken]);
+    }
+    esk_aborted_fini(&own);
+    producers->transactions.aborted = merged;
+    eski_producers_count_aborted(producers);
+}
+
+bool esk_partition_lacks_uploads(const struct esk_partition *partition,
+                                 const struct esk_manifest_copy *stored) {
+    const struct esk_manifest *own = eski_manifest_of(partition);
+    if (esk_manifest_item_at(stored->manifest, stored->start_offset) == NULL) {
+        return false;
+    }
+    if (own == NULL) {
+        return partition->recovery->is_salvaged || partition->log_start > stored->start_offset;
+    }
+    return partition->recovery->is_salvaged && own->index < stored->manifest->index;
+}
+
+/* Gives up the local segments, all of whose records are in tiered storage, and continues at
+ * `offset`. eski_partition_ready moves the files to lost/. */
+static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
+    struct esk_checkpoint checkpoint = partition->checkpoint;
+    checkpoint.next_offset = checkpoint.segment_offset = offset;
+    checkpoint.segment_bytes = 0;
+    checkpoint.segment_timestamp_ms = -1;
+    eski_segments_forget(partition, 0);
+    eski_partition_reset_to(partition, &checkpoint);
+    eski_segment_add(partition, offset)->begun_ms = esk_partition_time_ms(partition);
+    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
+    partition->recovery->has_strays = true;
+}
+
+enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
+                                        struct esk_manifest_copy *stored, uint64_t resume_offset,
+                                        struct esk_error *error) {
+    struct eski_producers *producers = &partition->producers;
+    struct eski_partition_recovery *recovery = partition->recovery;
+    struct esk_manifest *manifest = stored->manifest;
+    bool is_start_true = recovery->is_salvaged && !recovery->has_raised_log_start;
+    uint64_t start = larger(larger(stored->start_offset, recovery->true_log_start),
+                            is_start_true ? partition->log_start : 0);
+    struct esk_raft_group_state state;
+    enum esk_err err = eski_partition_ready(partition, error);
+    err = err ? err : eski_partition_checkpoint_all(partition, &state, error);
+    if (err != ESK_OK) {
+        return err;
+    }
+    /* Only decided transactions are uploaded, and the stored ranges name the aborted ones. */
+    drop_open_below(producers, manifest->end_offset);
+    merge_aborted(producers, stored->aborted);
+    if (manifest->end_offset > partition->next_offset) {
+        restart_log_at(partition, resume_offset);
+    }
+    release_missing(manifest, partition->segments[0]->base_offset);
+    manifest->index = partition->applied_index;
+    if (producers->transactions.aborted.count > 0) {
+        producers->transactions.index = partition->applied_index;
+    }
+    esk_manifest_destroy(producers->manifest);
+    producers->manifest = manifest;
+    stored->manifest = NULL;
+    partition->log_start = start < partition->next_offset ? start : partition->next_offset;
+    recovery->has_rebuilt_state = true;
+    return eski_partition_ready(partition, error);
+}
+
+/* --- Storing the rebuilt state --- */
+
+enum esk_err eski_rebuild_store(struct esk_partition *partition, struct esk_error *error) {
+    struct esk_checkpoint *checkpoint = &partition->checkpoint;
+    struct esk_buffer snapshot = {0};
+    ESK_ASSERT(checkpoint->applied_index == partition->applied_index);
+    eski_producers_mark_changed(&partition->producers, partition->applied_index);
+    eski_applied_encode(partition, &snapshot);
+    enum esk_err err = esk_snapshot_store(partition->shard->options.storage, partition->group_id,
+                                          partition->applied_index, partition->applied_term,
+                                          esk_buffer_slice(&snapshot), error);
+    esk_buffer_fini(&snapshot);
+    checkpoint->log_start_offset = partition->log_start;
+    checkpoint->snapshot_index =
+        err == ESK_OK ? partition->applied_index : checkpoint->snapshot_index;
+    partition->recovery->has_rebuilt_state = false;
+    /* A lost replica must not keep its node from starting on a full disk. */
+    bool is_lost = partition->recovered.voted_for == ESK_VOTE_LOST;
+    return err == ESK_ERR_NO_SPACE && is_lost ? ESK_OK : err;
+}

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A recovery rebuilds what the log and the object store still tell, and adds no damage."""
+import io
+import shutil
+
+import pytest
+
+from harness import damage
+from harness.bucket import QUICK, figures, fill, value
+from harness.kafka import batch, read_sized, read_varint
+from harness.kafka_errors import Errors
+from harness.recovery import offset_partition, recover
+from harness.releases import released_broker
+from harness.transactions import Producer, committed_values
+from harness.waiting import until
+
+TIERED = {"tiered": True, "segment_bytes": 4096, "local_retention_bytes": 14000}
+LARGE = "aborted" + "." * 3000  # Two of these do not fit into one segment.
+
+
+@pytest.fixture
+def store(data_root):
+    return data_root / "store"
+
+
+@pytest.fixture
+def options(store):
+    return "--tier", f"file://{store}", "--tier-delete-delay", "50ms", *QUICK
+
+
+def folder_of(broker):
+    return next(broker.data_dir.glob("groups/*/*.segment")).parent
+
+
+def flip_snapshot(folder):
+    for path in folder.glob("*.snapshot"):
+        damage.flip(path, path.stat().st_size - 1)
+
+
+def lose_uploaded_segment(folder):
+    sorted(folder.glob("*.segment"))[-3].unlink()
+
+
+def lose_snapshot_and_journal(folder):
+    flip_snapshot(folder)
+    shutil.rmtree(next((folder.parents[1] / "journal").glob("*-1")))
+
+
+def listed_end(store):
+    """The remote offset of the newest stored manifest (docs/internals/format-tiered-storage.md)."""
+    copies = sorted(store.glob("**/list.b"), key=lambda path: path.stat().st_mtime_ns)
+    if not copies:
+        return None
+    fields = io.BytesIO(copies[-1].read_bytes()[24:])
+    for read in read_varint, read_varint, read_sized, read_varint:
+        read(fields)
+    fields.read(16)
+    read_varint(fields)
+    return read_varint(fields)
+
+
+def wait_until_listed(store, client):
+    """Waits until all sealed segments are uploaded, and the stored manifest lists them."""
+    until(lambda: (row := figures(client)).get("objects") and row["pending_bytes"] == 0
+          and row["cold_end_offset"] == listed_end(store))
+
+
+def expect_values(broker, values):
+    client = broker.client()
+    start = figures(client)["start_offset"]
+    assert committed_values(broker.kafka(), "t", offset=start, is_tiered=True) == values
+    assert client.values("t") == values
+
+
+@pytest.mark.parametrize("harm", [flip_snapshot, lose_uploaded_segment, shutil.rmtree,
+                                  lose_snapshot_and_journal])
+def test_accepting_a_loss_keeps_the_uploaded_records(make_broker, options, store, harm):
+    broker = make_broker(*options)
+    client = broker.client()
+    client.create_topic("t", **TIERED)
+    Producer(broker.kafka()).run(False, "t", "aborted")
+    fill(client, 0, 44)
+    until(lambda: figures(client).get("local_start_offset", 0) > 20)
+    wait_until_listed(store, client)
+    objects = set(store.glob("**/*.records"))
+    broker.stop()
+    harm(folder_of(broker))
+    broker.start("--accept-data-loss")
+    kept = [value(number) for number in range(40 if harm is shutil.rmtree else 44)]
+    expect_values(broker, kept)
+    broker.kill9()
+    client = broker.start().client()
+    fill(client, 100, 108)
+    kept += [value(number) for number in range(100, 108)]
+    expect_values(broker, kept)
+    wait_until_listed(store, client)
+    broker.stop()
+    assert all(path.exists() for path in objects)
+    heir = make_broker(*options)
+    heir.esk("tier", "restore")
+    expect_values(heir, kept[:-4])
+
+
+def test_a_damaged_snapshot_costs_no_record_and_revives_no_abort(make_broker):
+    broker = make_broker("--compaction-interval", "1h")
+    client = broker.client()
+    client.create_topic("t", cleanup_policy="compact", tombstone_retention_ms=0)
+    producer = Producer(broker.kafka(), protocol=1)
+    broker.kafka().produce("t", batch({"key": "flag", "value": ""}))
+    producer.run(True, "t", {"key": "compacted", "value": "committed"})
+    assert client.post("/admin/run-compaction").status == 200  # This removes commit markers.
+    producer.run(False, "t", {"key": "compacted", "value": "aborted"})
+    producer.run(True, "t", {"key": "balance", "value": "committed"})
+    producer.run(False, "t", {"key": "balance", "value": "aborted"})
+    assert client.post("/admin/run-compaction").status == 200
+    producer.run(False, "t", {"key": "balance", "value": "aborted"})
+    broker.restart()
+    broker.client().produce("t", {"key": "last", "value": "only in the journal"})
+    broker.kill9()
+    flip_snapshot(folder_of(broker))
+    client = broker.start("--accept-data-loss").client()
+    for _ in range(3):
+        assert client.values("t") == ["", "committed", "committed", "only in the journal"]
+        assert client.post("/admin/run-compaction").status == 200
+
+
+def upload_part_of_an_abort(broker, store):
+    producer = Producer(broker.kafka(), protocol=1)
+    producer.run(True, "t", "before")
+    assert [producer.send("t", LARGE) for _ in range(3)] == [Errors.NONE] * 3
+    assert producer.end(False) == Errors.NONE
+    wait_until_listed(store, broker.client())
+
+
+def abort_and_commit(broker):
+    producer = Producer(broker.kafka(), protocol=1)
+    producer.run(False, "t", "aborted again")
+    producer.run(True, "t", "after")
+
+
+@pytest.mark.parametrize("gap", [[], ["--no-gap"]])
+def test_a_restore_that_ends_inside_an_abort(make_broker, options, store, gap):
+    old = make_broker(*options)
+    old.client().create_topic("t", **TIERED)
+    upload_part_of_an_abort(old, store)
+    old.kill9()
+    heir = make_broker(*options)
+    heir.esk("tier", "restore", *gap)
+    expect_values(heir, ["before"])
+    Producer(heir.kafka(), protocol=1).run(True, "t", "first")
+    expect_values(heir, ["before", "first"])
+    abort_and_commit(heir)
+    expect_values(heir.restart(), ["before", "first", "after"])
+
+
+@pytest.mark.slow
+def test_a_new_cluster_whose_uploads_end_inside_an_abort(make_cluster, make_broker, options, store):
+    cluster = make_cluster(2, *options)
+    cluster[1].client().create_topic("t", replicas=1, **TIERED)
+    holder = cluster.settle().leader("t")
+    other = next(node for node in cluster if node is not holder)
+    client = holder.client()
+    producer = Producer(cluster.leader("$offsets", offset_partition("tx")).kafka())
+    coordinator, producer.kafka = producer.kafka, holder.kafka()
+    assert [producer.send("t", LARGE) for _ in range(3)] == [Errors.NONE] * 3
+    producer.kafka = coordinator
+    assert producer.end(False) == Errors.NONE
+    wait_until_listed(store, client)
+    for node in cluster:
+        node.kill9()
+    recover(make_broker, "--new-cluster-from", other.data_dir, *options)
+    heir = make_broker(*options, data_dir=other.data_dir)
+    heir.wait_for_event("partition-from-tier")
+    Producer(heir.kafka()).run(True, "t", "after")
+    expect_values(heir, ["after"])
+
+
+@pytest.mark.slow
+def test_ranges_that_release_0_4_restored_out_of_order_open(make_broker, options, store):
+    old = make_broker(*options)
+    old.client().create_topic("t", **TIERED)
+    producer = Producer(old.kafka(), protocol=1)
+    producer.run(True, "t", "before")
+    for record in [LARGE] * 2 + ["aborted"] * 8:
+        assert producer.send("t", record) == Errors.NONE
+    assert producer.end(False) == Errors.NONE
+    wait_until_listed(store, old.client())
+    old.kill9()
+    heir = make_broker(*options, start=False)
+    heir.program = released_broker("136b56b")
+    heir.start().esk("tier", "restore", "--no-gap")
+    abort_and_commit(heir)
+    heir.stop()
+    heir.program = None
+    expect_values(heir.start(), ["before", "after"])
+    expect_values(heir.restart(), ["before", "after"])
+
+
+@pytest.mark.slow
+def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, options, store):
+    cluster = make_cluster(3, *options)
+    cluster[1].client().create_topic("t", replicas=1, **TIERED)
+    holder = cluster.settle().leader("t")
+    client = holder.client()
+    fill(client, 0, 44)
+    until(lambda: figures(client).get("local_start_offset", 0) > 20)
+    wait_until_listed(store, client)
+    holder.stop()
+    manifest, objects = next(store.glob("**/list.b")).read_bytes(), set(store.glob("**/*.records"))
+    flip_snapshot(folder_of(holder))
+    holder.start()
+    until(lambda: holder.esk("cluster", "accept-loss", "t", "0", "--yes",
+                             check=False).returncode == 0)
+    name = holder.wait_for_event("tier-manifest-saved")["object"]
+    assert (store / f"{name}.b").read_bytes() == manifest
+    until(lambda: next(store.glob("**/list.b")).read_bytes() != manifest)
+    assert all(path.exists() for path in objects)
