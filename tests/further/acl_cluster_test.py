@@ -7,6 +7,7 @@ from harness.access import Admin, User
 from harness.broker import pause
 from harness.cluster import Cluster
 from harness.kafka_errors import Errors
+from harness.recovery import offset_partition
 from harness.releases import released_broker
 from harness.transactions import Producer
 from harness.waiting import until
@@ -50,9 +51,10 @@ def test_an_upgrade_protects_what_the_release_used_through_acls(make_broker, dat
     eve = admin.add_user("eve", "write:orders", replaces=eve.key_id)
 
     def uses(user):
-        user = User(cluster[1], user.secret)
+        coordinator = cluster.leader("$offsets", offset_partition("tx"))
         commit = {"topic": "orders", "partition": 0, "offset": 0}
-        return user.http.post("/groups/g/commit", commit).status, Producer(user.kafka, "tx").code
+        return (User(cluster[1], user.secret).http.post("/groups/g/commit", commit).status,
+                Producer(User(coordinator, user.secret).kafka, "tx").code)
 
     def run(program, *nodes):
         for node in nodes:

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A transactional producer and a reader of committed records, over harness.kafka."""
 import collections
+import contextlib
 
-from harness.kafka import batch, batches, records_of
+from harness.kafka import KafkaClient, batch, batches, records_of
 from harness.kafka_errors import Errors
 
 TRANSACTIONAL, CONTROL = 0x10, 0x20
+COORDINATOR_APIS = {"AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn"}
 
 
 class Producer:
@@ -13,8 +15,22 @@ class Producer:
 
     def __init__(self, kafka, name="tx", protocol=2, timeout_ms=600000):
         self.kafka, self.name, self.is_new = kafka, name, protocol == 2
-        self.code = self.become(kafka.call("InitProducerId", 5, TransactionalId=name,
-                                           TransactionTimeoutMs=timeout_ms))
+        self.code = self.become(self.call_coordinator("InitProducerId", 5, TransactionalId=name,
+                                                      TransactionTimeoutMs=timeout_ms))
+
+    def call_coordinator(self, api, version, **fields):
+        """Like a client, it repeats a request that the wrong node got at the coordinator."""
+        answer = self.kafka.call(api, version, **fields)
+        topics = answer.get("ResultsByTopicV3AndBelow")
+        code = (topics[0]["ResultsByPartition"][0]["PartitionErrorCode"] if topics
+                else answer["ErrorCode"])
+        if code != Errors.NOT_COORDINATOR:
+            return answer
+        found = self.kafka.call("FindCoordinator", 3, Key=self.name, KeyType=1)
+        if found["ErrorCode"] != Errors.NONE:
+            return answer
+        with contextlib.closing(KafkaClient(f"{found['Host']}:{found['Port']}")) as coordinator:
+            return coordinator.call(api, version, **fields)
 
     def become(self, answer):
         if answer["ErrorCode"] == Errors.NONE and "ProducerId" in answer:
@@ -25,7 +41,8 @@ class Producer:
     def call(self, api, version, **fields):
         who = {"TransactionalId": self.name, "ProducerId": self.id, "ProducerEpoch": self.epoch}
         who |= {f"V3AndBelow{name}": value for name, value in who.items()}
-        return self.kafka.call(api, version, **who | fields)
+        call = self.call_coordinator if api in COORDINATOR_APIS else self.kafka.call
+        return call(api, version, **who | fields)
 
     def send(self, topic, *records, partition=0, attributes=0):
         if not self.is_new:

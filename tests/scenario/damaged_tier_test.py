@@ -9,7 +9,7 @@ from harness import damage
 from harness.bucket import QUICK, figures, fill, value
 from harness.kafka import batch, read_sized, read_varint
 from harness.kafka_errors import Errors
-from harness.recovery import offset_partition, recover
+from harness.recovery import recover
 from harness.releases import released_broker
 from harness.transactions import Producer, committed_values
 from harness.waiting import until
@@ -160,10 +160,8 @@ def test_a_new_cluster_whose_uploads_end_inside_an_abort(make_cluster, make_brok
     holder = cluster.settle().leader("t")
     other = next(node for node in cluster if node is not holder)
     client = holder.client()
-    producer = Producer(cluster.leader("$offsets", offset_partition("tx")).kafka())
-    coordinator, producer.kafka = producer.kafka, holder.kafka()
+    producer = Producer(holder.kafka())
     assert [producer.send("t", LARGE) for _ in range(3)] == [Errors.NONE] * 3
-    producer.kafka = coordinator
     assert producer.end(False) == Errors.NONE
     wait_until_listed(store, client)
     for node in cluster:

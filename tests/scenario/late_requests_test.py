@@ -23,15 +23,17 @@ def test_only_the_coordinator_serves_a_producers_requests(cluster):
     producer = Producer(coordinator.kafka(), protocol=1)
     topics = [{"Name": "t", "Partitions": [0]}]
     producer.call("AddPartitionsToTxn", 3, V3AndBelowTopics=topics)
-    own, producer.kafka = producer.kafka, next(n for n in cluster if n is not coordinator).kafka()
-    added = producer.call("AddPartitionsToTxn", 3, V3AndBelowTopics=topics)
+    other = next(node for node in cluster if node is not coordinator).kafka()
+    who = {"TransactionalId": "tx", "ProducerId": producer.id, "ProducerEpoch": producer.epoch}
+    added = other.call("AddPartitionsToTxn", 3, V3AndBelowTopics=topics,
+                       **{f"V3AndBelow{name}": value for name, value in who.items()})
     assert [
         added["ResultsByTopicV3AndBelow"][0]["ResultsByPartition"][0]["PartitionErrorCode"],
-        producer.call("AddOffsetsToTxn", 3, GroupId="g")["ErrorCode"],
-        producer.end(False),
-        Producer(producer.kafka).code,
+        other.call("AddOffsetsToTxn", 3, GroupId="g", **who)["ErrorCode"],
+        other.call("EndTxn", 3, Committed=False, **who)["ErrorCode"],
+        other.call("InitProducerId", 4, TransactionalId="tx",
+                   TransactionTimeoutMs=60000)["ErrorCode"],
     ] == [Errors.NOT_COORDINATOR] * 4
-    producer.kafka = own
     assert producer.end(True) == Errors.NONE
 
 
