@@ -469,76 +469,78 @@ static enum esk_err apply_reset(struct esk_offsets *offsets,
     return ESK_OK;
 }
 
-static enum esk_err machine_apply(struct esk_state_machine *machine, const struct esk_entry *entry,
-                                  struct esk_error *error) {
-    struct esk_offsets *offsets = ESK_CONTAINER(machine, struct esk_offsets, machine);
-    struct esk_offsets_change change;
-    enum esk_err err = esk_offsets_decode(entry->payload, &change, error);
-    if (err != ESK_OK) {
-        return err;
-    }
-    switch (change.kind) {
+static enum esk_err apply_change(struct esk_offsets *offsets,
+                                 const struct esk_offsets_change *change, struct esk_error *error) {
+    switch (change->kind) {
     case ESK_OFFSETS_OFFSET_COMMITTED:
-        return apply_commit(offsets, &change.offset_committed, error);
+        return apply_commit(offsets, &change->offset_committed, error);
     case ESK_OFFSETS_OFFSETS_COMMITTED:
-        return apply_commits(offsets, &change.offsets_committed, error);
+        return apply_commits(offsets, &change->offsets_committed, error);
     case ESK_OFFSETS_QUEUE_STORED:
-        return apply_queue(offsets, &change.queue_stored, error);
+        return apply_queue(offsets, &change->queue_stored, error);
     case ESK_OFFSETS_QUEUE_COUNTED:
-        return apply_queue_totals(offsets, &change.queue_counted, error);
+        return apply_queue_totals(offsets, &change->queue_counted, error);
     case ESK_OFFSETS_QUEUE_PATCHED:
-        return apply_queue_patches(offsets, &change.queue_patched, error);
+        return apply_queue_patches(offsets, &change->queue_patched, error);
     case ESK_OFFSETS_CLASSIC_STORED:
-        return apply_classic_metadata(offsets, &change.classic_stored, error);
+        return apply_classic_metadata(offsets, &change->classic_stored, error);
     case ESK_OFFSETS_TRANSACTION_CHANGED:
-        return esk_transaction_table_apply(&offsets->transactions, &change.transaction_changed,
+        return esk_transaction_table_apply(&offsets->transactions, &change->transaction_changed,
                                            error);
     case ESK_OFFSETS_TRANSACTION_FORGOTTEN:
         esk_transaction_table_forget(&offsets->transactions,
-                                     change.transaction_forgotten.transactional_id);
+                                     change->transaction_forgotten.transactional_id);
         return ESK_OK;
     case ESK_OFFSETS_OFFSETS_STAGED:
     case ESK_OFFSETS_OFFSETS_STAGED_IN_ORDER:
-        return esk_staged_add(&offsets->staged, &change, error);
+        return esk_staged_add(&offsets->staged, change, error);
     case ESK_OFFSETS_OFFSETS_MARKED:
-        esk_staged_end(&offsets->staged, &change.offsets_marked, commit_stage);
+        esk_staged_end(&offsets->staged, &change->offsets_marked, commit_stage);
         return ESK_OK;
     case ESK_OFFSETS_SERVED_CHANGED:
-        return apply_server_assigned(offsets, &change.served_changed, error);
+        return apply_server_assigned(offsets, &change->served_changed, error);
     case ESK_OFFSETS_TOPIC_DROPPED:
-        apply_drop(offsets, change.topic_dropped.topic, esk_slice(NULL, 0));
+        apply_drop(offsets, change->topic_dropped.topic, esk_slice(NULL, 0));
         return ESK_OK;
     case ESK_OFFSETS_NAMED_TOPIC_DROPPED:
-        apply_drop(offsets, change.named_topic_dropped.topic, change.named_topic_dropped.name);
+        apply_drop(offsets, change->named_topic_dropped.topic, change->named_topic_dropped.name);
         return ESK_OK;
     case ESK_OFFSETS_TOMBSTONE_KEPT:
-        return apply_tombstone(offsets, &change.tombstone_kept, error);
+        return apply_tombstone(offsets, &change->tombstone_kept, error);
     case ESK_OFFSETS_GROUP_ASSIGNED:
-        return apply_assigned(offsets, &change.group_assigned, error);
+        return apply_assigned(offsets, &change->group_assigned, error);
     case ESK_OFFSETS_GROUP_DELETED:
-        apply_deleted(offsets, change.group_deleted.group);
+        apply_deleted(offsets, change->group_deleted.group);
         return ESK_OK;
     case ESK_OFFSETS_GROUP_PURGED:
-        esk_staged_drop_group(&offsets->staged, change.group_purged.group);
-        apply_deleted(offsets, change.group_purged.group);
+        esk_staged_drop_group(&offsets->staged, change->group_purged.group);
+        apply_deleted(offsets, change->group_purged.group);
         return ESK_OK;
     case ESK_OFFSETS_OFFSETS_OVERRIDDEN:
-        return apply_override(offsets, &change.offsets_overridden, error);
+        return apply_override(offsets, &change->offsets_overridden, error);
     case ESK_OFFSETS_OFFSETS_COPIED:
-        return apply_copied(offsets, &change.offsets_copied, error);
+        return apply_copied(offsets, &change->offsets_copied, error);
     case ESK_OFFSETS_OFFSETS_EXPIRED:
-        return apply_expired(offsets, &change.offsets_expired, error);
+        return apply_expired(offsets, &change->offsets_expired, error);
     case ESK_OFFSETS_EXPIRY_STARTED:
         if (offsets->expiry_started_ms == 0) {
-            offsets->expiry_started_ms = change.expiry_started.time_ms;
+            offsets->expiry_started_ms = change->expiry_started.time_ms;
         }
         return ESK_OK;
     case ESK_OFFSETS_SHARE_TOPIC_STARTED:
-        return apply_topic_started(offsets, &change.share_topic_started, error);
+        return apply_topic_started(offsets, &change->share_topic_started, error);
     case ESK_OFFSETS_COMMITS_RESET:
-        return apply_reset(offsets, &change.commits_reset, error);
+        return apply_reset(offsets, &change->commits_reset, error);
     }
     return ESK_OK;
+}
+
+static enum esk_err machine_apply(struct esk_state_machine *machine, const struct esk_entry *entry,
+                                  struct esk_error *error) {
+    struct esk_offsets_change change;
+    enum esk_err err = esk_offsets_decode(entry->payload, &change, error);
+    return err ? err
+               : apply_change(ESK_CONTAINER(machine, struct esk_offsets, machine), &change, error);
 }
 
 static int compare_groups(const void *a, const void *b) {
