@@ -179,7 +179,7 @@ def load(text):
             raise Invalid(f"{what}: access must be one of {', '.join(ACCESS)}")
         if route["access"] in ("read", "write") and ":" not in route["path"]:
             raise Invalid(f"{what}: access by topic without a topic in the path")
-        if not re.fullmatch(r"(/(:?[a-z_-]+))+(\.json)?|/", route["path"]):
+        if not re.fullmatch(r"(/(:?[a-z_-]+|v1))+(\.json)?|/", route["path"]):
             raise Invalid(f"{what}: not a path")
         if not re.fullmatch(r"[a-z][a-z_]*", route["operation"]) or route["operation"] == "none":
             raise Invalid(f"{what}: not an operation's name")

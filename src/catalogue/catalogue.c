@@ -118,6 +118,7 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_SCHEMA_DELETED:
     case ESK_CATALOGUE_SCHEMA_SETTINGS:
     case ESK_CATALOGUE_SCHEMA_CONFIG:
+    case ESK_CATALOGUE_SCHEMA_ALIAS:
     case ESK_CATALOGUE_SCHEMA_NEXT_ID:
         return esk_schemas_apply(&catalogue->schemas, change, error);
     default:

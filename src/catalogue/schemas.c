@@ -28,6 +28,7 @@ static void free_schema(struct esk_schema *schema) {
 
 static void free_subject(struct esk_subject *subject) {
     free(subject->versions);
+    free((void *)subject->settings.alias.data);
     free(subject);
 }
 
@@ -180,8 +181,19 @@ struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schema
     return settings;
 }
 
+struct esk_slice esk_schemas_unalias(const struct esk_schemas *schemas, struct esk_slice name) {
+    const struct esk_subject *subject = esk_schemas_subject(schemas, name);
+    return subject != NULL && subject->settings.alias.size > 0 ? subject->settings.alias : name;
+}
+
 struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,
                                                       struct esk_schema_settings settings) {
+    if (settings.alias.size > 0) {
+        return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_SCHEMA_ALIAS,
+                                             .schema_alias = {settings.level, settings.mode,
+                                                              settings.normalize, subject,
+                                                              settings.alias}};
+    }
     if (settings.normalize == 0) {
         return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_SCHEMA_SETTINGS,
                                              .schema_settings = {.level = settings.level,
@@ -232,8 +244,7 @@ static struct esk_subject *make_subject(struct esk_schemas *schemas, struct esk_
 }
 
 static void forget_subject(struct esk_schemas *schemas, struct esk_subject *subject) {
-    if (subject->count == 0 && subject->settings.level == 0 && subject->settings.mode == 0 &&
-        subject->settings.normalize == 0) {
+    if (subject->count == 0 && !esk_schema_settings_are_set(subject->settings)) {
         esk_map_remove(&schemas->subjects, esk_slice(subject->name, subject->name_size));
         subject->next_gone = schemas->gone_subjects;
         schemas->gone_subjects = subject;
@@ -374,9 +385,10 @@ static enum esk_err apply_deleted(struct esk_schemas *schemas,
 }
 
 static enum esk_err apply_settings(struct esk_schemas *schemas,
-                                   const struct esk_catalogue_schema_config *entry,
+                                   const struct esk_catalogue_schema_alias *entry,
                                    struct esk_error *error) {
-    const struct esk_schema_settings settings = {entry->level, entry->mode, entry->normalize};
+    struct esk_schema_settings settings = {
+        .level = entry->level, .mode = entry->mode, .normalize = entry->normalize};
     if (entry->level > ESK_SCHEMA_LEVEL_FULL_TRANSITIVE || entry->mode > ESK_SCHEMA_MODE_IMPORT ||
         entry->normalize > ESK_SCHEMA_NORMALIZE_TRUE) {
         return esk_fail(error, ESK_ERR_VERSION,
@@ -391,6 +403,12 @@ static enum esk_err apply_settings(struct esk_schemas *schemas,
         return fail_inconsistent(error, "the subject name is invalid", 0);
     }
     struct esk_subject *subject = make_subject(schemas, entry->subject);
+    if (entry->target.size > 0) {
+        settings.alias =
+            esk_slice(memcpy(esk_alloc(entry->target.size), entry->target.data, entry->target.size),
+                      entry->target.size);
+    }
+    free((void *)subject->settings.alias.data);
     subject->settings = settings;
     forget_subject(schemas, subject);
     return ESK_OK;
@@ -418,14 +436,23 @@ enum esk_err esk_schemas_apply(struct esk_schemas *schemas,
         return apply_deleted(schemas, &change->schema_deleted, error);
     case ESK_CATALOGUE_SCHEMA_SETTINGS:
         return apply_settings(schemas,
-                              &(struct esk_catalogue_schema_config){
+                              &(struct esk_catalogue_schema_alias){
                                   .level = change->schema_settings.level,
                                   .mode = change->schema_settings.mode,
                                   .subject = change->schema_settings.subject,
                               },
                               error);
     case ESK_CATALOGUE_SCHEMA_CONFIG:
-        return apply_settings(schemas, &change->schema_config, error);
+        return apply_settings(schemas,
+                              &(struct esk_catalogue_schema_alias){
+                                  .level = change->schema_config.level,
+                                  .mode = change->schema_config.mode,
+                                  .normalize = change->schema_config.normalize,
+                                  .subject = change->schema_config.subject,
+                              },
+                              error);
+    case ESK_CATALOGUE_SCHEMA_ALIAS:
+        return apply_settings(schemas, &change->schema_alias, error);
     default:
         if (change->schema_next_id.next_id < schemas->next_id ||
             change->schema_next_id.next_id > INT32_MAX) {

@@ -49,7 +49,13 @@ struct esk_schema_settings {
     uint8_t level;     /* An enum esk_schema_level, or 0 if unset. */
     uint8_t mode;      /* An enum esk_schema_mode, or 0 if unset. */
     uint8_t normalize; /* An enum esk_schema_normalize, or 0 if unset. Needs ESK_LEVEL_3. */
+    /* The subject that this subject stands for, or empty. It is never inherited, and is borrowed
+     * until the settings change. Needs ESK_LEVEL_4. */
+    struct esk_slice alias;
 };
+static inline bool esk_schema_settings_are_set(struct esk_schema_settings settings) {
+    return (settings.level | settings.mode | settings.normalize) != 0 || settings.alias.size > 0;
+}
 /* Returns the entry that replaces the settings of a subject, or of the registry if it is empty. */
 struct esk_catalogue_change esk_schema_settings_entry(struct esk_slice subject,
                                                       struct esk_schema_settings settings);
@@ -156,6 +162,8 @@ const struct esk_schema *esk_schemas_with_guid(const struct esk_schemas *schemas
 /* Returns NULL for an unknown subject. */
 const struct esk_subject *esk_schemas_subject(const struct esk_schemas *schemas,
                                               struct esk_slice name);
+/* Returns the subject that `name` is an alias for, or else `name`. Aliases do not chain. */
+struct esk_slice esk_schemas_unalias(const struct esk_schemas *schemas, struct esk_slice name);
 /* Returns a version, or NULL. Version 0 selects the newest. Soft-deleted versions count only if
  * with_deleted is set. `subject` may be NULL. */
 const struct esk_schema *esk_subject_version(const struct esk_subject *subject, uint32_t version,

@@ -98,6 +98,10 @@ static void deletions_and_settings_have_their_golden_bytes(void **state) {
     assert_int_equal(change.schema_config.mode, ESK_SCHEMA_MODE_READWRITE);
     assert_int_equal(change.schema_config.normalize, ESK_SCHEMA_NORMALIZE_TRUE);
     assert_true(esk_slice_equal(change.schema_config.subject, esk_slice_text("a")));
+    check("schema_alias", bytes, &change);
+    assert_int_equal(change.schema_alias.level, ESK_SCHEMA_LEVEL_FULL);
+    assert_true(esk_slice_equal(change.schema_alias.subject, esk_slice_text("a")));
+    assert_true(esk_slice_equal(change.schema_alias.target, esk_slice_text("b")));
     check("schema_next_id", bytes, &change);
     assert_int_equal(change.schema_next_id.next_id, 8);
 }

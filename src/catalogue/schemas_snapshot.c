@@ -50,7 +50,7 @@ static void write_version(struct writer *writer, const struct esk_schemas *schem
 static void write_settings(struct writer *writer, struct esk_slice subject,
                            struct esk_schema_settings settings) {
     const struct esk_catalogue_change change = esk_schema_settings_entry(subject, settings);
-    if (settings.level != 0 || settings.mode != 0 || settings.normalize != 0) {
+    if (esk_schema_settings_are_set(settings)) {
         write_change(writer, &change);
     }
 }

@@ -69,6 +69,7 @@ static bool is_utf16(struct esk_slice text) {
 void esk_schema_identity_fini(struct esk_schema_identity *identity) {
     esk_buffer_fini(&identity->canonical);
     esk_buffer_fini(&identity->details);
+    esk_buffer_fini(&identity->missing);
 }
 
 enum esk_err esk_schema_canonical(enum esk_schema_type type, struct esk_schema_source source,
@@ -85,7 +86,7 @@ enum esk_err esk_schema_canonical(enum esk_schema_type type, struct esk_schema_s
 enum esk_err esk_schema_identify(enum esk_schema_type type, struct esk_schema_source source,
                                  bool is_lenient, struct esk_schema_identity *identity,
                                  struct esk_error *error) {
-    identity->canonical.size = identity->details.size = 0;
+    identity->canonical.size = identity->details.size = identity->missing.size = 0;
     if (is_utf16(source.text)) {
         return esk_fail(error, ESK_ERR_INVALID, "schema: the text is UTF-16 and must be UTF-8");
     }
@@ -105,6 +106,19 @@ enum esk_err esk_schema_backward(enum esk_schema_type type, struct esk_schema_so
         }
     }
     return esk_fail(error, ESK_ERR_INVALID, "unknown kind of schema %d", (int)type);
+}
+
+enum esk_err esk_schema_backward_confluent(enum esk_schema_type type,
+                                           struct esk_schema_source newer,
+                                           struct esk_schema_source older,
+                                           struct esk_error *error) {
+    if (type == ESK_SCHEMA_PROTOBUF) {
+        return eski_protobuf_backward_confluent(&newer, &older, error);
+    }
+    enum esk_err err = esk_schema_backward(type, newer, older, error);
+    return err != ESK_OK && type == ESK_SCHEMA_JSON && eski_json_confluent_accepts(&newer, &older)
+               ? ESK_OK
+               : err;
 }
 
 enum esk_err eski_incompatible(struct esk_error *error, const char *format, ...) {

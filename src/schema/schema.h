@@ -58,6 +58,8 @@ struct esk_schema_identity {
     struct esk_buffer canonical;
     /* Avro's `doc` and `order`, and the indexes by which records name Protobuf messages. */
     struct esk_buffer details;
+    /* A Protobuf type or a `$ref` of the main text that no reference supplies, or empty. */
+    struct esk_buffer missing;
 };
 /* Works like esk_schema_canonical, and replaces *identity. With is_lenient it also accepts faults
  * that do not prevent reading records, such as a default of the wrong type. */
@@ -87,6 +89,13 @@ enum esk_err esk_schema_descriptor(struct esk_schema_source source, struct esk_b
 enum esk_err esk_schema_proto_text(struct esk_schema_source source, struct esk_buffer *out,
                                    struct esk_error *error);
 
+/* Works like esk_schema_proto_text, but keeps the indexes by which records name their messages,
+ * so the text may declare the entry messages of maps. An unreadable descriptor is copied. */
+enum esk_err esk_schema_proto_client_text(struct esk_schema_source source, struct esk_buffer *out,
+                                          struct esk_error *error);
+/* Returns whether a protobuf schema begins like a descriptor. This takes constant time. */
+bool esk_schema_is_descriptor(struct esk_slice text);
+
 /* Returns ESK_OK if a reader with `newer` can read data written with `older`. Both schemas must
  * have been validated before. Otherwise returns ESK_ERR_CONFLICT, with a text that begins with
  * "backward-incompatible: ". Returns ESK_ERR_INVALID if a schema is invalid or the comparison
@@ -94,7 +103,8 @@ enum esk_err esk_schema_proto_text(struct esk_schema_source source, struct esk_b
 enum esk_err esk_schema_backward(enum esk_schema_type type, struct esk_schema_source newer,
                                  struct esk_schema_source older, struct esk_error *error);
 /* Works like esk_schema_backward and adds two protobuf rules of Confluent's registry: the package
- * must not change, and a required field must not be removed. */
+ * must not change, and a required field must not be removed. It also accepts each change of a JSON
+ * Schema that Confluent's registry accepts. */
 enum esk_err esk_schema_backward_confluent(enum esk_schema_type type,
                                            struct esk_schema_source newer,
                                            struct esk_schema_source older, struct esk_error *error);

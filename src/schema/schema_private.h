@@ -67,5 +67,10 @@ enum esk_err eski_protobuf_identify(const struct esk_schema_source *source, bool
                                     struct esk_schema_identity *identity, struct esk_error *error);
 enum esk_err eski_protobuf_backward(const struct esk_schema_source *newer,
                                     const struct esk_schema_source *older, struct esk_error *error);
+enum esk_err eski_protobuf_backward_confluent(const struct esk_schema_source *newer,
+                                              const struct esk_schema_source *older,
+                                              struct esk_error *error);
+bool eski_json_confluent_accepts(const struct esk_schema_source *newer,
+                                 const struct esk_schema_source *older);
 
 #endif

@@ -205,7 +205,7 @@ def test_a_descriptor_is_shown_as_text(broker, client):
     assert broker.esk("schema", "latest", "s").stdout == PROTO
     assert broker.esk("schema", "show", "1").stdout.endswith("// as it was sent\n")
     assert json.loads(broker.esk("schema", "latest", "s", "--json").stdout)["schema"] == descriptor
-    assert client.get("/subjects/s/versions/1").json["schema"] == descriptor
+    assert client.get("/subjects/s/versions/1?format=stored").json["schema"] == descriptor
 
     extension = (field(1, b"unit") + field(2, b".google.protobuf.FieldOptions") + field(3, 5000)
                  + field(4, 1) + field(5, 9))

@@ -312,7 +312,7 @@ def test_a_descriptor_in_base64(broker):
     client = broker.client()
     body = {"schema": text, "schemaType": "PROTOBUF"}
     assert client.post("/subjects/p/versions", body).json["id"] == 1
-    assert client.get("/schemas/ids/1").json["schema"] == text
+    assert client.get("/schemas/ids/1?format=stored").json["schema"] == text
     answer = client.post("/subjects/p/versions", {
         "schema": 'syntax = "proto3"; message M { string a = 1; }', "schemaType": "PROTOBUF"})
     assert answer.status == 409
@@ -384,8 +384,8 @@ def test_levels_of_the_registry_and_of_subjects(broker):
     refused(client.put("/config", {"compatibility": "SOME"}), 422, 42203,
             "compatibility must be NONE, BACKWARD, FORWARD or FULL, or one of the last three with "
             "_TRANSITIVE")
-    refused(client.put("/config/s", {"compatibility": "FULL", "alias": "t"}), 400, 400,
-            "'alias' is not supported; compatibility and normalize are")
+    refused(client.put("/config/s", {"compatibility": "FULL", "aliases": "t"}), 400, 400,
+            "'aliases' is not supported; compatibility, normalize and alias are")
 
 
 def test_modes(broker):
@@ -557,8 +557,10 @@ def test_one_schema_in_other_spellings(broker):
         answer = client.post(f"/subjects/a{number}", {"schema": other, "schemaType": kind})
         assert (answer.json["version"], answer.json["schema"]) == (1, one)
         # As it was sent there.
-        assert client.get(f"/subjects/b{number}/versions/1").json["schema"] == other
-        assert client.get(f"/schemas/ids/{number}?subject=b{number}").json["schema"] == other
+        assert client.get(f"/subjects/b{number}/versions/1?format=stored").json[
+            "schema"] == other
+        assert client.get(f"/schemas/ids/{number}?subject=b{number}&format=stored").json[
+            "schema"] == other
 
 
 def test_protobuf_for_clients_without_a_parser(broker):

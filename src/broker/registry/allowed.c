@@ -19,8 +19,8 @@ static void add_name(struct esk_broker_shard *shard, struct eski_allowed_schemas
 /* The oldest version is added last, so that it is found first, as it is for decoding. */
 static void add_subject(struct esk_broker_shard *shard, struct eski_allowed_schemas *allowed,
                         const struct esk_subject *subject) {
-    struct esk_slice record_name =
-        esk_arena_copy(&allowed->arena, esk_slice_text(subject->name + strlen(allowed->prefix)));
+    const char *suffix = allowed->needs_record_name ? subject->name + strlen(allowed->prefix) : "";
+    struct esk_slice record_name = esk_arena_copy(&allowed->arena, esk_slice_text(suffix));
     for (uint32_t i = subject->count; i-- > 0;) {
         const struct esk_schema *version = subject->versions[i];
         uint8_t name[ESK_SCHEMA_NAME_BYTES_MAX];
@@ -51,7 +51,8 @@ static bool may_end_in_record_name(const struct esk_subject *subject, const char
 static struct eski_allowed_schemas *create(struct esk_broker_shard *shard, const char *prefix,
                                            bool needs_record_name) {
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
-    const struct esk_subject *only = esk_schemas_subject(schemas, esk_slice_text(prefix));
+    const struct esk_subject *only =
+        esk_schemas_subject(schemas, esk_schemas_unalias(schemas, esk_slice_text(prefix)));
     struct eski_allowed_schemas *allowed = esk_alloc_zeroed(1, sizeof *allowed);
     void *subject;
     atomic_init(&allowed->references, 1);

@@ -165,6 +165,21 @@ static enum esk_err check_import(struct esk_schema_operation *operation,
                               : "IMPORT mode needs all nodes of the cluster to run this release");
 }
 
+static enum esk_err check_alias(struct esk_schema_operation *operation,
+                                const struct esk_subject *subject, struct esk_error *error) {
+    const char *reason = !esk_broker_has_level(operation->shard->broker, ESK_LEVEL_4)
+                             ? "an alias needs feature level 4: upgrade all nodes first"
+                         : operation->subject.size == 0 ? "only a subject can be an alias"
+                         : subject != NULL && subject->live_count > 0
+                             ? "an alias would hide the subject's versions; delete them first"
+                             : NULL;
+    if (reason == NULL) {
+        return ESK_OK;
+    }
+    operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
+    return esk_fail(error, ESK_ERR_FORBIDDEN, "%s", reason);
+}
+
 static enum esk_err decide_settings(struct esk_change *change,
                                     const struct esk_catalogue *catalogue,
                                     struct esk_catalogue_change *entry, struct esk_error *error) {
@@ -178,6 +193,11 @@ static enum esk_err decide_settings(struct esk_change *change,
         own = subject->settings;
     }
     operation->before = own;
+    operation->before.alias = esk_slice(NULL, 0);
+    operation->had_alias = own.alias.size > 0;
+    if (operation->set.alias.size > 0 && check_alias(operation, subject, error) != ESK_OK) {
+        return error->code;
+    }
     if (operation->set.mode == ESK_SCHEMA_MODE_IMPORT && own.mode != ESK_SCHEMA_MODE_IMPORT &&
         check_import(operation, schemas, subject, error) != ESK_OK) {
         return error->code;
@@ -196,11 +216,14 @@ static enum esk_err decide_settings(struct esk_change *change,
         .level = operation->clear.level ? 0 : own.level,
         .mode = operation->clear.mode ? 0 : own.mode,
         .normalize = operation->clear.normalize ? 0 : own.normalize,
+        .alias = operation->clears_alias ? esk_slice(NULL, 0) : own.alias,
     };
     now.level = operation->set.level ? operation->set.level : now.level;
     now.mode = operation->set.mode ? operation->set.mode : now.mode;
     now.normalize = operation->set.normalize ? operation->set.normalize : now.normalize;
-    if (now.level != own.level || now.mode != own.mode || now.normalize != own.normalize) {
+    now.alias = operation->set.alias.size > 0 ? operation->set.alias : now.alias;
+    if (now.level != own.level || now.mode != own.mode || now.normalize != own.normalize ||
+        !esk_slice_equal(now.alias, own.alias)) {
         *entry = esk_schema_settings_entry(operation->subject, now);
     }
     return ESK_OK;

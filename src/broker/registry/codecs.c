@@ -147,5 +147,6 @@ const struct esk_subject *eski_topic_subject(const struct esk_broker_shard *shar
     char name[ESK_SCHEMA_SUBJECT_BYTES_MAX + 1];
     (void)snprintf(name, sizeof name, "%.*s-%s", (int)topic.size, (const char *)topic.data,
                    is_key ? "key" : "value");
-    return esk_schemas_subject(&shard->catalogue.schemas, esk_slice_text(name));
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
+    return esk_schemas_subject(schemas, esk_schemas_unalias(schemas, esk_slice_text(name)));
 }

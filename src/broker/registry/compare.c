@@ -6,6 +6,7 @@
 #include "broker/registry/schemas_private.h"
 
 #include "base/hash.h"
+#include "broker/registry/denials.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -124,20 +125,38 @@ static void collect_others(struct esk_schema_operation *operation) {
     }
 }
 
+/* Returns whether the new Avro text may be the version with its referenced types inlined, as a
+ * generated class has them. */
+static bool may_be_inlined(const struct esk_schema_operation *operation,
+                           const struct esk_schema *schema) {
+    bool takes_any =
+        operation->act == ESK_SCHEMA_LOOK_UP ||
+        (operation->any_version && !is_import(operation) && operation->wanted_version == 0);
+    return takes_any && operation->type == ESK_SCHEMA_AVRO && schema->type == ESK_SCHEMA_AVRO &&
+           operation->links.size == 0 && schema->links.size > 0 &&
+           esk_broker_schema_check_links(operation->shard, operation->caller, schema->links,
+                                         NULL) == ESK_OK;
+}
+
 /* Collects the subject's versions that may equal the new schema, newest first. */
 static void collect_own(struct esk_schema_operation *operation, const struct esk_subject *subject) {
     bool newest_only =
         operation->act == ESK_SCHEMA_REGISTER && !operation->any_version && !is_import(operation);
     for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
         struct esk_schema *schema = subject->versions[i];
-        /* A repeated import finds its version even if that version has since been deleted. */
+        /* A repeated import finds its version even if that version has since been deleted, unless
+         * it replaces that version. */
         bool with_deleted =
-            operation->with_deleted || (is_import(operation) && operation->wanted_version > 0);
+            operation->with_deleted ||
+            (is_import(operation) && operation->wanted_version == schema->version &&
+             !eski_schema_is_replaced(operation, &operation->shard->catalogue.schemas, schema));
         if ((schema->is_deleted && !with_deleted) ||
             (is_import(operation) && !is_as_wanted(operation, schema))) {
             continue;
         }
-        if (may_be_same(operation, schema)) {
+        if (may_be_inlined(operation, schema)) {
+            add(&operation->work->inlined, &operation->shard->catalogue.schemas, schema);
+        } else if (may_be_same(operation, schema)) {
             add(&operation->work->own, &operation->shard->catalogue.schemas, schema);
         }
         if (newest_only) {
@@ -152,6 +171,7 @@ enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {
     const struct esk_schema *newest = esk_subject_version(subject, 0, false);
     struct eski_schema_work *work = operation->work;
     eski_schema_candidates_clear(&work->own);
+    eski_schema_candidates_clear(&work->inlined);
     eski_schema_candidates_clear(&work->others);
     eski_schema_candidates_clear(&work->older);
     work->settings = esk_schemas_settings(schemas, subject);
@@ -229,6 +249,29 @@ static const struct esk_schema *find_like(const struct esk_schema_operation *ope
     return found;
 }
 
+/* Returns the newest candidate whose resolved form is the new schema, or NULL. */
+static const struct esk_schema *find_inlined(const struct eski_schema_work *work,
+                                             enum likeness least) {
+    const struct esk_schema *found = NULL;
+    struct esk_schema_identity identity = {0};
+    struct esk_buffer text = {0};
+    struct esk_error ignored;
+    for (size_t i = 0; i < work->inlined.count && found == NULL; i++) {
+        text.size = 0;
+        if (esk_schema_avro_resolved(source_of(&work->inlined.list[i]), &text, &ignored) ==
+                ESK_OK &&
+            esk_schema_identify(ESK_SCHEMA_AVRO, esk_schema_standalone(esk_buffer_slice(&text)),
+                                true, &identity, &ignored) == ESK_OK &&
+            is_equal(&identity.canonical, &work->identity.canonical) &&
+            (least < SAME || is_equal(&identity.details, &work->identity.details))) {
+            found = work->inlined.list[i].schema;
+        }
+    }
+    esk_schema_identity_fini(&identity);
+    esk_buffer_fini(&text);
+    return found;
+}
+
 static enum esk_err backward(const struct esk_schema_operation *operation,
                              struct esk_schema_source reader, struct esk_schema_source writer,
                              struct esk_error *error) {
@@ -293,7 +336,9 @@ void eski_schema_compare(struct esk_schema_operation *operation) {
     /* In a read-only subject, a registration can only find a version. */
     bool only_finds =
         operation->act == ESK_SCHEMA_LOOK_UP || esk_schema_mode_is_read_only(work->settings.mode);
-    work->match = find_like(operation, &work->own, only_finds ? EQUIVALENT : SAME);
+    enum likeness least = only_finds ? EQUIVALENT : SAME;
+    work->match = find_like(operation, &work->own, least);
+    work->match = work->match != NULL ? work->match : find_inlined(work, least);
     if (work->match == NULL && work->flaw.code != ESK_OK && !is_import(operation)) {
         operation->error = work->flaw;
         work->err = work->flaw.code;

@@ -34,6 +34,29 @@ static enum esk_err number_import(struct esk_schema_operation *operation,
     return ESK_OK;
 }
 
+bool eski_schema_is_replaced(const struct esk_schema_operation *operation,
+                             const struct esk_schemas *schemas, const struct esk_schema *old) {
+    return operation->may_replace && operation->wanted_id != 0 && old->is_deleted &&
+           esk_schemas_referrer(schemas, old, true, NULL) == NULL;
+}
+
+bool eski_schema_makes_room(const struct esk_schema_operation *operation,
+                            const struct esk_schemas *schemas, struct esk_catalogue_change *entry) {
+    const struct esk_schema *old = esk_subject_version(
+        esk_schemas_subject(schemas, operation->subject), operation->wanted_version, true);
+    bool is_id_free =
+        operation->work->same_id != 0 || esk_schemas_find(schemas, operation->wanted_id) == NULL;
+    if (operation->work->settings.mode != ESK_SCHEMA_MODE_IMPORT ||
+        operation->wanted_version == 0 || !is_id_free || old == NULL ||
+        !eski_schema_is_replaced(operation, schemas, old)) {
+        return false;
+    }
+    *entry = (struct esk_catalogue_change){
+        .kind = ESK_CATALOGUE_SCHEMA_DELETED,
+        .schema_deleted = {.subject = operation->subject, .version = old->version, .permanent = 1}};
+    return true;
+}
+
 enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct esk_error *error) {
     if (operation->wanted_id == 0 || operation->wanted_id == operation->id) {
         return ESK_OK;

@@ -35,6 +35,16 @@ uint32_t esk_broker_schema_id_after(const struct esk_broker_shard *shard, uint32
     return schema != NULL ? schema->id : 0;
 }
 
+uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *shard) {
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
+    return schemas->id_count > 0 ? schemas->ids[schemas->id_count - 1]->id : 0;
+}
+
+struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
+                                           struct esk_slice name) {
+    return esk_schemas_unalias(&shard->catalogue.schemas, name);
+}
+
 uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
                                          struct esk_slice name) {
     const struct esk_subject *subject = esk_schemas_subject(&shard->catalogue.schemas, name);
@@ -84,13 +94,16 @@ static bool is_stale(const struct esk_schema_operation *operation,
                              : may_have_new_id(work, schemas);
 }
 
-static enum esk_err check_links(const struct esk_schemas *schemas, struct esk_slice links,
-                                struct esk_error *error) {
+static enum esk_err check_links(const struct esk_schema_operation *operation,
+                                const struct esk_schemas *schemas, struct esk_error *error) {
+    bool with_deleted =
+        !operation->has_confluent_rules || operation->work->settings.mode == ESK_SCHEMA_MODE_IMPORT;
+    struct esk_slice links = operation->links;
     struct esk_schema_link link;
     while (esk_schema_link_next(&links, &link)) {
-        if (esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true) ==
-            NULL) {
-            return esk_fail(error, ESK_ERR_INVALID, "reference '%.*s' was deleted just now",
+        if (esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version,
+                                with_deleted) == NULL) {
+            return esk_fail(error, ESK_ERR_INVALID, "reference '%.*s' names a deleted version",
                             link.name.size > 300 ? 300 : (int)link.name.size,
                             (const char *)link.name.data);
         }
@@ -121,7 +134,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         return error->code;
     }
     work->is_stale = is_stale(operation, schemas, subject);
-    enum esk_err err = check_links(schemas, operation->links, error);
+    enum esk_err err = check_links(operation, schemas, error);
     if (work->is_stale || err != ESK_OK) {
         return err;
     }
@@ -129,6 +142,10 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
         esk_limit_refuse(ESK_LIMIT_SCHEMA_REGISTRY);
         return esk_fail(error, ESK_ERR_NO_SPACE, "the schema registry is full: it holds %u MiB",
                         ESK_SCHEMAS_BYTES_MAX >> 20);
+    }
+    if (eski_schema_makes_room(operation, schemas, entry)) {
+        work->is_stale = true; /* The registration is repeated after that entry. */
+        return ESK_OK;
     }
     if ((err = eski_schema_number_version(operation, catalogue, error)) != ESK_OK) {
         return err;
@@ -275,6 +292,14 @@ static enum esk_err identify(struct esk_schema_operation *operation) {
         esk_schema_identify(operation->type, source, true, &work->identity, NULL) == ESK_OK) {
         work->flaw = operation->error;
         err = ESK_OK;
+    }
+    const struct esk_buffer *missing = &work->identity.missing;
+    if (err == ESK_OK && work->flaw.code == ESK_OK && missing->size > 0 &&
+        operation->has_confluent_rules) {
+        (void)esk_fail(&work->flaw, ESK_ERR_INVALID,
+                       "schema: nothing defines '%.*s'; register the schema that defines it, and "
+                       "add it to the references",
+                       missing->size > 200 ? 200 : (int)missing->size, (const char *)missing->data);
     }
     work->fingerprint = eski_schema_fingerprint(&work->identity);
     return err ? err : check_size(operation);

@@ -58,6 +58,11 @@ bool esk_broker_schema_version_any(const struct esk_broker_shard *shard, struct 
                                    uint32_t version, struct esk_schema_view *view);
 /* Returns the lowest schema id above `id` that has a version, or 0 if there is none. */
 uint32_t esk_broker_schema_id_after(const struct esk_broker_shard *shard, uint32_t id);
+/* Returns the highest schema id that has a version, or 0. */
+uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *shard);
+/* Returns the subject that `name` is an alias for, valid for this loop iteration, or `name`. */
+struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
+                                           struct esk_slice name);
 /* Returns the number of the subject's versions that are not deleted. */
 uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
                                          struct esk_slice subject);
@@ -119,6 +124,7 @@ struct esk_schema_operation {
     bool any_version;
     /* When registering: the id and version that the request specifies, or 0. */
     uint32_t wanted_id, wanted_version;
+    bool may_replace;         /* An import may take the place of a soft-deleted version. */
     bool moves_map_entries;   /* Register and look up: see esk_schema_move_map_entries. */
     bool has_confluent_rules; /* Register and check: see esk_schema_backward_confluent. */
     bool is_forced;    /* When changing settings: allows IMPORT mode even if schemas exist. */
@@ -131,12 +137,14 @@ struct esk_schema_operation {
     struct esk_schema_settings set; /* When changing settings: each nonzero field is a new value. */
     /* When changing settings: each nonzero field removes that setting. */
     struct esk_schema_settings clear;
+    bool clears_alias;
     void (*done)(struct esk_schema_operation *operation, enum esk_err err);
     /* Outputs: */
     uint32_t id;
     uint32_t version;
-    /* After a change of settings: the explicit settings before it. */
+    /* After a change of settings: the explicit settings before it, without the alias. */
     struct esk_schema_settings before;
+    bool had_alias;
     /* Delete: the deleted version numbers, as u32. The caller frees it with esk_buffer_fini. */
     struct esk_buffer deleted;
     enum esk_schema_fault fault;

@@ -19,6 +19,13 @@ enum esk_err eski_schema_read_only(struct esk_schema_operation *operation, struc
 enum esk_err eski_schema_number_version(struct esk_schema_operation *operation,
                                         const struct esk_catalogue *catalogue,
                                         struct esk_error *error);
+/* Returns whether an import that asks for the number of the version `old` takes its place. That
+ * version must be soft-deleted, and nothing may reference it. */
+bool eski_schema_is_replaced(const struct esk_schema_operation *operation,
+                             const struct esk_schemas *schemas, const struct esk_schema *old);
+/* If the import replaces a version, sets *entry to its permanent deletion and returns true. */
+bool eski_schema_makes_room(const struct esk_schema_operation *operation,
+                            const struct esk_schemas *schemas, struct esk_catalogue_change *entry);
 /* Returns ESK_ERR_FORBIDDEN if the request specifies an id other than operation->id. */
 enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct esk_error *error);
 
@@ -56,6 +63,8 @@ struct eski_schema_work {
     /* If its code is not ESK_OK, why the schema can only be imported or looked up. */
     struct esk_error flaw;
     struct eski_schema_candidates own; /* Versions of this subject that may equal the new schema. */
+    /* Versions of this subject that may equal it once their references are inlined. */
+    struct eski_schema_candidates inlined;
     /* Versions of any subject that may equal the new schema. */
     struct eski_schema_candidates others;
     /* Versions with which the new schema must be compatible. */

@@ -19,6 +19,7 @@ static const bool is_copied[UINT8_MAX + 1] = {
     [ESK_CATALOGUE_GROUP_SETTINGS] = true,  [ESK_CATALOGUE_TIER_STATE] = true,
     [ESK_CATALOGUE_TIER_TOPIC] = true,      [ESK_CATALOGUE_ACLS_ADDED] = true,
     [ESK_CATALOGUE_BROKER_SETTINGS] = true, [ESK_CATALOGUE_SCHEMA_CONFIG] = true,
+    [ESK_CATALOGUE_SCHEMA_ALIAS] = true,
 };
 
 static void append_if_copied(void *out, struct esk_slice payload) {

@@ -133,6 +133,8 @@ static bool fit_entry(const struct esk_catalogue *catalogue, struct esk_catalogu
     /* The restored topics need the source's defaults, such as its retention. */
     case ESK_CATALOGUE_BROKER_SETTINGS:
         return entry->broker_settings.node == ESK_WHOLE_CLUSTER;
+    case ESK_CATALOGUE_SCHEMA_ALIAS:
+        return catalogue->nodes.count == 0 || catalogue->nodes.level >= ESK_LEVEL_4;
     default:
         return entry->kind == ESK_CATALOGUE_SCHEMA_SETTINGS ||
                entry->kind == ESK_CATALOGUE_SCHEMA_CONFIG ||

@@ -237,7 +237,8 @@ int esk_schema_show(struct esk_session *session) {
 
 int esk_schema_latest(struct esk_session *session) {
     char *path = esk_path("/subjects/", session->arguments->arguments[0],
-                          session->is_json ? "/versions/latest" : "/versions/latest?format=text");
+                          session->is_json ? "/versions/latest?format=stored"
+                                           : "/versions/latest?format=text");
     int code = print_schema(session, path);
     free(path);
     return code;

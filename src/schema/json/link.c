@@ -244,11 +244,22 @@ static enum esk_err follow(struct eski_json_schema *schema, struct eski_json_lin
     return err;
 }
 
+static bool is_fetchable(struct esk_slice uri) {
+    return uri.size > 8 &&
+           (memcmp(uri.data, "http://", 7) == 0 || memcmp(uri.data, "https://", 8) == 0);
+}
+
 enum esk_err eski_json_schema_link(struct eski_json_schema *schema) {
     enum esk_err err = ESK_OK;
+    bool is_main = false;
     for (struct eski_json_link *link = schema->waiting; err == ESK_OK && link != NULL;
          link = link->next) {
+        is_main |= link == *schema->main_links;
         err = follow(schema, link);
+        if (is_main && !link->is_known && find_resource(schema, link) == NULL &&
+            !is_fetchable(link->uri)) {
+            schema->missing_uri = link->uri;
+        }
     }
     return err;
 }

@@ -76,6 +76,7 @@ static enum esk_err load(struct eski_json_schema *schema, const struct esk_schem
     schema->root = schema->texts[count - 1].root;
     bool has_id = esk_json_find(&schema->root, "$id", &id) && id.type == ESK_JSON_STRING;
     for (size_t i = 0; err == ESK_OK && i < count; i++) {
+        schema->main_links = schema->waiting_end;
         err = add_document(schema, source, i, has_id ? id.string : esk_slice("", 0));
         err = eski_wrap_reference(source, i, schema->error, err);
     }
@@ -132,6 +133,7 @@ enum esk_err eski_json_schema_identify(const struct esk_schema_source *source, b
         eski_json_canonical(&identity->canonical, &schema.root);
         eski_forms_append(&forms, &identity->canonical);
         eski_forms_fini(&forms);
+        eski_append(&identity->missing, schema.missing_uri);
     }
     eski_json_schema_fini(&schema);
     return err;

@@ -243,6 +243,7 @@ enum esk_err eski_protobuf_identify(const struct esk_schema_source *source, bool
         eski_forms_append(&forms, &identity->canonical);
         eski_proto_write_shifted(&eski_proto_indexed_file(&set)->top, &identity->details);
         eski_forms_fini(&forms);
+        eski_append(&identity->missing, set.missing_type);
     }
     eski_proto_fini(&set);
     return err;

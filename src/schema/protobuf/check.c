@@ -86,6 +86,7 @@ static enum esk_err unfold_map(const struct eski_proto_set *set, struct eski_pro
     for (const struct eski_proto_field *part = entry->fields; part != NULL; part = part->next) {
         *(part->number == 1 ? &field->key : &field->value) = part->type;
     }
+    field->entry = entry;
     field->type = (struct eski_proto_type){.kind = ESKI_PROTO_MAP};
     return field->key.kind != 0 && field->value.kind != 0
                ? ESK_OK

@@ -432,10 +432,8 @@ enum esk_err eski_protobuf_backward(const struct esk_schema_source *newer,
     return compare_files(newer, older, false, error);
 }
 
-enum esk_err esk_schema_backward_confluent(enum esk_schema_type type,
-                                           struct esk_schema_source newer,
-                                           struct esk_schema_source older,
-                                           struct esk_error *error) {
-    return type == ESK_SCHEMA_PROTOBUF ? compare_files(&newer, &older, true, error)
-                                       : esk_schema_backward(type, newer, older, error);
+enum esk_err eski_protobuf_backward_confluent(const struct esk_schema_source *newer,
+                                              const struct esk_schema_source *older,
+                                              struct esk_error *error) {
+    return compare_files(newer, older, true, error);
 }

@@ -12,6 +12,7 @@ struct printer {
     struct eski_proto_set *set;
     struct esk_buffer *out;
     unsigned depth;
+    bool declares_entries; /* Maps are written as repeated fields with their entry messages. */
 };
 
 static void begin_line(const struct printer *printer) {
@@ -176,7 +177,10 @@ static void print_field(struct printer *printer, const struct eski_proto_message
                     esk_u64_map_put(groups, (uintptr_t)field->type.message, groups) == NULL;
     begin_line(printer);
     esk_buffer_append_text(out, label_of(field, scope->file->edition));
-    if (field->type.kind == ESKI_PROTO_MAP) {
+    if (field->entry != NULL && printer->declares_entries) {
+        esk_buffer_append_text(out, "repeated ");
+        print_name(printer, scope, field->entry->full_name);
+    } else if (field->type.kind == ESKI_PROTO_MAP) {
         esk_buffer_append_text(out, "map<");
         print_type(printer, scope, &field->key);
         esk_buffer_append_text(out, ", ");
@@ -274,8 +278,13 @@ static void print_members(struct printer *printer, const struct eski_proto_messa
     print_fields(printer, scope, &printed);
     print_reserved(printer, scope->reserved, ESKI_PROTO_NUMBER_MAX);
     for (const struct eski_proto_message *inner = scope->messages; inner; inner = inner->next) {
-        if (!inner->is_map_entry && esk_u64_map_get(&printed, (uintptr_t)inner) == NULL) {
+        if ((!inner->is_map_entry || printer->declares_entries) &&
+            esk_u64_map_get(&printed, (uintptr_t)inner) == NULL) {
             open_block(printer, inner->visibility, "message", inner->name);
+            if (inner->is_map_entry) {
+                begin_line(printer);
+                esk_buffer_append_text(printer->out, "option map_entry = true;\n");
+            }
             print_members(printer, inner);
             close_block(printer);
         }
@@ -334,18 +343,41 @@ static void print_file(struct printer *printer, const struct eski_proto_file *fi
     }
 }
 
-enum esk_err esk_schema_proto_text(struct esk_schema_source source, struct esk_buffer *out,
-                                   struct esk_error *error) {
+static enum esk_err print_source(struct esk_schema_source source, bool keeps_indexes,
+                                 struct esk_buffer *out, struct esk_error *error) {
     struct eski_proto_set set;
     struct esk_error own;
+    struct esk_buffer shifted = {0};
     if (!eski_proto_is_base64(source.text)) {
         eski_append(out, source.text);
         return ESK_OK;
     }
     enum esk_err err = eski_proto_init(&set, &source, true, error != NULL ? error : &own);
     if (err == ESK_OK) {
-        print_file(&(struct printer){.set = &set, .out = out}, set.main);
+        eski_proto_write_shifted(&set.main->top, &shifted);
+        struct printer printer = {
+            .set = &set, .out = out, .declares_entries = keeps_indexes && shifted.size > 0};
+        print_file(&printer, set.main);
     }
+    esk_buffer_fini(&shifted);
     eski_proto_fini(&set);
     return err;
+}
+
+enum esk_err esk_schema_proto_text(struct esk_schema_source source, struct esk_buffer *out,
+                                   struct esk_error *error) {
+    return print_source(source, false, out, error);
+}
+
+enum esk_err esk_schema_proto_client_text(struct esk_schema_source source, struct esk_buffer *out,
+                                          struct esk_error *error) {
+    if (print_source(source, true, out, error) != ESK_OK) {
+        eski_append(out, source.text); /* Only an earlier release could read this descriptor. */
+    }
+    return ESK_OK;
+}
+
+bool esk_schema_is_descriptor(struct esk_slice text) {
+    /* A .proto text has other characters within its first line. */
+    return eski_proto_is_base64(esk_slice(text.data, text.size < 256 ? text.size : 256));
 }

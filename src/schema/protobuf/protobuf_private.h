@@ -81,6 +81,7 @@ struct eski_proto_field {
     bool is_implicit; /* Has implicit presence: a zero value is not encoded. */
     struct eski_proto_type type;
     struct eski_proto_type key, value;      /* Only for a map. */
+    const struct eski_proto_message *entry; /* The entry message that a map declared, or NULL. */
     struct eski_proto_type extendee;        /* Only for an extension. */
     const struct eski_proto_message *scope; /* The scope in which an extension is defined. */
     const struct eski_proto_oneof *oneof;
@@ -176,6 +177,7 @@ struct eski_proto_set {
     struct esk_buffer scratch; /* Holds lookup keys. */
     uint64_t work;         /* The bytes of names built for lookups, counted to limit the work. */
     uint64_t option_steps; /* The number of definitions examined for custom options. */
+    struct esk_slice missing_type; /* A type of the main file that no supplied file defines. */
     bool is_lenient;       /* See esk_schema_identify. Unknown types are compared by name. */
     bool needs_descriptor; /* The types of descriptor.proto are large, and few schemas use them. */
 };

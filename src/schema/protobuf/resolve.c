@@ -217,7 +217,11 @@ static enum esk_err resolve(const struct eski_proto_message *scope, struct eski_
     type->name = name;
     type->kind = ESKI_PROTO_NAMED;
     set->needs_descriptor = set->needs_descriptor || eski_proto_is_descriptor_type(name);
-    return file->lacks_imports || eski_proto_is_builtin_type(name)
+    bool is_builtin = eski_proto_is_builtin_type(name);
+    if (file == set->main && !is_builtin && !eski_proto_is_descriptor_type(name)) {
+        set->missing_type = name;
+    }
+    return file->lacks_imports || is_builtin
                ? ESK_OK
                : eski_proto_refuse_if_strict(set, "unknown type", type->name);
 }

@@ -106,6 +106,9 @@ void eski_request_route(struct esk_request *request, const struct esk_http_head 
     if (request->route && request->route->operation == ESK_OPERATION_CONSOLE) {
         request->accept = esk_arena_copy(&request->arena, esk_http_header_find(head, "accept"));
     }
+    if (eski_path_is_registry(request->path)) {
+        eski_registry_identify_client(request, head);
+    }
     if (!eski_access_check_certificate(request)) {
         return;
     }

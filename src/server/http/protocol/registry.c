@@ -4,8 +4,9 @@
 #include "server/http/protocol/server_private.h"
 
 static bool is_own(struct esk_slice segment) {
-    static const char *const own[] = {"subjects",     "compatibility", "config",  "mode",
-                                      "associations", "contexts",      "schemas", "dek-registry"};
+    static const char *const own[] = {"subjects", "compatibility", "config",
+                                      "mode",     "associations",  "contexts",
+                                      "schemas",  "dek-registry",  "v1"};
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
         if (esk_slice_equal(segment, esk_slice_text(own[i]))) {
             return true;
@@ -28,6 +29,29 @@ bool eski_path_is_registry(struct esk_slice path) {
     const uint8_t *slash = memchr(path.data + 1, '/', path.size - 1);
     size_t size = slash != NULL ? (size_t)(slash - path.data) : path.size;
     return is_own(esk_slice(path.data + 1, size - 1));
+}
+
+static bool contains(struct esk_slice value, const char *word) {
+    size_t size = strlen(word);
+    for (size_t at = 0; at + size <= value.size; at++) {
+        if (strncasecmp((const char *)value.data + at, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A client may send Accept several times. */
+void eski_registry_identify_client(struct esk_request *request, const struct esk_http_head *head) {
+    for (uint32_t i = 0; i < head->header_count; i++) {
+        const struct esk_http_header *header = &head->headers[i];
+        request->is_registry_client |=
+            ((header->name.size == 6 && contains(header->name, "accept")) ||
+             (header->name.size == 12 && contains(header->name, "content-type"))) &&
+            contains(header->value, "application/vnd.schemaregistry");
+    }
+    struct esk_slice agent = esk_http_header_find(head, "user-agent");
+    request->is_from_broker = agent.size > 6 && memcmp(agent.data, "esker/", 6) == 0;
 }
 
 void esk_registry_write_error(struct esk_json_writer *writer, int code, const char *text) {

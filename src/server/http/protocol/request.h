@@ -56,6 +56,8 @@ struct esk_request {
     enum esk_request_state state;
     bool keep_alive;
     bool is_head;
+    bool is_registry_client; /* Accept or Content-Type names the schema registry's media type. */
+    bool is_from_broker;     /* The User-Agent is that of a mirror. */
     bool is_http_1_0;
     bool expects_continue;
     bool is_chunked;

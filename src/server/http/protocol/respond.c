@@ -137,7 +137,7 @@ static void fail(struct esk_request *request, enum esk_err err, const char *text
     esk_json_write_key(&writer, "error");
     text = text && *text ? text : esk_err_meaning(err);
     esk_json_write_text(&writer, text);
-    if (request->route ? esk_route_is_registry(request->route)
+    if (request->route ? esk_route_is_registry(request->route) || request->is_registry_client
                        : eski_path_is_registry(request->path)) {
         esk_registry_write_error(&writer, status, text);
     }

@@ -124,6 +124,9 @@ void eski_subject_register_run(struct esk_request *request) {
         if (!authorize_or_look_up(request)) {
             return;
         }
+        call->operation.may_replace =
+            request->is_registry_client &&
+            esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, NULL) == ESK_OK;
         call->operation.any_version = true;
         call->operation.has_confluent_rules = true;
         call->operation.done = registered;

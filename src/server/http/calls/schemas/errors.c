@@ -5,6 +5,62 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+/* Writes the message that Confluent's clients and their users' programs match on. `text` is Esker's
+ * own message. */
+static void phrase(const struct eski_schema_call *call, int code, const char *text, char *out,
+                   size_t size) {
+    const char *subject = (const char *)call->operation.subject.data;
+    int length = call->operation.subject.size > 300 ? 300 : (int)call->operation.subject.size;
+    uint32_t number = call->operation.against != 0 ? call->operation.against : call->number;
+    switch (code) {
+    case ESKI_REGISTRY_NO_SUBJECT:
+        (void)snprintf(out, size, "Subject '%.*s' not found.", length, subject);
+        break;
+    case ESKI_REGISTRY_NO_VERSION:
+        (void)snprintf(out, size, "Version %d not found.", number != 0 ? (int)number : -1);
+        break;
+    case ESKI_REGISTRY_NO_SCHEMA:
+        (void)snprintf(out, size, number != 0 ? "Schema %u not found" : "Schema not found", number);
+        break;
+    case ESKI_REGISTRY_SUBJECT_DELETED:
+    case ESKI_REGISTRY_VERSION_DELETED:
+    case ESKI_REGISTRY_SUBJECT_NOT_DELETED:
+    case ESKI_REGISTRY_VERSION_NOT_DELETED: {
+        char version[24] = "";
+        if (code >= ESKI_REGISTRY_VERSION_DELETED) {
+            (void)snprintf(version, sizeof version, " Version %u", number);
+        }
+        (void)snprintf(out, size, "Subject '%.*s'%s %s", length, subject, version,
+                       code % 2 == 0 ? "was soft deleted.Set permanent=true to delete permanently"
+                                     : "was not deleted first before being permanently deleted");
+        break;
+    }
+    case ESKI_REGISTRY_NO_OWN_LEVEL:
+    case ESKI_REGISTRY_NO_OWN_MODE:
+        (void)snprintf(out, size, "Subject '%.*s' does not have subject-level %s configured",
+                       length, subject,
+                       code == ESKI_REGISTRY_NO_OWN_MODE ? "mode" : "compatibility");
+        break;
+    case ESKI_REGISTRY_INCOMPATIBLE:
+        (void)snprintf(out, size,
+                       "Schema being registered is incompatible with an earlier schema for subject "
+                       "\"%.*s\", details: %s",
+                       length, subject, text);
+        break;
+    default:
+        (void)snprintf(out, size, "%s%s",
+                       code == ESKI_REGISTRY_INVALID_SCHEMA ? "Invalid schema, details: "
+                       : code == ESKI_REGISTRY_INVALID_VERSION
+                           ? "The specified version is not a valid version id: "
+                       : code == ESKI_REGISTRY_INVALID_LEVEL ? "Invalid compatibility level: "
+                       : code == ESKI_REGISTRY_INVALID_MODE  ? "Invalid mode: "
+                       : code == ESKI_REGISTRY_REFERRED_TO
+                           ? "One or more references exist to the schema: "
+                           : "",
+                       text);
+    }
+}
+
 void eski_registry_fail(struct esk_request *request, int status, int code, const char *format,
                         ...) {
     char text[ESK_ERROR_TEXT_BYTES];
@@ -16,7 +72,12 @@ void eski_registry_fail(struct esk_request *request, int status, int code, const
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "error");
     esk_json_write_text(&writer, text);
-    if (esk_route_is_registry(request->route)) {
+    if (request->is_registry_client) {
+        char message[ESK_ERROR_TEXT_BYTES + 512];
+        phrase(esk_request_call(request, sizeof(struct eski_schema_call)), code, text, message,
+               sizeof message);
+        esk_registry_write_error(&writer, code, message);
+    } else if (esk_route_is_registry(request->route)) {
         esk_registry_write_error(&writer, code, text);
     }
     esk_json_close_object(&writer);

@@ -2,7 +2,7 @@
 /* Converts a schema, on the helper thread, to the form that the query selects.
  * format=serialized gives a base64 descriptor, for clients that cannot parse .proto files.
  * format=text gives a .proto file, for people. format=resolved gives an Avro schema that needs no
- * references. */
+ * references. Without a format, a descriptor becomes a .proto file that keeps its indexes. */
 #include "server/http/calls/schemas/schemas_private.h"
 
 #include "broker/registry/denials.h"
@@ -69,16 +69,20 @@ static void respond_as(struct esk_request *request, const struct eski_registry_q
     struct esk_schema_view *view = &call->view;
     struct esk_error error;
     bool resolves = view->type == ESK_SCHEMA_AVRO && query->is_resolved && view->links.size > 0;
-    if (!resolves &&
-        (view->type != ESK_SCHEMA_PROTOBUF || !(query->is_serialized || query->is_text))) {
+    bool converts = view->type == ESK_SCHEMA_PROTOBUF &&
+                    (query->is_serialized || query->is_text ||
+                     (!query->is_stored && esk_schema_is_descriptor(view->text)));
+    call->max_id = query->fetches_max_id ? esk_broker_schema_id_max(request->broker) : 0;
+    if (!resolves && !converts) {
         respond(request);
         return;
     }
     struct job *job = esk_alloc_zeroed(1, sizeof *job);
     *job = (struct job){.request = request, .respond = respond};
-    job->convert = resolves         ? esk_schema_avro_resolved
-                   : query->is_text ? esk_schema_proto_text
-                                    : esk_schema_descriptor;
+    job->convert = resolves               ? esk_schema_avro_resolved
+                   : query->is_text       ? esk_schema_proto_text
+                   : query->is_serialized ? esk_schema_descriptor
+                                          : esk_schema_proto_client_text;
     /* Only the resolved form contains the referenced schemas. */
     enum esk_err err = resolves ? esk_broker_schema_check_links(request->broker, &request->caller,
                                                                 view->links, &error)

@@ -19,6 +19,35 @@ bool eski_subject_take(struct esk_request *request) {
     }
     call->operation.caller = &request->caller;
     call->operation.subject = subject;
+    const char *first = request->route->segments[0];
+    if (strcmp(first, "config") == 0 || strcmp(first, "mode") == 0 ||
+        !eski_subject_unalias(request)) {
+        return true;
+    }
+    /* The handlers of the routes that any key may call check the subject themselves. */
+    subject = call->operation.subject;
+    enum esk_err err = request->route->access == ESK_ACCESS_ADMIN
+                           ? esk_request_check_subject(request, subject, NULL)
+                       : request->route->access == ESK_ACCESS_KEY ||
+                               esk_caller_may_read_subject(&request->caller, subject)
+                           ? ESK_OK
+                           : ESK_ERR_FORBIDDEN;
+    if (err != ESK_OK) {
+        esk_respond_error_text(request, err,
+                               "the subject is an alias, and the caller lacks this right on the "
+                               "subject that it stands for");
+    }
+    return err == ESK_OK;
+}
+
+bool eski_subject_unalias(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    struct esk_slice target = esk_broker_schema_unalias(request->broker, call->operation.subject);
+    if (target.data == call->operation.subject.data) {
+        return false;
+    }
+    memcpy(call->alias_target, target.data, target.size);
+    call->operation.subject = esk_slice(call->alias_target, target.size);
     return true;
 }
 
@@ -66,7 +95,9 @@ enum {
     LATEST_ONLY,
     VERBOSE,
     FORCE,
+    RECURSIVE,
     NORMALIZE,
+    FETCH_MAX_ID,
     RULES,
     FORMAT,
     PREFIX,
@@ -113,7 +144,9 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         [LATEST_ONLY] = {.name = "latestOnly", .is_text = true},
         [VERBOSE] = {.name = "verbose", .is_text = true},
         [FORCE] = {.name = "force", .is_text = true},
+        [RECURSIVE] = {.name = "recursive", .is_text = true},
         [NORMALIZE] = {.name = "normalize", .is_text = true},
+        [FETCH_MAX_ID] = {.name = "fetchMaxId", .is_text = true},
         [RULES] = {.name = "rules", .is_text = true},
         [FORMAT] = {.name = "format", .is_text = true},
         [PREFIX] = {.name = "subjectPrefix", .is_text = true},
@@ -122,7 +155,7 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         [LIMIT] = {.name = "limit", .low = INT32_MIN, .high = INT64_MAX},
     };
     struct esk_error error;
-    *query = (struct eski_registry_query){.is_default_to_global = true};
+    *query = (struct eski_registry_query){.is_default_to_global = !request->is_registry_client};
     if (esk_query_read(request, parameters, PARAMETER_COUNT, &error) != ESK_OK ||
         !read_switch(&parameters[DELETED], &query->is_deleted, &error) ||
         !read_switch(&parameters[DELETED_ONLY], &query->is_deleted_only, &error) ||
@@ -131,6 +164,8 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
         !read_switch(&parameters[VERBOSE], &query->is_verbose, &error) ||
         !read_switch(&parameters[FORCE], &query->is_forced, &error) ||
         !read_switch(&parameters[NORMALIZE], &query->is_normalized, &error) ||
+        !read_switch(&parameters[FETCH_MAX_ID], &query->fetches_max_id, &error) ||
+        !read_switch(&parameters[RECURSIVE], &query->is_recursive, &error) ||
         !read_switch(&parameters[PERMANENT], &query->is_permanent, &error) ||
         !read_switch(&parameters[DEFAULT_TO_GLOBAL], &query->is_default_to_global, &error)) {
         eski_registry_fail(request, 400, 400, "%s", error.text);
@@ -139,6 +174,9 @@ bool eski_registry_query_take(struct esk_request *request, struct eski_registry_
     query->is_serialized = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("serialized"));
     query->is_text = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("text"));
     query->is_resolved = esk_slice_equal(parameters[FORMAT].text, esk_slice_text("resolved"));
+    /* A mirror must get the stored text, from which a schema's GUID is computed. */
+    query->is_stored = request->is_from_broker || !esk_route_is_registry(request->route) ||
+                       esk_slice_equal(parameters[FORMAT].text, esk_slice_text("stored"));
     query->has_esker_rules = esk_slice_equal(parameters[RULES].text, esk_slice_text("esker"));
     query->prefix = without_context(parameters[PREFIX].text);
     query->subject = parameters[SUBJECT].text;

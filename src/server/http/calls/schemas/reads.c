@@ -2,6 +2,9 @@
 /* The read routes of Confluent's schema registry API: schemas by id, subjects and versions. */
 #include "server/http/calls/schemas/schemas_private.h"
 
+#include "base/version.h"
+#include "broker/topics/topics.h"
+
 /* --- Reading schemas by id --- */
 
 /* Sets call->view to the id's version in the query's subject, or else to the first version with the
@@ -295,6 +298,34 @@ void eski_registry_contexts_run(struct esk_request *request) {
     esk_json_open_array(&writer);
     esk_json_write_text(&writer, ".");
     esk_json_close_array(&writer);
+    esk_respond(request, 200);
+}
+
+void eski_registry_cluster_run(struct esk_request *request) {
+    const char *id = esk_broker_cluster_id(request->broker);
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "scope");
+    esk_json_open_object(&writer);
+    esk_json_write_key(&writer, "path");
+    esk_json_open_array(&writer);
+    esk_json_close_array(&writer);
+    esk_json_write_key(&writer, "clusters");
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "kafka-cluster", id);
+    eski_write_text(&writer, "schema-registry-cluster", "schema-registry");
+    esk_json_close_object(&writer);
+    esk_json_close_object(&writer);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+void eski_registry_version_run(struct esk_request *request) {
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    eski_write_text(&writer, "version", ESK_VERSION);
+    eski_write_text(&writer, "commitId", esk_git_commit);
+    esk_json_close_object(&writer);
     esk_respond(request, 200);
 }
 

@@ -57,6 +57,7 @@ static void registered(struct esk_schema_operation *operation, enum esk_err err)
 
 void eski_schema_create_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    (void)eski_subject_unalias(request);
     request->target = call->operation.subject;
     if (esk_request_check_subject(request, request->target, &request->error) != ESK_OK) {
         esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
@@ -102,7 +103,7 @@ static void write_labels(struct esk_json_writer *writer, const struct esk_schema
     esk_json_write_text(writer, esk_schema_type_name(view->type));
 }
 
-static bool is_listed(struct esk_request *request, const struct esk_schema_view *view) {
+bool eski_schema_is_listed(struct esk_request *request, const struct esk_schema_view *view) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct eski_registry_query *query = &call->query;
     struct esk_schema_view latest;
@@ -128,7 +129,7 @@ static void list_id(struct esk_request *request, struct esk_json_writer *writer,
                     struct esk_schema_view *view) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     do {
-        if (is_listed(request, view)) {
+        if (eski_schema_is_listed(request, view)) {
             call->shown++;
             esk_json_open_object(writer);
             write_labels(writer, view);
@@ -167,15 +168,19 @@ static bool fill_list(struct esk_request *request, struct esk_buffer *out) {
 
 void eski_schema_list_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    if (eski_registry_query_take(request, &call->query)) {
+    if (!eski_registry_query_take(request, &call->query)) {
+        return;
+    }
+    if (request->is_registry_client) {
+        eski_respond_schema_array(request);
+    } else {
         esk_respond_fill(request, fill_list);
     }
 }
 
 /* --- Reading one schema --- */
 
-/* Writes the next piece of a schema response. The text may span several pieces. */
-static bool fill_schema(struct esk_request *request, struct esk_buffer *out) {
+bool eski_schema_fill(struct esk_request *request, struct esk_buffer *out) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     const struct esk_schema_view *view = &call->view;
     struct esk_json_writer writer = esk_json_writer(out);
@@ -187,6 +192,13 @@ static bool fill_schema(struct esk_request *request, struct esk_buffer *out) {
         esk_json_write_key(&writer, "schemaType");
         esk_json_write_text(&writer, esk_schema_type_label(view->type));
         eski_schema_references_write(&writer, view->links);
+        if (view->is_deleted && call->operation.subject.size + call->listed.size > 0) {
+            esk_json_write_key(&writer, "deleted"); /* An id is never deleted, only a version. */
+            esk_json_write_bool(&writer, true);
+        }
+        if (call->max_id > 0) {
+            eski_write_number(&writer, "maxId", call->max_id);
+        }
         esk_json_write_key(&writer, "schema");
         esk_buffer_u8(out, '"');
     }
@@ -212,7 +224,7 @@ void eski_respond_schema(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     esk_schema_view_retain(&call->view);
     request->clean = release_view;
-    esk_respond_fill(request, fill_schema);
+    esk_respond_fill(request, eski_schema_fill);
 }
 
 /* Parses an id or version, which must consist of digits only. */

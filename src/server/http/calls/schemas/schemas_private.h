@@ -37,11 +37,14 @@ struct eski_registry_query {
     bool is_latest_only;
     bool is_verbose;
     bool is_forced;
+    bool is_recursive;
     bool has_esker_rules; /* rules=esker: check compatibility as POST /schemas does. */
     bool is_serialized;   /* Return a protobuf schema as a descriptor. */
     bool is_text;         /* Return a protobuf schema as a .proto file. */
     bool is_resolved;     /* Return an Avro schema with the definitions of its references. */
+    bool is_stored;       /* Return the text as it was registered. */
     bool is_normalized;
+    bool fetches_max_id;
     struct esk_slice prefix;
     struct esk_slice subject;
     uint64_t offset;
@@ -56,6 +59,11 @@ struct eski_schema_call {
     uint32_t number;             /* An id or version; 0 means the latest version. */
     uint32_t shown;              /* The number of list items written so far. */
     bool has_begun;
+    bool names_validate_fields; /* The response to PUT /config repeats that setting. */
+    bool is_config_valid;       /* The body of PUT /config has a setting, and no invalid one. */
+    uint32_t max_id;            /* The response has this maxId, unless it is 0. */
+    struct esk_buffer listed;   /* The struct esk_schema_view of a list that has the texts. */
+    uint8_t alias_target[ESK_SCHEMA_SUBJECT_BYTES_MAX];
     struct eski_registry_query query; /* Kept for handlers that use the query later. */
 };
 
@@ -66,6 +74,14 @@ bool eski_schema_number(struct esk_slice text, uint32_t *number);
 void eski_respond_id(struct esk_request *request);
 /* Responds with the schema in the call's `view`. */
 void eski_respond_schema(struct esk_request *request);
+
+/* Writes the next piece of the call's `view`, and returns true after the last one. */
+bool eski_schema_fill(struct esk_request *request, struct esk_buffer *out);
+/* Returns whether GET /schemas lists the version, and counts it for the query's page. */
+bool eski_schema_is_listed(struct esk_request *request, const struct esk_schema_view *view);
+
+/* list.c: responds to GET /schemas as Confluent's registry does. */
+void eski_respond_schema_array(struct esk_request *request);
 
 /* format.c: like eski_respond_schema, in the form that the query's `format` selects. */
 void eski_respond_schema_as(struct esk_request *request, const struct eski_registry_query *query);
@@ -93,8 +109,12 @@ void eski_registry_unknown_subject(struct esk_request *request);
 
 /* path.c: these functions run in the loop. On invalid input, the _take functions respond with an
  * error and return false. */
-/* Reads the first path parameter as the operation's subject, and sets its caller. */
+/* Reads the first path parameter as the operation's subject, and sets its caller. Except under
+ * /config and /mode, an alias is replaced by its subject, on which the caller needs the right too.
+ */
 bool eski_subject_take(struct esk_request *request);
+/* Replaces the operation's subject if it is an alias, and returns whether it was one. */
+bool eski_subject_unalias(struct esk_request *request);
 /* Like eski_subject_take, and checks that the caller may read the subject. */
 bool eski_subject_take_readable(struct esk_request *request);
 /* Reads the second path parameter into the call's `number`; "latest" becomes 0. */

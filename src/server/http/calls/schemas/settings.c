@@ -31,9 +31,10 @@ static void respond_name(struct esk_request *request, const char *key, const cha
     esk_respond(request, 200);
 }
 
-/* Responds with those of the level and `normalize` that are set. */
+/* Responds with those of the level, `normalize` and the alias that are set. */
 static void respond_config(struct esk_request *request, const char *level_key,
                            struct esk_schema_settings settings) {
+    const struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     if (settings.level != 0) {
@@ -42,6 +43,14 @@ static void respond_config(struct esk_request *request, const char *level_key,
     if (settings.normalize != 0) {
         esk_json_write_key(&writer, "normalize");
         esk_json_write_bool(&writer, settings.normalize == ESK_SCHEMA_NORMALIZE_TRUE);
+    }
+    if (call->names_validate_fields) {
+        esk_json_write_key(&writer, "validateFields");
+        esk_json_write_bool(&writer, false);
+    }
+    if (settings.alias.size > 0) {
+        esk_json_write_key(&writer, "alias");
+        esk_json_write_string(&writer, settings.alias);
     }
     esk_json_close_object(&writer);
     esk_respond(request, 200);
@@ -59,7 +68,9 @@ static void show(struct esk_request *request, bool is_mode) {
     }
     struct esk_schema_settings own =
         esk_broker_schema_settings(request->broker, subject, &in_force);
-    bool has_own = subject.size == 0 || (is_mode ? own.mode : own.level | own.normalize) != 0;
+    bool has_own = subject.size == 0 || (is_mode ? own.mode : own.level | own.normalize) != 0 ||
+                   (!is_mode && own.alias.size > 0);
+    in_force.alias = own.alias;
     if (!has_own && !query.is_default_to_global) {
         eski_registry_fail(
             request, 404, is_mode ? ESKI_REGISTRY_NO_OWN_MODE : ESKI_REGISTRY_NO_OWN_LEVEL,
@@ -100,22 +111,41 @@ static struct esk_request *request_of(struct esk_schema_operation *operation) {
 
 /* Refuses the settings that Esker does not implement, instead of ignoring them. */
 static enum esk_err refuse_others(const struct esk_json_value *body, struct esk_error *error) {
-    static const char *const known[] = {"compatibility", "compatibilityLevel", "normalize"};
+    static const char *const known[] = {"compatibility", "compatibilityLevel", "normalize",
+                                        "alias"};
     struct esk_json_iterator each = esk_json_each(body);
     struct esk_json_value value;
     struct esk_slice key;
     while (esk_json_next_field(&each, &key, &value)) {
-        bool is_known = value.type == ESK_JSON_NULL;
-        for (size_t i = 0; i < 3 && !is_known; i++) {
+        /* Esker never validates the names of fields. */
+        bool is_known = value.type == ESK_JSON_NULL ||
+                        (esk_slice_equal(key, esk_slice_text("validateFields")) &&
+                         value.type == ESK_JSON_BOOL && !value.boolean);
+        for (size_t i = 0; i < 4 && !is_known; i++) {
             is_known = esk_slice_equal(key, esk_slice_text(known[i]));
         }
         if (!is_known) {
             return esk_fail(error, ESK_ERR_INVALID,
-                            "'%.*s' is not supported; compatibility and normalize are",
+                            "'%.*s' is not supported; compatibility, normalize and alias are",
                             key.size > 100 ? 100 : (int)key.size, (const char *)key.data);
         }
     }
     return ESK_OK;
+}
+
+/* An empty alias removes the alias. */
+static enum esk_err read_alias(struct esk_request *request, const struct esk_json_value *value,
+                               struct esk_error *error) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    struct esk_slice alias;
+    enum esk_err err = esk_body_text("alias", value, &alias, error);
+    call->operation.clears_alias = true;
+    if (err == ESK_OK && alias.size > 0 &&
+        (err = esk_schema_subject_check(alias, error)) == ESK_OK) {
+        memcpy(call->alias_target, alias.data, alias.size);
+        call->operation.set.alias = esk_slice(call->alias_target, alias.size);
+    }
+    return err;
 }
 
 enum esk_err eski_registry_level_read(struct esk_request *request,
@@ -134,15 +164,23 @@ enum esk_err eski_registry_level_read(struct esk_request *request,
         err = esk_body_text("compatibility", &value, &name, error);
     }
     call->operation.set.level = number_of(esk_schema_level_names, ESK_SCHEMA_LEVELS, name);
-    /* With an unknown level nothing is set, which is refused later with the registry's code. */
-    if (err == ESK_OK && (name.size == 0 || call->operation.set.level != 0) &&
-        esk_json_find(body, "normalize", &value) && value.type != ESK_JSON_NULL) {
+    if (err == ESK_OK && esk_json_find(body, "alias", &value) && value.type != ESK_JSON_NULL) {
+        err = read_alias(request, &value, error);
+    }
+    if (err == ESK_OK && esk_json_find(body, "normalize", &value) && value.type != ESK_JSON_NULL) {
         if (value.type != ESK_JSON_BOOL) {
             return esk_fail(error, ESK_ERR_INVALID, "normalize must be true or false");
         }
         call->operation.set.normalize =
             value.boolean ? ESK_SCHEMA_NORMALIZE_TRUE : ESK_SCHEMA_NORMALIZE_FALSE;
     }
+    call->names_validate_fields =
+        esk_json_find(body, "validateFields", &value) && value.type == ESK_JSON_BOOL;
+    /* An unknown level is refused later, with the registry's code. */
+    call->is_config_valid = name.size > 0
+                                ? call->operation.set.level != 0
+                                : call->operation.set.normalize != 0 ||
+                                      call->operation.clears_alias || call->names_validate_fields;
     return err;
 }
 
@@ -152,7 +190,9 @@ enum esk_err eski_registry_mode_read(struct esk_request *request, const struct e
     struct esk_json_value value;
     struct esk_slice name = esk_slice("", 0);
     enum esk_err err = esk_body_object(body, error);
-    if (err == ESK_OK && esk_json_find(body, "mode", &value)) {
+    bool is_given = err == ESK_OK && esk_json_find(body, "mode", &value);
+    call->operation.clear.mode = is_given && value.type == ESK_JSON_NULL;
+    if (is_given && value.type != ESK_JSON_NULL) {
         err = esk_body_text("mode", &value, &name, error);
     }
     call->operation.set.mode = number_of(modes, MODE_COUNT, name);
@@ -172,10 +212,10 @@ static void set_done(struct esk_schema_operation *operation, enum esk_err err) {
 static void set(struct esk_request *request, bool is_mode) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_schema_operation *operation = &call->operation;
-    if (is_mode && operation->set.mode == 0) {
+    if (is_mode && operation->set.mode == 0 && operation->clear.mode == 0) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_MODE,
                            "mode must be READWRITE, READONLY, READONLY_OVERRIDE or IMPORT");
-    } else if (!is_mode && operation->set.level == 0 && operation->set.normalize == 0) {
+    } else if (!is_mode && !call->is_config_valid) {
         eski_registry_fail(request, 422, ESKI_REGISTRY_INVALID_LEVEL,
                            "compatibility must be NONE, BACKWARD, FORWARD or FULL, or one of the "
                            "last three with _TRANSITIVE");
@@ -183,6 +223,11 @@ static void set(struct esk_request *request, bool is_mode) {
                esk_authorize_cluster(&request->caller, ESK_ACL_ALTER, &request->error) != ESK_OK) {
         /* An import chooses schema ids, which all subjects share. */
         esk_respond_error(request, ESK_ERR_FORBIDDEN, &request->error);
+    } else if (operation->set.alias.size > 0 &&
+               !esk_caller_may_read_subject(&request->caller, operation->set.alias)) {
+        /* A topic's records are decoded with the schemas of its subject's alias. */
+        esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
+                               "the caller may not read the subject that the alias names");
     } else if (eski_registry_query_take(request, &call->query)) {
         operation->is_forced = call->query.is_forced;
         operation->done = set_done;
@@ -216,7 +261,8 @@ static void unset_done(struct esk_schema_operation *operation, enum esk_err err)
     struct esk_request *request = request_of(operation);
     bool is_mode = operation->clear.mode != 0;
     struct esk_schema_settings before = operation->before;
-    bool had_own = (is_mode ? before.mode : before.level | before.normalize) != 0;
+    bool had_own =
+        (is_mode ? before.mode : before.level | before.normalize | operation->had_alias) != 0;
     if (err) {
         eski_registry_fail_operation(operation, err);
     } else if (!had_own && operation->subject.size > 0) {
@@ -226,7 +272,7 @@ static void unset_done(struct esk_schema_operation *operation, enum esk_err err)
             operation->subject.size > 300 ? 300 : (int)operation->subject.size,
             (const char *)operation->subject.data, is_mode ? "mode" : "compatibility level");
     } else if (is_mode) {
-        respond_name(request, "mode", modes[before.mode]);
+        respond_name(request, "mode", modes[before.mode ? before.mode : ESK_SCHEMA_MODE_READWRITE]);
     } else {
         before.level = before.level ? before.level : ESK_SCHEMA_LEVEL_BACKWARD;
         respond_config(request, "compatibilityLevel", before);
@@ -238,6 +284,7 @@ static void unset(struct esk_request *request, bool is_mode) {
     struct esk_schema_operation *operation = &call->operation;
     operation->clear =
         (struct esk_schema_settings){.level = !is_mode, .mode = is_mode, .normalize = !is_mode};
+    operation->clears_alias = !is_mode;
     operation->done = unset_done;
     esk_broker_schema_set(request->broker, operation);
 }
@@ -249,6 +296,19 @@ void eski_registry_config_delete_run(struct esk_request *request) {
 void eski_subject_config_delete_run(struct esk_request *request) {
     if (eski_subject_take(request)) {
         unset(request, false);
+    }
+}
+
+void eski_registry_mode_delete_run(struct esk_request *request) {
+    struct eski_registry_query query;
+    if (!eski_registry_query_take(request, &query)) {
+        return;
+    }
+    if (query.is_recursive) {
+        eski_registry_fail(request, 422, ESKI_REGISTRY_NOT_PERMITTED,
+                           "recursive is not supported; delete each subject's mode instead");
+    } else {
+        unset(request, true);
     }
 }
 
