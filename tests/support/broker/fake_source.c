@@ -78,8 +78,12 @@ void fake_source_init(struct fake_source *source, struct esk_slice credentials) 
     fake_platform_init(&source->fake);
     source->fake.disk.random_byte = 0;
     source->read_bytes = SIZE_MAX;
-    source->dialer = (struct esk_dialer){load_tls,     free_tls,    open_stream,
-                                         write_stream, read_stream, close_stream};
+    source->dialer = (struct esk_dialer){.tls_load = load_tls,
+                                         .tls_free = free_tls,
+                                         .open = open_stream,
+                                         .write = write_stream,
+                                         .read = read_stream,
+                                         .close = close_stream};
     source->broker.options.platform = &source->fake.disk.platform;
     source->broker.options.dialer = &source->dialer;
     source->broker.options.mirror_credentials = "/data";
