@@ -336,6 +336,19 @@ def read(run, site, log, reader, offset, committed, pages_max=None, meanwhile=()
 # --- Offsets ---
 
 
+def check_epochs(run, site, log):
+    """A consumer that has read a batch is never told that the log was truncated below its end."""
+    offset = run.draw_offset(log)
+    page = site.ask(log, "Fetch", 12, **fetch_request(run, site, {log: offset}, False))
+    heads = [head for head in wire.decode_batches(page["Records"] or b"")
+             if head["leader_epoch"] > 0]
+    for head in heads[:1] + heads[-1:]:
+        asked = {"Partition": log.partition, "LeaderEpoch": head["leader_epoch"]}
+        end = site.ask(log, "OffsetForLeaderEpoch", 4, ReplicaId=-1,
+                       Topics=[{"Topic": log.topic, "Partitions": [asked]}])["EndOffset"]
+        assert head["end"] <= end <= log.end, f"epoch {head['leader_epoch']} of {log} ends at {end}"
+
+
 def list_offsets(run, site, log):
     """The times that are searched lie in the future, so that no marker matches them."""
     draw = run.random
@@ -353,6 +366,7 @@ def list_offsets(run, site, log):
         largest = site.list_offset(log, -3)
         assert largest["Timestamp"] >= kept_ms, f"the largest timestamp of {log}: {largest}"
         log.check_search(largest["Timestamp"], largest["Offset"], False)
+    check_epochs(run, site, log)
     for offset in {log.start - 1, log.end + 1} - {-1}:
         site.ask(log, "Fetch", 12, expected=(Errors.OFFSET_OUT_OF_RANGE,),
                  **fetch_request(run, site, {log: offset}, False))

@@ -52,10 +52,7 @@ class Run:
             "--log-level", "debug"]
         self.logs = [log for number, policy in enumerate(draw.sample(POLICIES, 2))
                      for log in self.draw_topic(f"topic-{number}", policy)]
-        self.operations = [operation
-                           for operation, mean in (upkeep.UPKEEP | successors.SUCCESSORS).items()
-                           for _ in range(int(mean + draw.random()))]
-        draw.shuffle(self.operations)
+        self.operations = self.draw_operations()
         self.site = self.standby = self.standby_logs = None
 
     def note(self, text):
@@ -79,6 +76,15 @@ class Run:
         if self.nodes > 1 and draw.random() < 0.15:
             config["replicas"] = 1
         return [Log(name, partition, config) for partition in range(draw.choice([1, 1, 2]))]
+
+    def draw_operations(self):
+        """Returns each operation with a number that seeds its steps. A new kind of operation leaves
+        the others as they are."""
+        drawn = []
+        for operation, mean in (upkeep.UPKEEP | successors.SUCCESSORS).items():
+            draw = random.Random(f"{self.seed}/{operation.__name__}")
+            drawn += [(draw.random(), operation) for _ in range(int(mean + draw.random()))]
+        return sorted(drawn)
 
     def draw_offset(self, log):
         """Prefers the offsets at which something begins or ends."""
@@ -115,10 +121,6 @@ class Run:
     def wrote(self, log):
         if self.cleans_always:
             log.allow_compaction()
-
-    def batch_bytes_max(self, log):
-        """Returns a bound for the size of one batch."""
-        return max((len(record.value or b"") for record in log.records), default=0) * 6 + 40000
 
     def await_bounds(self, log):
         until(lambda: self.site.bounds(log) == (log.start, log.stable, log.end),
@@ -159,13 +161,13 @@ class Run:
 
     # --- The steps ---
 
-    def next_step(self, name):
+    def next_step(self, name, seed):
         self.step += 1
-        self.random = random.Random(f"{self.seed}/{self.step}")
+        self.random = random.Random(seed)
         self.note(f"--- {name}")
 
-    def perform(self, operation):
-        self.next_step("writes")
+    def perform(self, number, operation):
+        self.next_step("writes", number)
         suited = [log for log in self.logs if SUITS.get(operation, "") in
                   ("tiered,delete" if log.config.get("tiered") else log.config["cleanup_policy"])]
         log = self.random.choice(suited or self.logs)
@@ -173,14 +175,14 @@ class Run:
         self.write_some(3, log)
         if self.random.random() < 0.25:
             self.follow(log)
-        self.next_step(f"{operation.__name__} of {log}")
+        self.next_step(f"{operation.__name__} of {log}", number + 1)
         operation(self, log)
-        self.next_step("reads")
+        self.next_step("reads", number + 2)
         self.read_some(3, log)
         self.read_some(1)
 
     def check_everything(self):
-        self.next_step("the last reads")
+        self.next_step("the last reads", self.seed)
         self.end_transactions()
         if self.standby:
             successors.check_mirror(self, None)
@@ -203,8 +205,8 @@ class Run:
                                                "config": log.config})
         self.site.settle()
         self.restart_clients()
-        for operation in self.operations:
-            self.perform(operation)
+        for number, operation in self.operations:
+            self.perform(number, operation)
         self.check_everything()
         successors.drop_mirror(self)
         self.site.close()

@@ -39,6 +39,7 @@ class Site:
     def __init__(self, cluster, is_cluster, authority, paths):
         self.cluster, self.is_cluster, self.paths = cluster, is_cluster, paths
         self.brokers, self.connections, self.leaders, self.topic_ids = [], {}, {}, {}
+        self.paused = None
         self.tls = authority and ssl.create_default_context(cafile=authority.certificate)
         self.pair = authority and authority.server()
 
@@ -63,7 +64,7 @@ class Site:
 
     @property
     def running(self):
-        return [broker for broker in self.brokers if broker.running]
+        return [broker for broker in self.brokers if broker.running and broker is not self.paused]
 
     def settle(self):
         """Unlike Cluster.settle, this leaves the balancer to move leaders during later steps."""
@@ -105,11 +106,12 @@ class Site:
         for broker in self.running:
             self.stop(broker, kills=self.is_cluster, counts=False)
 
+    def raft_row(self, broker, log):
+        return next(row for row in self.call("GET", "/raft", broker=broker)["partitions"]
+                    if (row["topic"], row["partition"]) == (log.topic, log.partition))
+
     def folder(self, broker, log):
-        """Returns the folder of a replica, or None if the node has no replica."""
-        return next((broker.data_dir / "groups" / f"{row['group_id']:016x}"
-                     for row in self.call("GET", "/raft", broker=broker)["partitions"]
-                     if (row["topic"], row["partition"]) == (log.topic, log.partition)), None)
+        return broker.data_dir / "groups" / f"{self.raft_row(broker, log)['group_id']:016x}"
 
     # --- Connections ---
 

@@ -4,7 +4,9 @@
 import contextlib
 import os
 import shutil
+import signal
 
+from harness.broker import pause
 from harness.waiting import attempts, until
 from log_model import readers, writers
 
@@ -124,22 +126,64 @@ def outage(run, log):
         shutil.rmtree(broker.data_dir / "journal")
     broker.start(ready=False).wait_for_event("ready")
     run.site.settle()
-    move(run, log, broker)
+    lead_at(run, log, broker)
 
 
-def move(run, log, leader=None):
+def depose(run, log):
+    """A leader stores a batch that no follower gets, and the next leader overwrites it. The
+    producer then repeats the batch at the first leader."""
+    site = run.site
+    if len(site.brokers) != 3 or not all(has_other_replicas(run, each) for each in run.logs):
+        return
+    leader = site.leader(log)
+    followers = [broker for broker in site.brokers if broker is not leader]
+
+    def overwrite(_):
+        until(lambda: site.raft_row(leader, log)["role"] != "leader" or
+              site.raft_row(leader, log)["last_index"] > stored_index, "the leader's entry")
+        pause(leader.process)
+        site.paused = leader
+        for broker in followers:
+            site.stop(broker, kills=True, counts=False)
+        for broker in followers:
+            broker.start(ready=False)
+        for broker in followers:
+            broker.wait_for_event("ready")
+        writers.write_kafka(run, log)
+        leader.process.send_signal(signal.SIGCONT)
+        site.paused = None
+        site.settle()
+        if run.random.random() < 0.5:
+            restart(run, [leader], kills=True)
+        lead_at(run, log, leader)
+
+    stored_index = site.raft_row(leader, log)["last_index"]
+    with contextlib.ExitStack() as stack:
+        for broker in site.brokers:
+            stack.callback(lambda broker=broker: broker.process.send_signal(signal.SIGCONT))
+        for broker in followers:
+            site.count_paths(broker)
+        run.idempotent.write(log, run.random.choice([None, writers.LARGE]), interrupt=overwrite,
+                             prepare=lambda: [pause(broker.process) for broker in followers])
+    run.paths["deposed_leaders"] += 1
+
+
+def lead_at(run, log, leader, writes=0):
     if len(run.site.brokers) == 1:
         return
-    leader = leader or run.any_broker()
     others = run.random.sample([each for each in run.site.brokers if each is not leader], 2)
     nodes = [broker.node for broker in [leader, *others][:log.config.get("replicas", 3)]]
     run.note(f"move {log} to {nodes}")
     run.site.call("POST", "/cluster/moves",
                   {"topic": log.topic, "partition": log.partition, "nodes": nodes})
-    run.write_some(3)
+    run.write_some(writes)
     until(lambda: run.site.find(log) is leader, f"{leader.rack} as the leader of {log}")
     run.site.settle()
     run.paths["moves"] += 1
+
+
+def move(run, log):
+    lead_at(run, log, run.any_broker(), writes=3)
 
 
 # --- Cleaning ---
@@ -164,7 +208,7 @@ def trim(run, log):
 
 def expire(run, log):
     """Lowers retention_bytes for one pass. The broker chooses the log start, so the model checks
-    only that no more than one segment too many has gone."""
+    only that enough remains."""
     if not log.has_policy("delete"):
         return
 
@@ -181,8 +225,7 @@ def expire(run, log):
         run.note(f"retention of {limit} bytes moves {each} to {start}")
         assert each.start <= start <= each.end
         if start > each.start and not each.has_policy("compact") and not each.config.get("tiered"):
-            segment_bytes = max(each.config["segment_bytes"], run.batch_bytes_max(each))
-            assert sizes()[each.partition] + segment_bytes >= limit, sizes()
+            assert sizes()[each.partition] >= limit, sizes()
         each.start = start
         run.wrote(each)
 
@@ -278,7 +321,7 @@ def damage_segment(run, log):
     broker = run.site.leader(log)
     folder = run.site.folder(broker, log)
     restart(run, [broker], kills=False)  # A stop writes the files, and empties the caches.
-    move(run, log, broker)
+    lead_at(run, log, broker)
     if not (place := draw_damage(run, log, folder)):
         return
     path, position, end = place
@@ -322,4 +365,4 @@ def damage_stopped(run, log):
 # How often each operation appears in a seed, on average.
 UPKEEP = {idle: 0.3, stop_and_start: 0.5, kill: 1, kill_after_decision: 0.5, fall_behind: 1,
           outage: 1, move: 1.5, trim: 1.5, expire: 1, compact: 3, upload: 2, damage_segment: 1,
-          damage_stopped: 0.5}
+          damage_stopped: 0.5, depose: 0.7}

@@ -2,6 +2,7 @@
 """The operations that write records: over Kafka's protocol, HTTP and ES01, and in transactions."""
 
 import collections
+import contextlib
 
 from harness import es01
 from harness.kafka_errors import Errors
@@ -179,8 +180,9 @@ class Producer:
         return wire.encode_batch(records, attributes, self.id, self.epoch,
                                  self.sequences[log] + skipped)
 
-    def write(self, log, shape=None, interrupt=None):
-        """interrupt(leader) runs while a first attempt is in flight."""
+    def write(self, log, shape=None, interrupt=None, prepare=lambda: None):
+        """With `interrupt`, a first attempt is sent after prepare(), and interrupt(leader) runs
+        while that attempt is in flight."""
         if self.name and log not in self.parts:
             if not self.raises_epoch:
                 self.ask(self.coordinator, "AddPartitionsToTxn", 3, V3AndBelowTopics=[
@@ -190,11 +192,11 @@ class Producer:
         records, site = draw_records(self.run, log, shape), self.run.site
         data = self.encode(log, records)
         if interrupt:
-            client = site.connect_kafka(site.leader(log))
-            client.send("Produce", self.version, TransactionalId=self.name,
-                        **produce_fields(site, log, data))
-            interrupt(site.leader(log))
-            client.close()
+            leader, fields = site.leader(log), produce_fields(site, log, data)
+            with contextlib.closing(site.connect_kafka(leader)) as client:
+                prepare()
+                client.send("Produce", self.version, TransactionalId=self.name, **fields)
+                interrupt(leader)
         offset = self.produce(log, data)["BaseOffset"]
         self.sequences[log] += len(records)
         self.sent[log].append((data, offset))

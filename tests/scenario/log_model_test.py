@@ -12,8 +12,8 @@ import pytest
 from log_model import readers
 from log_model.run import Run
 
-QUICK_SEEDS = [15, 33]
-SLOW_SEEDS = [seed for seed in range(1, 41) if seed not in QUICK_SEEDS]
+QUICK_SEEDS = [33, 64]
+SLOW_SEEDS = range(1, 31)
 
 READ_PATHS = "tail", "batch_cache", "sendfile", "page_cache", "other_shard", "helper", "tier"
 # The counters of the brokers and of the model that the quick seeds together must raise.
@@ -27,7 +27,7 @@ PATHS = {
     "kills", "trims", "moves", "restores",
 }
 # Those that only the slow seeds must raise.
-RARE_PATHS = {"refused_damage", "new_clusters", "tier_restores", "switches"}
+RARE_PATHS = {"refused_damage", "new_clusters", "tier_restores", "switches", "deposed_leaders"}
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")
 CHOSEN_SEEDS = range(int(first), int(last or first) + 1) if first else None
