@@ -33,7 +33,10 @@ struct esk_shard_options {
      * writes. */
     uint64_t range_bytes_min;
     unsigned open_files_max; /* The most segment files kept open between uses. */
-    uint64_t key_map_bytes; /* The size of compaction's key map, allocated while a pass has work. */
+    uint64_t key_map_bytes;  /* The memory that compaction's key map can always have. */
+    /* The unused part of the further memory that any shard's key map may borrow. Shared; may be
+     * NULL. */
+    atomic_uint_fast64_t *spare_key_map_bytes;
     uint64_t scrub_bytes_per_second; /* The rate of this shard's background scrub; 0 disables it. */
     uint64_t scrub_interval_ms;      /* The pause between two background scrubs. */
     /* The monotonic time at which any shard last persisted an entry. Shared; may be NULL. */
@@ -43,6 +46,9 @@ struct esk_shard_options {
     const struct esk_log *log;
     /* Called once, in the shard's loop, after a fatal error. */
     void (*failed)(void *context, const struct esk_error *error);
+    /* Returns the number of flushes of all the node's journals, and sets *total_ns to their total
+     * duration. Called in the loop. May be NULL. */
+    uint64_t (*count_flushes)(void *context, uint64_t *total_ns);
     void *context;
     const struct esk_peer_ops *peers; /* See replicas.h; NULL if there are no other nodes. */
     void *peers_context;
@@ -184,6 +190,9 @@ struct esk_shard_metrics {
     struct esk_counter compaction_passes;
     struct esk_counter compaction_bytes;
     struct esk_counter compaction_records;
+    struct esk_counter compaction_io_bytes;
+    struct esk_counter compaction_backlog_bytes;
+    struct esk_counter compactable_bytes; /* The batches that compacted partitions have applied. */
     struct esk_counter scrub_passes;
     struct esk_counter scrub_bytes;
     struct esk_counter damaged_files; /* The files known to be damaged and not yet repaired. */

@@ -54,6 +54,9 @@ CASES = {
         OFFSET: ZERO, f"esker_partition_start_offset {PARTITION}": ONE}),
     "the disk fills": (["DiskFillsUp", "DiskNearlyFull"], {
         "esker_disk_free_bytes": "90-1x40", "esker_disk_size_bytes": "1000+0x40"}),
+    "compaction falls behind": (["CompactionFallsBehind"], {
+        "esker_compaction_backlog_bytes": "1000+1000x40"}),
+    "compaction keeps up": ([], {"esker_compaction_backlog_bytes": "0+1000x7 " * 6}),
     "flushes are slow": (["JournalSlow"], {f'{FLUSHES} le="1"': RISING,
                                            f'{FLUSHES} le="+Inf"': RISING}),
     "dead letters wait": (["DeadLettersBlocked"], {

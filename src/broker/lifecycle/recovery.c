@@ -18,10 +18,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TAIL_SHARE 2     /* Memory tails get half of the memory budget. */
-#define KEY_MAP_SHARE 16 /* Compaction's key maps get a sixteenth of the memory budget. */
-/* The most memory for compaction's key maps by default: enough for 4 million keys at a time. */
-#define KEY_MAP_BYTES_MAX (UINT64_C(128) << 20)
+#define TAIL_SHARE 2 /* Memory tails get half of the memory budget. */
+/* Compaction's key maps get two parts of the memory budget. The first is divided among the shards,
+ * and the second is lent to the shards that need more. Together they are a sixth. */
+#define KEY_MAP_SHARE 24
+#define SPARE_KEY_MAP_SHARE 8
 /* A memory tail of this size is written to its segment. A small memory budget lowers the
  * threshold. */
 #define MOVE_BYTES (512u << 10)
@@ -45,11 +46,21 @@ static uint32_t journals_wanted(const struct esk_broker_options *options) {
 }
 
 static uint64_t key_map_bytes(const struct esk_broker_options *options) {
-    if (options->key_map_bytes > 0) {
-        return options->key_map_bytes;
+    return options->key_map_bytes > 0 ? options->key_map_bytes
+                                      : options->memory_bytes / KEY_MAP_SHARE;
+}
+
+static uint64_t count_flushes(void *context, uint64_t *total_ns) {
+    const struct esk_broker *broker = context;
+    uint64_t count = 0;
+    *total_ns = 0;
+    for (uint32_t i = 0; i < broker->journal_count; i++) {
+        const struct esk_histogram *durations =
+            &esk_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns;
+        count += esk_histogram_count(durations);
+        *total_ns += esk_counter_get(&durations->sum);
     }
-    uint64_t share = options->memory_bytes / KEY_MAP_SHARE;
-    return share < KEY_MAP_BYTES_MAX ? share : KEY_MAP_BYTES_MAX;
+    return count;
 }
 
 static bool make_room(void *context, unsigned *tries, enum esk_err *err, struct esk_error *error) {
@@ -111,8 +122,10 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .active_ns = &broker->active_ns,
         .feature_level = &broker->feature_level,
         .key_map_bytes = key_map_bytes(given) / broker->journal_count,
+        .spare_key_map_bytes = &broker->spare_key_map_bytes,
         .log = given->log,
         .failed = shard_failed,
+        .count_flushes = count_flushes,
         .context = broker,
         .peers = given->network != NULL ? &eski_peer_ops : NULL,
         .peers_context = &broker->shards[index],
@@ -520,6 +533,8 @@ static enum esk_err open_storage(struct esk_broker *broker, struct esk_error *er
     broker->storage.log = options->log;
     broker->storage.feature_level = &broker->feature_level;
     create_ballast(broker);
+    broker->spare_key_map_bytes =
+        broker->options.key_map_bytes > 0 ? 0 : broker->options.memory_bytes / SPARE_KEY_MAP_SHARE;
     enum esk_err err = esk_folder_make(options->platform, broker->groups_folder, error);
     if (err == ESK_OK) {
         err = esk_folder_sync(options->platform, broker->data_folder, error);

@@ -699,6 +699,10 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
                     &metrics->compaction_records);
     esk_metrics_add(shard->metrics, ESK_METRIC_CLEANUP_REMOVED_BYTES_TOTAL, compact,
                     &metrics->compaction_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_BACKLOG_BYTES, NULL,
+                    &metrics->compaction_backlog_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_IO_BYTES_TOTAL, NULL,
+                    &metrics->compaction_io_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_PASSES_TOTAL, NULL, &metrics->scrub_passes);
     esk_metrics_add(shard->metrics, ESK_METRIC_SCRUB_READ_BYTES_TOTAL, NULL, &metrics->scrub_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_DAMAGED_FILES, NULL,

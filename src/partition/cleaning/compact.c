@@ -15,9 +15,6 @@
 #define WATCH_NS UINT64_C(50000000)
 /* Compaction is throttled for 1 s after the last entry was written. */
 #define BUSY_NS ESK_NS_PER_S
-/* The pause after each ESK_SEGMENT_WRITE_BYTES of compaction I/O while clients are writing, which
- * gives at most 32 MB/s. */
-#define BUSY_PAUSE_NS UINT64_C(4000000)
 /* How long a pass waits for a partition's checkpoint before it continues without it: 2 s. */
 #define TIMEOUT_NS UINT64_C(2000000000)
 
@@ -116,6 +113,7 @@ static void wait_over(struct eski_compaction *compaction) {
 
 void eski_compaction_on_checkpoint(struct esk_partition *partition) {
     struct eski_compaction *compaction = running(partition->shard);
+    eski_compaction_count_backlog(partition);
     if (compaction == NULL || !compaction->waiting || compaction->partition != partition) {
         return;
     }
@@ -129,14 +127,33 @@ void eski_compaction_on_checkpoint(struct esk_partition *partition) {
 
 /* --- Starting, pacing and stopping a compaction pass --- */
 
+/* Moves the worker's count of I/O to the shard's metric. */
+static void count_io(struct eski_compaction *compaction) {
+    esk_counter_add(&compaction->pass.shard->metrics.compaction_io_bytes,
+                    atomic_exchange_explicit(&compaction->pace.io_bytes, 0, memory_order_relaxed));
+}
+
+static struct eski_compaction_load measure_load(const struct esk_shard *shard) {
+    struct eski_compaction_load load = {
+        .compactable_bytes = esk_counter_get(&shard->metrics.compactable_bytes),
+        .io_bytes = esk_counter_get(&shard->metrics.compaction_io_bytes)};
+    if (shard->options.count_flushes != NULL) {
+        load.flush_count = shard->options.count_flushes(shard->options.context, &load.flush_ns);
+    }
+    return load;
+}
+
 static void set_pace(struct eski_compaction *compaction) {
     struct esk_shard *shard = compaction->pass.shard;
+    count_io(compaction);
+    const struct eski_compaction_load load = measure_load(shard);
+    eski_compaction_pacer_update(&compaction->pacer, &load);
     uint64_t active_ns = shard->segment_writer.active_ns;
     if (shard->options.active_ns != NULL) {
         active_ns = atomic_load_explicit(shard->options.active_ns, memory_order_relaxed);
     }
     bool busy = active_ns != 0 && esk_loop_now_ns(shard->loop) < active_ns + BUSY_NS;
-    atomic_store_explicit(&compaction->pace.pause_ns, busy ? BUSY_PAUSE_NS : 0,
+    atomic_store_explicit(&compaction->pace.pause_ns, busy ? compaction->pacer.pause_ns : 0,
                           memory_order_relaxed);
 }
 
@@ -167,6 +184,8 @@ void eski_compaction_stop(struct esk_shard *shard) {
 
 static void begin_compaction(struct eski_pass *pass) {
     struct esk_loop *loop = pass->shard->loop;
+    const struct eski_compaction_load load = measure_load(pass->shard);
+    eski_compaction_pacer_init(&((struct eski_compaction *)pass)->pacer, &load);
     pass->timer.run = watch;
     set_pace((struct eski_compaction *)pass);
     esk_timer_start(loop, &pass->timer, esk_loop_now_ns(loop) + WATCH_NS);
@@ -189,6 +208,7 @@ static bool waits_for_senders(struct esk_partition *partition) {
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
+    eski_compaction_count_backlog(partition);
     if (partition->machine != NULL || !eski_is_serving(partition) || partition->is_repairing ||
         (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0 ||
         waits_for_senders(partition)) {
@@ -209,6 +229,7 @@ static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
 
 static void walked(struct eski_pass *pass) {
     struct eski_compaction *compaction = (struct eski_compaction *)pass;
+    count_io(compaction);
     free(compaction->inputs);
     free(compaction->files);
     esk_counter_add(&pass->shard->metrics.compaction_passes, 1);

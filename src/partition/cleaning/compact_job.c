@@ -34,10 +34,27 @@ static void remove_files(struct eski_compaction *compaction) {
     compaction->file_count = 0;
 }
 
+/* Borrows as much of what the map needs beyond the shard's own memory as no other shard has. */
+static uint64_t borrow_memory(const struct esk_shard_options *options, uint64_t needed_bytes) {
+    if (options->spare_key_map_bytes == NULL || needed_bytes <= options->key_map_bytes) {
+        return 0;
+    }
+    uint64_t wanted = needed_bytes - options->key_map_bytes;
+    uint_fast64_t spare = atomic_load(options->spare_key_map_bytes);
+    uint64_t taken;
+    do {
+        taken = wanted < spare ? wanted : spare;
+    } while (!atomic_compare_exchange_weak(options->spare_key_map_bytes, &spare, spare - taken));
+    return taken;
+}
+
 static enum esk_err make_map(struct eski_compaction *compaction) {
+    const struct esk_shard_options *options = &compaction->pass.shard->options;
     const struct esk_compaction_input *last = &compaction->inputs[compaction->input_count - 1];
-    esk_key_map_init(&compaction->map, compaction->map_bytes_max,
-                     last->end_offset - compaction->from, compaction->seed);
+    uint64_t keys_max = last->end_offset - compaction->from;
+    compaction->borrowed_bytes = borrow_memory(options, esk_key_map_bytes(keys_max));
+    esk_key_map_init(&compaction->map, options->key_map_bytes + compaction->borrowed_bytes,
+                     keys_max, compaction->seed);
     esk_compaction_filter_init(&compaction->filter);
     compaction->mapped = true;
     compaction->filter.map = &compaction->map;
@@ -63,6 +80,11 @@ static enum esk_err finish_compaction(struct eski_compaction *compaction) {
         esk_compaction_filter_fini(&compaction->filter);
         esk_aborted_fini(&compaction->aborted);
         compaction->mapped = false;
+    }
+    if (compaction->borrowed_bytes > 0) {
+        atomic_fetch_add(compaction->pass.shard->options.spare_key_map_bytes,
+                         compaction->borrowed_bytes);
+        compaction->borrowed_bytes = 0;
     }
     return compaction->store_cleaned
                ? esk_cleaned_store(compaction->pass.shard->options.storage,

@@ -5,6 +5,7 @@
 #ifndef ESK_PARTITION_CLEANING_COMPACT_PRIVATE_H
 #define ESK_PARTITION_CLEANING_COMPACT_PRIVATE_H
 
+#include "partition/cleaning/compaction_pacer.h"
 #include "partition/cleaning/pass_private.h"
 #include "storage/compaction/compaction.h"
 
@@ -25,6 +26,7 @@ struct eski_compact_file {
 struct eski_compaction {
     struct eski_pass pass; /* Its timer adjusts the pace and ends the wait for a checkpoint. */
     struct esk_compaction_pace pace;
+    struct eski_compaction_pacer pacer;
     struct esk_mail *removals; /* The partition removals that wait for the running job. */
 
     /* The state for the current partition. */
@@ -63,7 +65,7 @@ struct eski_compaction {
     bool mapped; /* `map` and `filter` are initialized. */
     struct esk_key_map map;
     struct esk_compaction_filter filter;
-    uint64_t map_bytes_max;
+    uint64_t borrowed_bytes; /* What the map has of the shards' spare_key_map_bytes. */
     uint64_t seed;
     uint64_t cleaned_offset; /* The cleaned offset that the job loaded, or that it is to store. */
     bool store_cleaned;

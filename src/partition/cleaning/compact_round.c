@@ -157,6 +157,25 @@ static bool is_dirty(const struct eski_compaction *compaction, int64_t now_ms) {
             (double)dirty_bytes >= (double)bytes * partition->settings.min_cleanable_dirty_ratio);
 }
 
+void eski_compaction_count_backlog(struct esk_partition *partition) {
+    struct esk_counter *total = &partition->shard->metrics.compaction_backlog_bytes;
+    uint64_t bytes = 0;
+    if (eski_is_serving(partition) && partition->cleaned.is_known &&
+        (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0) {
+        struct eski_compaction plan = {.pass.shard = partition->shard, .partition = partition};
+        int64_t now_ms = esk_partition_time_ms(partition);
+        take_inputs(&plan, now_ms);
+        size_t count = plan.input_count > 0 && is_dirty(&plan, now_ms) ? plan.input_count : 0;
+        for (size_t i = 0; i < count; i++) {
+            bytes +=
+                plan.inputs[i].end_offset > partition->cleaned.offset ? plan.inputs[i].bytes : 0;
+        }
+        free(plan.inputs);
+    }
+    esk_counter_set(total, esk_counter_get(total) - partition->cleaned.backlog_bytes + bytes);
+    partition->cleaned.backlog_bytes = bytes;
+}
+
 /* Keeps only the inputs that are already compacted. Returns whether they need another round,
  * because tombstones have expired or small segments can be merged. */
 static bool keep_clean_inputs(struct eski_compaction *compaction, int64_t now_ms) {
@@ -198,6 +217,7 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     struct esk_shard *shard = compaction->pass.shard;
     int64_t now_ms = esk_partition_time_ms(compaction->partition);
     compaction->again = compaction->is_short_of_space = compaction->has_skipped = false;
+    eski_compaction_count_backlog(compaction->partition);
     if (!choose_range(compaction, now_ms)) {
         eski_compact_partition_done(compaction);
         return;
@@ -213,7 +233,6 @@ void eski_compact_plan(struct eski_compaction *compaction) {
     compaction->aborted = esk_aborted_view(esk_partition_aborted(compaction->partition), 0);
     compaction->at = 0;
     compaction->group_count = 0;
-    compaction->map_bytes_max = shard->options.key_map_bytes;
     compaction->seed = 0;
     esk_random_bytes(shard->platform, &compaction->seed, sizeof(compaction->seed));
     eski_compact_work(compaction, ESKI_COMPACT_MAP);

@@ -75,6 +75,7 @@ struct eski_cleaned_state {
     /* The partition's size when compaction began to wait for snapshot senders; 0 if it does not
      * wait. */
     uint64_t paused_bytes;
+    uint64_t backlog_bytes; /* The partition's part of the shard's compaction_backlog_bytes. */
     /* The state of cleaning/compact_backoff.c. */
     uint64_t reported_sum;
     uint32_t quiet_passes;

@@ -184,6 +184,7 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     esk_list_remove(&partition->flush.full);
     esk_list_remove(&partition->flush.checkpoint_requests);
     eski_retention_on_checkpoint(partition);
+    eski_compaction_count_backlog(partition);
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);
     shard->direct_writer.out_removed += partition->direct_write.out;

@@ -73,10 +73,11 @@ enum esk_err esk_compaction_filter_batch(struct esk_compaction_filter *filter,
 
 /* --- Building the key map and rewriting segments --- */
 
-/* Throttles or stops the compacting worker. The loop may change both members at any time. */
+/* Throttles or stops the compacting worker. The loop may access all members at any time. */
 struct esk_compaction_pace {
     atomic_bool stop;              /* Makes the worker return ESK_ERR_UNAVAILABLE soon. */
     atomic_uint_fast64_t pause_ns; /* The pause after every ESK_SEGMENT_WRITE_BYTES. */
+    atomic_uint_fast64_t io_bytes; /* The worker adds the bytes that it reads and writes. */
 };
 
 /* An existing segment that compaction reads. */

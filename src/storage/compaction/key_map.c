@@ -13,11 +13,15 @@
 
 _Static_assert(sizeof(struct esk_key_map_entry) == ESK_KEY_MAP_ENTRY_BYTES, "no padding");
 
+uint64_t esk_key_map_bytes(uint64_t keys_max) {
+    uint64_t keys = keys_max < UINT32_MAX ? keys_max : UINT32_MAX;
+    return (keys / 3 * 4 + 8) * ESK_KEY_MAP_ENTRY_BYTES;
+}
+
 void esk_key_map_init(struct esk_key_map *map, uint64_t bytes_max, uint64_t keys_max,
                       uint64_t seed) {
-    uint64_t capacity = bytes_max / ESK_KEY_MAP_ENTRY_BYTES;
-    uint64_t needed = keys_max < UINT64_MAX / 4 ? keys_max / 3 * 4 + 8 : UINT64_MAX;
-    capacity = capacity > needed ? needed : capacity;
+    uint64_t needed = esk_key_map_bytes(keys_max);
+    uint64_t capacity = (bytes_max < needed ? bytes_max : needed) / ESK_KEY_MAP_ENTRY_BYTES;
     capacity = capacity < ENTRIES_MIN ? ENTRIES_MIN : capacity;
     *map = (struct esk_key_map){
         .entries = esk_alloc_zeroed((size_t)capacity, sizeof(struct esk_key_map_entry)),
@@ -47,7 +51,8 @@ static struct esk_key_map_entry *find_slot(const struct esk_key_map *map, struct
     size_t place = place_of(map, hash);
     for (;;) {
         struct esk_key_map_entry *entry = &map->entries[place];
-        if (entry->offset == 0 || (entry->hash.low == hash.low && entry->hash.high == hash.high)) {
+        if (entry->offset == 0 ||
+            (entry->hash_low == hash.low && entry->hash_high == (uint32_t)hash.high)) {
             return entry;
         }
         place = place + 1 == map->capacity ? 0 : place + 1;
@@ -55,20 +60,28 @@ static struct esk_key_map_entry *find_slot(const struct esk_key_map *map, struct
 }
 
 bool esk_key_map_put(struct esk_key_map *map, struct esk_hash128 hash, uint64_t offset) {
-    ESK_ASSERT(offset < UINT64_MAX);
+    if (map->count == 0) {
+        map->base_offset = offset;
+    }
+    ESK_ASSERT(offset >= map->base_offset);
+    if (offset - map->base_offset >= UINT32_MAX) {
+        return false;
+    }
     struct esk_key_map_entry *entry = find_slot(map, hash);
     if (entry->offset == 0) {
         if (map->count == map->count_max) {
             return false;
         }
         map->count++;
-        entry->hash = hash;
+        entry->hash_low = hash.low;
+        entry->hash_high = (uint32_t)hash.high;
     }
-    entry->offset = offset + 1;
+    entry->offset = (uint32_t)(offset - map->base_offset) + 1;
     return true;
 }
 
 bool esk_key_map_has_newer(const struct esk_key_map *map, struct esk_hash128 hash,
                            uint64_t offset) {
-    return map->count > 0 && find_slot(map, hash)->offset > offset + 1;
+    uint32_t found = map->count > 0 ? find_slot(map, hash)->offset : 0;
+    return found != 0 && map->base_offset + found - 1 > offset;
 }

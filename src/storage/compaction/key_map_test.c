@@ -92,10 +92,28 @@ static void it_takes_no_more_memory_than_its_keys_need(void **state) {
     esk_key_map_fini(&map);
 }
 
+static void offsets_too_far_apart_fill_the_map(void **state) {
+    (void)state;
+    const uint64_t first = UINT64_C(1) << 40, last = first + UINT32_MAX - 1;
+    const struct esk_slice one = esk_slice("a", 1), other = esk_slice("b", 1);
+    struct esk_key_map map;
+    esk_key_map_init(&map, 4096, UINT64_MAX, 1);
+    assert_true(esk_key_map_put(&map, HASH(one), first));
+    assert_true(esk_key_map_put(&map, HASH(other), last));
+    assert_false(esk_key_map_put(&map, HASH(one), last + 1));
+    assert_true(esk_key_map_has_newer(&map, HASH(one), 0));
+    assert_false(esk_key_map_has_newer(&map, HASH(one), first));
+    assert_true(esk_key_map_has_newer(&map, HASH(other), last - 1));
+    assert_false(esk_key_map_has_newer(&map, HASH(other), last));
+    assert_false(esk_key_map_has_newer(&map, HASH(esk_slice("c", 1)), 0));
+    esk_key_map_fini(&map);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_map_has_the_newest_offset_of_each_key),
         cmocka_unit_test(a_full_map_refuses_new_keys_and_keeps_the_old),
+        cmocka_unit_test(offsets_too_far_apart_fill_the_map),
         cmocka_unit_test(it_takes_no_more_memory_than_its_keys_need),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

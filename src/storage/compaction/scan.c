@@ -15,6 +15,7 @@ enum esk_err eski_compaction_pace(const struct esk_storage *storage,
                                   struct esk_compaction_pace *pace, uint64_t *unpaced,
                                   uint64_t bytes, struct esk_error *error) {
     *unpaced += bytes;
+    atomic_fetch_add_explicit(&pace->io_bytes, bytes, memory_order_relaxed);
     while (*unpaced >= ESK_SEGMENT_WRITE_BYTES) {
         uint64_t pause_ns = atomic_load_explicit(&pace->pause_ns, memory_order_relaxed);
         if (atomic_load_explicit(&pace->stop, memory_order_relaxed)) {

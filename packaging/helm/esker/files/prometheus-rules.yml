@@ -128,6 +128,13 @@ groups:
       severity: warning
     annotations:
       summary: "Uploads to tiered storage have stopped, so segments accumulate on the local disk. Run esk tier status."
+  - alert: EskerCompactionFallsBehind
+    expr: "min_over_time(esker_compaction_backlog_bytes[10m]) > (min_over_time(esker_compaction_backlog_bytes[10m] offset 10m) > 0)"
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The data that is due for compaction on shard {{ $labels.shard }} keeps growing. Look for not-compacted in the log, raise --memory, or use a faster disk."
   - alert: EskerJournalSlow
     expr: "histogram_quantile(0.99, rate(esker_journal_flush_duration_seconds_bucket[5m])) > 0.25"
     for: 10m
