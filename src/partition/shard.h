@@ -33,7 +33,10 @@ struct esk_shard_options {
      * writes. */
     uint64_t range_bytes_min;
     unsigned open_files_max; /* The most segment files kept open between uses. */
-    uint64_t key_map_bytes;  /* The memory that compaction's key map can always have. */
+    /* The memory for the indexes of sealed segments. The indexes of active segments are thinned out
+     * when they exceed it too. 0 means no limit. */
+    uint64_t index_bytes_max;
+    uint64_t key_map_bytes; /* The memory that compaction's key map can always have. */
     /* The unused part of the further memory that any shard's key map may borrow. Shared; may be
      * NULL. */
     atomic_uint_fast64_t *spare_key_map_bytes;
@@ -176,6 +179,7 @@ struct esk_shard_metrics {
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;
+    struct esk_counter index_bytes;
     struct esk_counter received_bytes; /* The bytes of all batches received. */
     /* The bytes of batches for which the journal has only a reference. */
     struct esk_counter direct_bytes;

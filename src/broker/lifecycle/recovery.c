@@ -19,6 +19,8 @@
 #include <string.h>
 
 #define TAIL_SHARE 2 /* Memory tails get half of the memory budget. */
+/* The indexes of sealed segments get this part, and those of active segments up to twice that. */
+#define INDEX_SHARE 32
 /* Compaction's key maps get two parts of the memory budget. The first is divided among the shards,
  * and the second is lent to the shards that need more. Together they are a sixth. */
 #define KEY_MAP_SHARE 24
@@ -121,6 +123,7 @@ void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *j
         .scrub_interval_ms = given->scrub_interval_ms,
         .active_ns = &broker->active_ns,
         .feature_level = &broker->feature_level,
+        .index_bytes_max = given->memory_bytes / INDEX_SHARE / broker->journal_count,
         .key_map_bytes = key_map_bytes(given) / broker->journal_count,
         .spare_key_map_bytes = &broker->spare_key_map_bytes,
         .log = given->log,

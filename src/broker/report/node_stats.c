@@ -15,7 +15,7 @@ static uint64_t memory_used(const struct esk_broker *broker) {
         used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
         used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->cached_bytes) +
                 esk_counter_get(&log->producer_bytes);
-        used += esk_counter_get(&log->key_map_bytes);
+        used += esk_counter_get(&log->key_map_bytes) + esk_counter_get(&log->index_bytes);
     }
     return used;
 }

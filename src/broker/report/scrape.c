@@ -699,6 +699,7 @@ void eski_metrics_start(struct esk_broker_shard *shard) {
                     &metrics->compaction_records);
     esk_metrics_add(shard->metrics, ESK_METRIC_CLEANUP_REMOVED_BYTES_TOTAL, compact,
                     &metrics->compaction_bytes);
+    esk_metrics_add(shard->metrics, ESK_METRIC_INDEX_MEMORY_BYTES, NULL, &metrics->index_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_BACKLOG_BYTES, NULL,
                     &metrics->compaction_backlog_bytes);
     esk_metrics_add(shard->metrics, ESK_METRIC_COMPACTION_IO_BYTES_TOTAL, NULL,

@@ -317,9 +317,7 @@ struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t
     segment->horizon_ms = summary->horizon_ms;
     segment->largest_ms = result->index.timestamp_ms;
     segment->largest_unknown = false;
-    segment->index = result->index;
-    segment->index_ready = true;
-    esk_index_init(&result->index);
+    eski_segment_take_index(partition->shard, segment, &result->index);
     eski_segment_keep_file(partition->shard, segment, result->file);
     result->file = NULL;
     return segment;

@@ -95,6 +95,19 @@ void eski_segment_keep_file(struct esk_shard *shard, struct eski_segment *segmen
 /* Closes the segment's kept file, if any. Also frees the index of a `stored` segment. */
 void eski_segment_forget_file(struct esk_shard *shard, struct eski_segment *segment);
 
+/* --- index_memory.c: changing the segments' indexes within the shard's limit. Each function may
+ * drop the index of another `stored` segment. --- */
+
+/* Adds a batch of `size` bytes, unless the index is not in memory or already covers the batch. */
+void eski_segment_index_batch(struct esk_shard *shard, struct eski_segment *segment,
+                              const struct esk_tail_batch *batch, uint64_t size);
+/* Takes over `index`, which covers all that is written, and leaves it empty. */
+void eski_segment_take_index(struct esk_shard *shard, struct eski_segment *segment,
+                             struct esk_index *index);
+void eski_segment_drop_index(struct esk_shard *shard, struct eski_segment *segment);
+/* Records that the index was used, or that the segment has become `stored`. */
+void eski_segment_touch_index(struct esk_shard *shard, struct eski_segment *segment);
+
 /* --- snapshot.c: encoding and loading a partition's applied state --- */
 
 /* Returns the initial state of a group that is not in the journal. */

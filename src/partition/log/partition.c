@@ -57,7 +57,7 @@ static void segment_destroy(struct esk_shard *shard, struct eski_segment *segmen
         shard->files.count--;
         esk_segment_release(segment->file);
     }
-    esk_index_fini(&segment->index);
+    eski_segment_drop_index(shard, segment);
     free(segment);
 }
 
@@ -126,11 +126,7 @@ void eski_batch_mark_written(struct esk_partition *partition, struct eski_segmen
         segment->written_timestamp_ms = batch->timestamp_ms;
     }
     segment->written += size;
-    if (segment->index_ready && batch->segment_position >= segment->indexed) {
-        esk_index_add(&segment->index, batch->base_offset - segment->base_offset,
-                      batch->segment_position, esk_batch_largest_ms(batch->block->data));
-        segment->indexed = segment->written;
-    }
+    eski_segment_index_batch(partition->shard, segment, batch, size);
     partition->flush.offset = batch->end_offset;
 }
 
@@ -209,6 +205,7 @@ struct eski_segment *eski_segment_add(struct esk_partition *partition, uint64_t 
     segment->limit_bytes = partition->settings.segment_bytes;
     segment->index_ready = true;
     esk_index_init(&segment->index);
+    esk_list_init(&segment->loaded);
     esk_list_init(&segment->recent);
     partition->segments[partition->segment_count++] = segment;
     return segment;
@@ -257,8 +254,7 @@ static void forget_file(struct esk_shard *shard, struct eski_segment *segment) {
     segment->file = NULL;
     shard->files.count--;
     if (segment->stored) {
-        esk_index_fini(&segment->index);
-        segment->index_ready = false;
+        eski_segment_drop_index(shard, segment);
     }
 }
 
@@ -274,8 +270,7 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
     struct eski_segment *segment = partition->segments[first];
     eski_batch_cache_clear(partition);
     eski_segment_forget_file(partition->shard, segment);
-    esk_index_fini(&segment->index);
-    segment->index_ready = false;
+    eski_segment_drop_index(partition->shard, segment);
     segment->end_offset = partition->segments[first + count - 1]->end_offset;
     for (size_t i = first + 1; i < first + count; i++) {
         segment_destroy(partition->shard, partition->segments[i]);

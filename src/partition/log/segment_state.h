@@ -38,7 +38,11 @@ struct eski_segment {
     /* The earliest time at which one of the segment's tombstones may be removed, or
      * ESK_HORIZON_NONE. */
     int64_t horizon_ms;
-    struct esk_index index;
+    struct esk_index index; /* Changed only through index_memory.c. */
+    /* The index's memory as the shard has counted it, and the link in the shard's list of indexes
+     * that can be loaded again. */
+    size_t counted_bytes;
+    struct esk_link loaded;
     struct esk_segment *file; /* The open file, or NULL. */
     struct esk_link recent;   /* The link in the shard's list of open files. */
 };

@@ -202,6 +202,7 @@ struct esk_shard {
     struct eski_batch_cache batch_cache;
     struct eski_replication replicas;
     struct eski_kept_files files;
+    struct eski_kept_indexes indexes;
 
     /* The time that a majority of the nodes confirmed, minus the monotonic clock (downtime.c). */
     struct esk_time_bounds cluster_time;

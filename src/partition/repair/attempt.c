@@ -83,8 +83,7 @@ static void forget_damaged_state(struct eski_repair_attempt *attempt) {
     eski_segment_forget_file(partition->shard, segment);
     if ((attempt->outcome == ESKI_REPAIR_DONE || attempt->adds_checksums) &&
         !partition->flush.is_running) {
-        esk_index_fini(&segment->index);
-        segment->index_ready = false;
+        eski_segment_drop_index(partition->shard, segment);
     }
 }
 

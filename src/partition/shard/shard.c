@@ -54,6 +54,7 @@ struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     eski_batch_cache_init(&made->batch_cache);
     eski_direct_writer_init(&made->direct_writer, options->journal.frame_bytes_max);
     esk_list_init(&made->files.recent);
+    esk_list_init(&made->indexes.loaded);
     eski_segment_writer_init(made);
     eski_replication_init(made);
     return made;

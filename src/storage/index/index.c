@@ -37,10 +37,12 @@ void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t posi
         const struct esk_index_entry *last = &index->entries[index->count - 1];
         ESK_ASSERT(offset_delta > last->offset_delta);
         ESK_ASSERT(position > last->position);
-        if (position - last->position < ESK_INDEX_INTERVAL_BYTES && !index->ends_in_damage) {
+        if (position - last->position < (uint64_t)ESK_INDEX_INTERVAL_BYTES << index->thinnings &&
+            !index->ends_in_damage) {
             return;
         }
     }
+    index->has_damage |= index->ends_in_damage;
     index->ends_in_damage = false;
     if (index->count == index->capacity) {
         index->capacity = index->capacity ? index->capacity * 2 : 16;
@@ -51,6 +53,25 @@ void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t posi
         .position = (uint32_t)position,
         .timestamp_ms = index->timestamp_ms,
     };
+}
+
+size_t esk_index_bytes(const struct esk_index *index) {
+    return index->capacity *
+           (sizeof(*index->entries) + (index->head_crcs != NULL ? sizeof(*index->head_crcs) : 0));
+}
+
+bool esk_index_thin(struct esk_index *index) {
+    if (index->head_crcs != NULL || index->has_damage || index->count < 2) {
+        return false;
+    }
+    index->count = (index->count + 1) / 2;
+    for (size_t i = 0; i < index->count; i++) {
+        index->entries[i] = index->entries[2 * i];
+    }
+    index->capacity = (index->capacity + 1) / 2;
+    index->entries = esk_realloc(index->entries, index->capacity * sizeof(*index->entries));
+    index->thinnings++;
+    return true;
 }
 
 uint32_t esk_index_head_crc(uint32_t crc, const uint8_t *batch) {

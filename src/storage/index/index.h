@@ -36,12 +36,19 @@ struct esk_index {
      * head_count is `count`, or 0. */
     uint32_t *head_crcs;
     size_t head_count;
+    bool has_damage;   /* An entry marks the first readable batch after damage. */
+    uint8_t thinnings; /* How often esk_index_thin has doubled the interval between entries. */
 };
 void esk_index_init(struct esk_index *index);
 void esk_index_fini(struct esk_index *index);
 /* Registers a batch with its largest timestamp. Creates one entry per ESK_INDEX_INTERVAL_BYTES. */
 void esk_index_add(struct esk_index *index, uint64_t offset_delta, uint64_t position,
                    int64_t timestamp_ms);
+/* Returns the memory that the entries and checksums take. */
+size_t esk_index_bytes(const struct esk_index *index);
+/* Halves the index's memory by dropping every second entry, and doubles the interval of later
+ * entries. Returns false and changes nothing if the index has checksums or marks damage. */
+bool esk_index_thin(struct esk_index *index);
 /* Adds the batch's header to the checksums. Call it after each esk_index_add for a compacted
  * segment. */
 void esk_index_add_head(struct esk_index *index, const uint8_t *batch);

@@ -92,7 +92,8 @@ static void encoding_gives_the_golden_bytes(void **state) {
     assert_memory_equal(bytes, golden.bytes, sizeof(bytes));
 
     load(&golden, "index-v3.bin");
-    struct esk_index index = {entries, 3, 3, 1800000000000, false, false, NULL, 0};
+    struct esk_index index = {
+        .entries = entries, .count = 3, .capacity = 3, .timestamp_ms = 1800000000000};
     struct esk_buffer buffer;
     esk_buffer_init(&buffer);
     eski_index_encode(&buffer, GROUP, &summary_2, &index);

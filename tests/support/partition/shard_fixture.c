@@ -84,6 +84,7 @@ static void set_options(struct world *world) {
         .tail_bytes_max = 64u << 10,
         .tail_flush_bytes = 16u << 10,
         .open_files_max = 2,
+        .index_bytes_max = 512,
         .key_map_bytes = 1u << 20,
         .log = &log,
         .failed = on_failed,

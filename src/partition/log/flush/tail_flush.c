@@ -69,12 +69,7 @@ static void add_batch(struct eski_tail_flush *flush, struct eski_segment_run *ru
     if (batch->timestamp_ms > run->timestamp_ms) {
         run->timestamp_ms = batch->timestamp_ms;
     }
-    struct eski_segment *segment = run->segment;
-    if (segment->index_ready && batch->segment_position >= segment->indexed) {
-        esk_index_add(&segment->index, batch->base_offset - segment->base_offset,
-                      batch->segment_position, esk_batch_largest_ms(batch->block->data));
-        segment->indexed = batch->segment_position + batch->block->size;
-    }
+    eski_segment_index_batch(flush->partition->shard, run->segment, batch, batch->block->size);
     flush->end_offset = batch->end_offset;
     flush->index = batch->index;
     flush->term = batch->term;

@@ -170,12 +170,9 @@ static void finish_run(struct eski_tail_flush *flush, struct eski_segment_run *r
             segment->synced = segment->written;
         }
         if (run->build_index) {
-            esk_index_fini(&segment->index);
-            segment->index = run->index;
-            segment->index_ready = true;
-            segment->indexed = segment->written;
-            esk_index_init(&run->index);
+            eski_segment_take_index(flush->partition->shard, segment, &run->index);
         }
+        eski_segment_touch_index(flush->partition->shard, segment);
     }
     if (run->opened) {
         segment->on_disk = true;

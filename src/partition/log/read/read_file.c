@@ -35,12 +35,8 @@ static void keep_opened(struct eski_segment_read *io) {
     }
     /* The index of an active segment is complete only if nothing was written in the meantime. */
     if (io->indexed && !segment->index_ready && segment->written == io->bytes_end &&
-        !partition->flush.is_running) {
-        esk_index_fini(&segment->index);
-        segment->index = io->index;
-        esk_index_init(&io->index);
-        segment->index_ready = true;
-        segment->indexed = io->bytes_end;
+        (segment->stored || !partition->flush.is_running)) {
+        eski_segment_take_index(partition->shard, segment, &io->index);
     }
 }
 
@@ -292,6 +288,7 @@ bool eski_read_from_segment(struct esk_read *read) {
     }
     esk_list_remove(&segment->recent);
     esk_list_append(&shard->files.recent, &segment->recent);
+    eski_segment_touch_index(shard, segment);
     read->io = io;
     if (read->reader == NULL || read->reader == shard || io->size <= ESKI_SEGMENT_READ_BYTES_MIN) {
         return eski_read_copy(read);

@@ -24,4 +24,12 @@ struct eski_kept_files {
     unsigned count;
 };
 
+/* The indexes that a shard has in memory (index_memory.c). */
+struct eski_kept_indexes {
+    /* The `stored` segments that have their index, the least recently used first. */
+    struct esk_link loaded;
+    uint64_t loaded_bytes;
+    uint64_t growing_bytes; /* The indexes of all other segments. */
+};
+
 #endif

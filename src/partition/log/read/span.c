@@ -124,6 +124,7 @@ bool esk_partition_span(struct esk_partition *partition, uint64_t offset, uint32
     span->size = (uint32_t)(end - start);
     esk_list_remove(&segment->recent);
     esk_list_append(&partition->shard->files.recent, &segment->recent);
+    eski_segment_touch_index(partition->shard, segment);
     eski_batch_cache_note_miss(partition);
     partition->records_out += span->next_offset - offset;
     partition->bytes_out += span->size;

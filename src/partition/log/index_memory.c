@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts and limits the memory of a shard's segment indexes.
+ *
+ * The index of a `stored` segment can be loaded again from its file, so the least recently used
+ * ones are dropped. The index of any other segment could only be rebuilt by reading the whole
+ * segment. It is thinned out instead, and reads then scan further from an entry. */
+#include "partition/log/log.h"
+
+#include "model/record_batch.h"
+
+/* An index of this size is never thinned out. */
+#define THIN_BYTES_MIN 1024
+
+static uint64_t *total_of(struct esk_shard *shard, const struct eski_segment *segment) {
+    return esk_list_empty(&segment->loaded) ? &shard->indexes.growing_bytes
+                                            : &shard->indexes.loaded_bytes;
+}
+
+/* Counts the index's present size, and makes it the most recently used. */
+static void count_index(struct esk_shard *shard, struct eski_segment *segment) {
+    struct eski_kept_indexes *indexes = &shard->indexes;
+    *total_of(shard, segment) -= segment->counted_bytes;
+    esk_list_remove(&segment->loaded);
+    segment->counted_bytes = esk_index_bytes(&segment->index);
+    if (segment->stored && segment->counted_bytes > 0) {
+        esk_list_append(&indexes->loaded, &segment->loaded);
+    }
+    *total_of(shard, segment) += segment->counted_bytes;
+    esk_counter_set(&shard->metrics.index_bytes, indexes->loaded_bytes + indexes->growing_bytes);
+}
+
+/* Every partition may have an equal share of the limit, so that a new segment is not left without
+ * entries by the older ones. Growing indexes therefore take up to twice the limit. */
+static bool is_too_dense(const struct esk_shard *shard, const struct eski_segment *segment) {
+    uint64_t limit = shard->options.index_bytes_max;
+    return shard->indexes.growing_bytes > limit && segment->counted_bytes > THIN_BYTES_MIN &&
+           segment->counted_bytes * shard->partitions.count > limit;
+}
+
+/* May thin out the segment's index, so no worker may be sealing the segment. */
+static void enforce_limit(struct esk_shard *shard, struct eski_segment *segment) {
+    struct eski_kept_indexes *indexes = &shard->indexes;
+    count_index(shard, segment);
+    if (shard->options.index_bytes_max == 0) {
+        return;
+    }
+    while (!segment->stored && is_too_dense(shard, segment) && esk_index_thin(&segment->index)) {
+        count_index(shard, segment);
+    }
+    /* The most recently used index stays, however large it is. */
+    while (indexes->loaded_bytes > shard->options.index_bytes_max &&
+           indexes->loaded.next != indexes->loaded.previous) {
+        eski_segment_drop_index(shard,
+                                ESK_CONTAINER(indexes->loaded.next, struct eski_segment, loaded));
+    }
+}
+
+void eski_segment_index_batch(struct esk_shard *shard, struct eski_segment *segment,
+                              const struct esk_tail_batch *batch, uint64_t size) {
+    if (!segment->index_ready || batch->segment_position < segment->indexed) {
+        return;
+    }
+    esk_index_add(&segment->index, batch->base_offset - segment->base_offset,
+                  batch->segment_position, esk_batch_largest_ms(batch->block->data));
+    segment->indexed = batch->segment_position + size;
+    if (esk_index_bytes(&segment->index) != segment->counted_bytes) {
+        enforce_limit(shard, segment);
+    }
+}
+
+void eski_segment_take_index(struct esk_shard *shard, struct eski_segment *segment,
+                             struct esk_index *index) {
+    esk_index_fini(&segment->index);
+    segment->index = *index;
+    esk_index_init(index);
+    segment->index_ready = true;
+    segment->indexed = segment->written;
+    enforce_limit(shard, segment);
+}
+
+void eski_segment_drop_index(struct esk_shard *shard, struct eski_segment *segment) {
+    esk_index_fini(&segment->index);
+    segment->index_ready = false;
+    count_index(shard, segment);
+}
+
+void eski_segment_touch_index(struct esk_shard *shard, struct eski_segment *segment) {
+    if (segment->stored) {
+        enforce_limit(shard, segment);
+    }
+}
