@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Fuzzes segment headers, index files, snapshots, and the scan of a segment's batches. The first
- * byte chooses the target, and whether the checksum is corrected first so that later checks are
- * reached. Whatever parses must encode to the same bytes. */
+/* Fuzzes segment headers, index files, summaries, snapshots, and the scan of a segment's batches.
+ * The first byte chooses the target, and whether the checksum is corrected first so that later
+ * checks are reached. Whatever parses must encode to the same bytes. */
 #include "fuzz.h"
 
 #include "base/hash.h"
+#include "storage/index/summaries.h"
 #include "support/storage/storage_fixture.h"
 
 #define RIGHT_CHECKSUM 4
+#define SUMMARIES 8
 #define INPUT_BYTES_MAX (1u << 20)
 
 static void fuzz_header(const uint8_t *bytes, size_t size) {
@@ -55,6 +57,24 @@ static void fuzz_snapshot(const uint8_t *bytes, size_t size) {
     }
 }
 
+static void fuzz_summaries(uint8_t *bytes, size_t size, bool corrects_checksum) {
+    if (size < ESKI_PREFIX_BYTES + sizeof(uint64_t)) {
+        ESK_ASSERT(esk_summaries_parse(esk_slice(bytes, size), 0).count == 0);
+        return;
+    }
+    if (corrects_checksum) {
+        esk_store_u32(bytes + 12, esk_crc32c(esk_crc32c(0, bytes + 8, 4), bytes + 16, size - 16));
+    }
+    uint64_t group = esk_load_u64(bytes + ESKI_PREFIX_BYTES);
+    const struct esk_summaries summaries = esk_summaries_parse(esk_slice(bytes, size), group);
+    struct esk_buffer again = {0};
+    esk_summaries_encode(&again, group, &summaries);
+    ESK_ASSERT(summaries.count == 0 ||
+               esk_slice_equal(esk_buffer_slice(&again), esk_slice(bytes, size)));
+    esk_buffer_fini(&again);
+    free(summaries.items);
+}
+
 static void fuzz_batches(const uint8_t *bytes, size_t size) {
     struct fixture *fixture = fixture_create(0);
     struct esk_segment *segment = NULL;
@@ -83,6 +103,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     size--;
     uint8_t *bytes = esk_alloc(size);
     memcpy(bytes, data + 1, size);
+    if (kind & SUMMARIES) {
+        fuzz_summaries(bytes, size, kind & RIGHT_CHECKSUM);
+        free(bytes);
+        return 0;
+    }
     if ((kind & RIGHT_CHECKSUM) && size >= ESKI_PREFIX_BYTES) {
         size_t covered =
             (kind & 3) == 0 && size > ESK_SEGMENT_HEADER_BYTES ? ESK_SEGMENT_HEADER_BYTES : size;

@@ -208,6 +208,7 @@ static bool waits_for_senders(struct esk_partition *partition) {
 }
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
+    eski_summaries_update(partition); /* For an idle partition after a rise of the feature level. */
     eski_compaction_count_backlog(partition);
     if (partition->machine != NULL || !eski_is_serving(partition) || partition->is_repairing ||
         (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) == 0 ||

@@ -357,6 +357,7 @@ static void rewritten(struct eski_compaction *compaction) {
     mark_group(compaction, first, false);
     if (compaction->err == ESK_OK && compaction->result.rewritten && !eski_is_removed(partition)) {
         swap(compaction, first);
+        eski_summaries_update(partition);
         eski_partition_check(partition);
     }
     esk_segment_release(compaction->result.file);

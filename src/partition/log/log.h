@@ -119,11 +119,17 @@ void eski_partition_reset_to(struct esk_partition *partition,
                              const struct esk_checkpoint *checkpoint);
 struct eski_segment *eski_segment_add_stored(struct esk_partition *partition,
                                              const struct esk_segment_summary *summary);
+struct esk_segment_summary eski_segment_summary(const struct eski_segment *segment);
 /* Appends a snapshot of the current state to `buffer` in a single step. */
 void eski_applied_encode(struct esk_partition *partition, struct esk_buffer *buffer);
 /* Loads a snapshot into an empty state machine, or into a partition without producers. */
 enum esk_err eski_applied_decode(struct esk_partition *partition, uint64_t index,
                                  struct esk_slice bytes, struct esk_error *error);
+
+/* --- summaries.c: keeping the file from which a start learns the sealed segments --- */
+
+/* Starts to replace the partition's `summaries` file if it lacks enough checkpointed segments. */
+void eski_summaries_update(struct esk_partition *partition);
 
 /* --- apply.c: applying committed entries --- */
 

@@ -271,6 +271,7 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
     eski_batch_cache_clear(partition);
     eski_segment_forget_file(partition->shard, segment);
     eski_segment_drop_index(partition->shard, segment);
+    segment->is_summarized = false;
     segment->end_offset = partition->segments[first + count - 1]->end_offset;
     for (size_t i = first + 1; i < first + count; i++) {
         segment_destroy(partition->shard, partition->segments[i]);

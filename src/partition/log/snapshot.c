@@ -42,6 +42,18 @@ struct eski_segment *eski_segment_add_stored(struct esk_partition *partition,
     return segment;
 }
 
+struct esk_segment_summary eski_segment_summary(const struct eski_segment *segment) {
+    return (struct esk_segment_summary){
+        .base_offset = segment->base_offset,
+        .end_offset = segment->end_offset,
+        .bytes = segment->bytes,
+        .timestamp_ms = segment->timestamp_ms,
+        .horizon_ms = segment->horizon_ms,
+        .revision = segment->revision,
+        .largest_ms = segment->largest_unknown ? INT64_MIN : segment->largest_ms,
+    };
+}
+
 static void emit_payload(void *context, struct esk_slice payload) {
     struct esk_buffer *buffer = context;
     esk_buffer_u32(buffer, (uint32_t)payload.size);

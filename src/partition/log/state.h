@@ -220,7 +220,7 @@ struct esk_shard {
     void (*done)(void *context); /* The callback of the start or the stop. */
     void *done_context;
     size_t starting; /* The number of Raft groups that the shard's start still waits for. */
-    size_t removing; /* The number of partition removals that are not finished. */
+    size_t removing; /* The unfinished removals and other file jobs that a stop waits for. */
     struct esk_mail mail;
 };
 

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Loads a partition from its files and its journal state before anything is served. Blocks.
  *
- * A group starts from its newest checkpoint. Segments below the checkpoint are described by their
- * index files. The active segment is truncated to the checkpoint and later files are removed,
- * except for data that batch references point to (direct_writes.c). Truncation and removal wait for
- * eski_partition_ready, which runs after all journals were replayed and found complete. Only a
- * replay that has to flush a memory tail truncates earlier. */
+ * A group starts from its newest checkpoint. Segments below the checkpoint are described by the
+ * `summaries` file, or else by their index files. The active segment is truncated to the checkpoint
+ * and later files are removed, except for data that batch references point to (direct_writes.c).
+ * Truncation and removal wait for eski_partition_ready, which runs after all journals were replayed
+ * and found complete. Only a replay that has to flush a memory tail truncates earlier. */
 #include "partition/recovery/recovery.h"
 
 #include "base/mutation.h"
 #include "partition/log/tier.h"
 #include "storage/incoming.h"
+#include "storage/index/summaries.h"
 #include "storage/repair/salvage.h"
 #include "storage/repair/unopenable.h"
 #include "storage/segment/range.h"
@@ -141,6 +142,7 @@ static enum esk_err recover_open(struct esk_partition *partition, bool on_disk,
 /* Loads a segment below the checkpoint. A segment that compaction merged from several segments
  * supersedes them, so their leftover files are removed later as strays. */
 static enum esk_err recover_below(struct esk_partition *partition,
+                                  const struct esk_summaries *summaries,
                                   const struct esk_segment_file *files, size_t count,
                                   struct esk_error *error) {
     bool covered = partition->segment_count > 0 &&
@@ -149,7 +151,32 @@ static enum esk_err recover_below(struct esk_partition *partition,
         partition->recovery->has_strays = true;
         return ESK_OK;
     }
-    return recover_sealed(partition, files, count, error);
+    /* Of several revisions, only the index knows the valid one. */
+    const struct esk_segment_summary *summary =
+        count == 1 && files[0].has_index ? esk_summaries_find(summaries, &files[0]) : NULL;
+    if (summary == NULL) {
+        return recover_sealed(partition, files, count, error);
+    }
+    check_gap(partition, summary->base_offset);
+    eski_segment_add_stored(partition, summary)->is_summarized = true;
+    return ESK_OK;
+}
+
+/* Loads the summaries of a partition with `file_count` segment files. A replica that has lost data
+ * gets none, so that all its indexes are checked. So does a replica whose checkpoint is older than
+ * its summaries, because it may write these segments again. */
+static struct esk_summaries load_summaries(struct esk_partition *partition, size_t file_count) {
+    struct eski_partition_recovery *recovery = partition->recovery;
+    struct esk_summaries summaries = {0};
+    if (file_count > 0) {
+        summaries = esk_summaries_load(partition->shard->options.storage, partition->group_id);
+    }
+    recovery->has_bad_summaries =
+        summaries.count > 0 &&
+        (recovery->is_salvaged || recovery->is_padded ||
+         summaries.items[summaries.count - 1].end_offset > partition->checkpoint.segment_offset);
+    summaries.count = recovery->has_bad_summaries ? 0 : summaries.count;
+    return summaries;
 }
 
 static enum esk_err recover_segments(struct esk_partition *partition, struct esk_error *error) {
@@ -164,6 +191,7 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
         err = lost(partition, files[0].base_offset, "the journal has no state for its Raft group",
                    error);
     }
+    const struct esk_summaries summaries = load_summaries(partition, count);
     size_t end;
     for (size_t i = 0; err == ESK_OK && i < count; i = end) {
         uint64_t base_offset = files[i].base_offset;
@@ -171,7 +199,7 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
             end++;
         }
         if (base_offset < checkpoint->segment_offset) {
-            err = recover_below(partition, &files[i], end - i, error);
+            err = recover_below(partition, &summaries, &files[i], end - i, error);
         } else if (files[i].lone_index) {
             partition->recovery->has_strays = true;
         } else if (base_offset == checkpoint->segment_offset && checkpoint->segment_bytes > 0) {
@@ -183,6 +211,7 @@ static enum esk_err recover_segments(struct esk_partition *partition, struct esk
             partition->recovery->last_file_offset = base_offset;
         }
     }
+    free(summaries.items);
     free(files);
     if (err == ESK_OK) {
         err = recover_open(partition, open_on_disk, error);
@@ -261,6 +290,9 @@ enum esk_err eski_partition_ready(struct esk_partition *partition, struct esk_er
     enum esk_err err = eski_partition_cut(partition, error);
     if (err == ESK_OK && partition->recovery->is_salvaged) {
         err = lower_cleaned_offset(partition, error);
+    }
+    if (err == ESK_OK && partition->recovery->has_bad_summaries) {
+        err = esk_summaries_remove(partition->shard->options.storage, partition->group_id, error);
     }
     const struct eski_segment *first = partition->segments[0];
     if (err == ESK_OK && first->base_offset > eski_files_start(partition)) {

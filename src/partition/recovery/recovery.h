@@ -29,7 +29,8 @@ struct eski_partition_recovery {
      * is normal if retention was deleting it. */
     bool has_missing_segment;
     uint64_t missing_offset;
-    bool has_strays; /* There are leftover files that no segment index refers to. */
+    bool has_strays;        /* There are leftover files that no segment index refers to. */
+    bool has_bad_summaries; /* The `summaries` file is not used, and must be removed. */
     /* There are segment files after `cut`, of which the last begins at last_file_offset. */
     bool has_files_after_cut;
     uint64_t last_file_offset;

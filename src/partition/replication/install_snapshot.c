@@ -104,6 +104,7 @@ static void end_install_snapshot(struct eski_install_snapshot *install) {
     eski_install_snapshot_destroy(install);
     if (!eski_is_removed(partition)) {
         eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
+        eski_summaries_update(partition);
     }
     eski_partition_mark_ready(partition);
     eski_partition_release(partition);

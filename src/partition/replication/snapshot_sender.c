@@ -190,16 +190,7 @@ static void list_segments(const struct esk_partition *partition,
     snapshot->segment_count = partition->segment_count - first;
     snapshot->segments = esk_alloc(snapshot->segment_count * sizeof(*snapshot->segments));
     for (size_t i = 0; i < snapshot->segment_count; i++) {
-        const struct eski_segment *segment = segments[first + i];
-        snapshot->segments[i] = (struct esk_segment_summary){
-            .base_offset = segment->base_offset,
-            .end_offset = segment->end_offset,
-            .bytes = segment->bytes,
-            .timestamp_ms = segment->timestamp_ms,
-            .horizon_ms = segment->horizon_ms,
-            .revision = segment->revision,
-            .largest_ms = segment->largest_unknown ? INT64_MIN : segment->largest_ms,
-        };
+        snapshot->segments[i] = eski_segment_summary(segments[first + i]);
     }
 }
 

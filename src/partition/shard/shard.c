@@ -169,6 +169,7 @@ static void start_run(struct esk_mail *mail) {
         if (partition->machine == NULL) {
             /* Deletes expired files that the previous run left. */
             shard->cleaner->log_start_applied(partition);
+            eski_summaries_update(partition);
         }
     }
     eski_repairs_start(shard);

@@ -36,6 +36,7 @@ struct esk_index {
      * head_count is `count`, or 0. */
     uint32_t *head_crcs;
     size_t head_count;
+    bool is_rebuilt;   /* A load found the index file missing or damaged, and left it so. */
     bool has_damage;   /* An entry marks the first readable batch after damage. */
     uint8_t thinnings; /* How often esk_index_thin has doubled the interval between entries. */
 };

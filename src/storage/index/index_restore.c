@@ -152,6 +152,7 @@ enum esk_err eski_index_restore(const struct esk_storage *storage, uint64_t grou
         ESK_REACHED(INDEX_RESTORED);
         if (index != NULL) {
             *index = built;
+            index->is_rebuilt = true;
             esk_index_init(&built);
         }
     }

@@ -98,6 +98,7 @@ static enum esk_err list_segments(const struct esk_storage *storage, uint64_t gr
         if (!file->lone_index || alone) {
             listing.files[kept++] = *file;
         }
+        listing.files[kept - 1].has_index = file->lone_index;
     }
     *files = listing.files;
     *count = kept;

@@ -63,14 +63,15 @@ static void segments_are_listed_in_order_of_offset(void **state) {
     }
     make_file(fixture, FOLDER "/00000000000000000009.index" ESK_FILE_TEMP_SUFFIX);
     assert_int_equal(esk_segment_list(&fixture->storage, GROUP, &files, &count, NULL), ESK_OK);
-    const struct esk_segment_file expected[] = {{9, 0, false},    {50, 0, true},
-                                                {100, 0, false},  {100, 2, false},
-                                                {100, 10, false}, {UINT64_MAX, 0, false}};
+    const struct esk_segment_file expected[] = {
+        {9, 0, false, true},    {50, 0, true, true},     {100, 0, false, false},
+        {100, 2, false, false}, {100, 10, false, false}, {UINT64_MAX, 0, false, false}};
     assert_int_equal(count, sizeof(expected) / sizeof(expected[0]));
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(files[i].base_offset, expected[i].base_offset);
         assert_int_equal(files[i].revision, expected[i].revision);
         assert_int_equal(files[i].lone_index, expected[i].lone_index);
+        assert_int_equal(files[i].has_index, expected[i].has_index);
     }
     free(files);
     /* A reader lists while the writer stores an index. */

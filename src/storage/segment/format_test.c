@@ -4,6 +4,7 @@
 #include "storage/segment/segment_private.h"
 
 #include "base/hash.h"
+#include "storage/index/summaries.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -283,8 +284,38 @@ static void a_revision_of_the_other_version_is_corrupt(void **state) {
     }
 }
 
+static void summaries_match_their_golden_file_and_any_damage_empties_them(void **state) {
+    (void)state;
+    struct esk_segment_summary items[] = {
+        {100, 250, 65536, 1700000000123, 1700000000999, 3, 1800000000000},
+        {250, 300, 4000, 1700000000456, ESK_HORIZON_NONE, 0, INT64_MIN}};
+    struct golden golden;
+    load(&golden, "summaries-v1.bin");
+    const struct esk_slice bytes = esk_slice(golden.bytes, golden.size);
+    const struct esk_summaries versions[] = {{items, 2}, esk_summaries_parse(bytes, GROUP)};
+    for (size_t i = 0; i < 2; i++) {
+        struct esk_buffer buffer = {0};
+        esk_summaries_encode(&buffer, GROUP, &versions[i]);
+        assert_true(esk_slice_equal(esk_buffer_slice(&buffer), bytes));
+        esk_buffer_fini(&buffer);
+    }
+    free(versions[1].items);
+    struct esk_segment_file file = {.base_offset = 100, .revision = 3};
+    assert_ptr_equal(esk_summaries_find(&versions[0], &file), &items[0]);
+    file.revision++;
+    assert_null(esk_summaries_find(&versions[0], &file));
+    assert_int_equal(esk_summaries_parse(bytes, GROUP + 1).count, 0);
+    for (size_t bit = 0; bit < golden.size * 8; bit++) {
+        assert_int_equal(esk_summaries_parse(esk_slice(golden.bytes, bit / 8), GROUP).count, 0);
+        golden.bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        assert_int_equal(esk_summaries_parse(bytes, GROUP).count, 0);
+        golden.bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(summaries_match_their_golden_file_and_any_damage_empties_them),
         cmocka_unit_test(encoding_gives_the_golden_bytes),
         cmocka_unit_test(golden_files_are_read),
         cmocka_unit_test(revisions_have_a_version_of_their_own),

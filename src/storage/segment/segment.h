@@ -129,6 +129,7 @@ struct esk_segment_file {
     uint64_t base_offset;
     uint32_t revision;
     bool lone_index;
+    bool has_index; /* An index file has this base offset. Set in the last of several revisions. */
 };
 /* Lists the group's segment files by ascending base offset and revision, ignoring other names. A
  * missing folder gives an empty list. The caller frees *files. Changes nothing, so any thread may

@@ -86,6 +86,7 @@ static void checkpoint_durable(struct esk_journal_append *append) {
                                           : position);
         }
         eski_segment_writer_track_tail(partition);
+        eski_summaries_update(partition);
     }
     shard->cleaner->on_checkpoint(partition);
     eski_partition_release(partition);

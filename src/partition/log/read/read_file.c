@@ -33,6 +33,9 @@ static void keep_opened(struct eski_segment_read *io) {
     if (io->opened) {
         eski_segment_keep_file(partition->shard, segment, esk_segment_retain(io->file));
     }
+    if (io->indexed && io->index.is_rebuilt) { /* The repair stores a new index file. */
+        partition->shard->repairer->suspect(partition, io->base_offset);
+    }
     /* The index of an active segment is complete only if nothing was written in the meantime. */
     if (io->indexed && !segment->index_ready && segment->written == io->bytes_end &&
         (segment->stored || !partition->flush.is_running)) {

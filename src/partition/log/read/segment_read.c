@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "storage/index/summaries.h"
 
 #include <stdlib.h>
 
@@ -254,6 +255,12 @@ static enum esk_err load_index(struct eski_segment_read *io) {
     if (io->sealed) {
         enum esk_err err = esk_segment_load(io->storage, io->group_id, io->base_offset, &summary,
                                             &io->index, &io->error);
+        if (err == ESK_OK && summary.revision == io->revision && summary.bytes != io->bytes_end &&
+            !io->index.is_rebuilt) {
+            /* The files were replaced by hand, and the start took their size from a summary. */
+            (void)esk_summaries_remove(io->storage, io->group_id, NULL);
+            return damaged(io, 0, "an index of another size than at the start of the broker");
+        }
         if (err != ESK_OK || summary.revision == io->revision) {
             return err;
         }

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps a partition's `summaries` file (storage/index/summaries.h) nearly complete. Only
+ * checkpointed segments enter it, because recovery may truncate any other segment and write it
+ * again under the same name. The writer thread stores the file, which orders it with a removal of
+ * the partition and with a snapshot installation. */
+#include "partition/log/log.h"
+
+#include "storage/index/summaries.h"
+
+#include <stdlib.h>
+
+/* With fewer segments, the file would save a start little. */
+#define SEGMENTS_MIN 8
+/* The file is replaced when it lacks one in this many segments. The work for each new segment is
+ * therefore the same in a partition of any size. */
+#define LACKING_SHARE 32
+
+struct job {
+    struct esk_mail mail;
+    struct esk_partition *partition;
+    struct esk_summaries summaries;
+};
+
+static void on_stored(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_shard *shard = job->partition->shard;
+    eski_partition_release(job->partition);
+    free(job->summaries.items);
+    free(job);
+    shard->removing--;
+    eski_shard_step_stop(shard);
+}
+
+static void store(struct esk_mail *mail) {
+    struct job *job = ESK_CONTAINER(mail, struct job, mail);
+    struct esk_shard *shard = job->partition->shard;
+    if (!atomic_load(&shard->files_stay)) {
+        esk_summaries_store(shard->options.storage, job->partition->group_id, &job->summaries);
+    }
+    mail->run = on_stored;
+    esk_post(&shard->loop->executor, mail);
+}
+
+void eski_summaries_update(struct esk_partition *partition) {
+    struct esk_shard *shard = partition->shard;
+    if (partition->segment_count <= SEGMENTS_MIN || eski_is_removed(partition) ||
+        partition->state == ESKI_PARTITION_INSTALLING || shard->closing || shard->failed ||
+        !esk_shard_has_level(shard, ESK_LEVEL_4)) {
+        return;
+    }
+    size_t count = 0, lacking = 0;
+    for (; partition->segments[count]->stored &&
+           partition->segments[count]->end_offset <= partition->checkpoint.segment_offset;
+         count++) {
+        lacking += !partition->segments[count]->is_summarized;
+    }
+    if (count < SEGMENTS_MIN || lacking * LACKING_SHARE < count) {
+        return;
+    }
+    struct job *job = esk_alloc(sizeof(*job));
+    *job = (struct job){.mail.run = store,
+                        .partition = partition,
+                        .summaries = {esk_alloc(count * sizeof(*job->summaries.items)), count}};
+    for (size_t i = 0; i < count; i++) {
+        job->summaries.items[i] = eski_segment_summary(partition->segments[i]);
+        partition->segments[i]->is_summarized = true;
+    }
+    eski_partition_retain(partition);
+    shard->removing++;
+    esk_post(shard->writer, &job->mail);
+}
