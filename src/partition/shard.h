@@ -176,6 +176,8 @@ struct esk_shard_metrics {
     struct esk_counter replicas_awaiting_disk; /* Their next entry is not stored after 1 s. */
     struct esk_counter stuck_leaders;          /* Their next entry is not committed after 5 s. */
     struct esk_counter unthrottled_copies;     /* Snapshots that arrive as fast as they can. */
+    /* Until this monotonic time, writes count as waiting long for checkpoints. */
+    struct esk_counter checkpoints_late_until_ns;
     struct esk_counter tail_bytes;
     struct esk_counter cached_bytes; /* The flushed batches that are kept for consumers. */
     struct esk_counter producer_bytes;

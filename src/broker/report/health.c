@@ -59,6 +59,8 @@ static const struct rule rules[] = {
     {"disk_stalled", ESK_HEALTH_DEGRADED, .test = is_stalled, .text = "with a stalled disk"},
     {"disk_slow", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_DISK_SLOW,
      .text = "with a far slower disk than the other nodes"},
+    {"checkpoints_late", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_CHECKPOINTS_LATE,
+     .text = "delaying writes, because the disk cannot sync the written partitions in time"},
     {"disk_full", ESK_HEALTH_DEGRADED, .test = is_full, .text = "with a full disk"},
     {"under_replicated", ESK_HEALTH_DEGRADED, COUNTED(lacking_replica),
      .text = "with a replica that is down or behind"},

@@ -56,6 +56,7 @@ struct eski_flush_state {
     uint64_t offset;       /* The records below this offset are in their segment files. */
     bool names_dirty;      /* The partition's folder needs a sync. */
     bool is_running;       /* A tail flush is in progress. */
+    bool is_concurrent;    /* That flush is a concurrent checkpoint. */
     bool is_checkpointing; /* A checkpoint is being appended to the journal. */
     /* The node in the segment writer's `oldest` queue, keyed by the journal position of the oldest
      * entry that is not checkpointed. */
@@ -126,7 +127,7 @@ struct esk_partition {
     struct esk_mail reap_mail;
 
     struct eski_cleaned_state cleaned;
-    /* A repair owns the files, so no compaction, deletion or direct write may begin. */
+    /* A repair owns the files, so no compaction, deletion or concurrent flush may begin. */
     bool is_repairing;
 
     struct eski_flush_state flush;

@@ -360,12 +360,12 @@ static void opened(struct eski_repair_attempt *attempt) {
     eski_attempt_run(attempt, verify, verified);
 }
 
-/* Waits for a direct write in progress, then starts the repair. No new direct write starts while
+/* Waits for a direct write or a concurrent checkpoint, then starts the repair. Neither starts while
  * is_repairing is set. */
 static void await_direct_write(struct esk_timer *timer) {
     struct eski_repair_attempt *attempt = ESK_CONTAINER(timer, struct eski_repair_attempt, timer);
     struct esk_partition *partition = attempt->partition;
-    if (partition->direct_write.out) {
+    if (eski_is_flushed_concurrently(partition)) {
         esk_timer_start(partition->shard->loop, timer,
                         eski_now_ns(partition) + DIRECT_WRITE_POLL_NS);
     } else if (attempt->file.is_snapshot) {

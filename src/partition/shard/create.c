@@ -187,7 +187,7 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     eski_compaction_count_backlog(partition);
     /* No entry may follow the group's forget record in the journal. */
     eski_direct_writer_drain(partition);
-    shard->direct_writer.out_removed += partition->direct_write.out;
+    shard->segment_writer.out_removed += eski_is_flushed_concurrently(partition);
     eski_replication_end(partition);
     esk_journal_forget(shard->journal, partition->group_id);
     eski_reads_end(partition, ESK_ERR_NOT_FOUND);
@@ -202,16 +202,16 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
     eski_partition_release(partition);
 }
 
-/* Starts removing files once no removed partition has a direct write in flight, because such a
- * write would recreate its folder and file. */
-static void remove_after_direct_writes(struct esk_mail *mail) {
+/* Starts removing files once no removed partition is flushed concurrently, because such a
+ * flush would recreate its folder and file. */
+static void remove_after_flushes(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
     struct esk_shard *shard = removal->shard;
-    if (shard->direct_writer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
+    if (shard->segment_writer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
         ESK_REACHED(REMOVAL_AWAITS_RANGE);
-        mail->run = remove_after_direct_writes;
-        mail->next = shard->direct_writer.removals;
-        shard->direct_writer.removals = mail;
+        mail->run = remove_after_flushes;
+        mail->next = shard->segment_writer.removals;
+        shard->segment_writer.removals = mail;
         return;
     }
     mail->run = remove_files;
@@ -233,7 +233,7 @@ void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_r
     }
     eski_waiting_drop_refused(shard);
     shard->removing++;
-    remove_after_direct_writes(&removal->mail);
+    remove_after_flushes(&removal->mail);
 }
 
 void esk_shard_replace_partition(struct esk_shard *shard, struct esk_partition_creation *creation) {

@@ -98,6 +98,9 @@ void esk_shard_destroy(struct esk_shard *shard) {
         esk_worker_destroy(shard->platform, shard->direct_writer.workers);
         eski_direct_writer_trim(&shard->direct_writer);
     }
+    if (shard->segment_writer.syncers != NULL) {
+        esk_worker_destroy(shard->platform, shard->segment_writer.syncers);
+    }
     if (shard->writer != NULL) {
         esk_worker_destroy(shard->platform, shard->writer);
     }

@@ -27,6 +27,11 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
         if (esk_counter_get(&metrics->stuck_leaders) > 0) {
             conditions |= ESK_CONDITION_COMMITS_STUCK;
         }
+        if (esk_monotonic_ns(broker->options.platform) <
+                esk_counter_get(&metrics->checkpoints_late_until_ns) &&
+            esk_broker_has_level(broker, ESK_LEVEL_4)) {
+            conditions |= ESK_CONDITION_CHECKPOINTS_LATE;
+        }
         may_copy |= esk_counter_get(&metrics->unthrottled_copies) > 0;
         if (esk_counter_get(&metrics->damaged_files) > 0) {
             conditions |= ESK_CONDITION_DAMAGED_FILES;

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses the next job for the shard's writer thread. Only one tail flush runs at a time, so
- * checkpoints never come in bursts.
+/* Chooses the next job for the shard's writer thread. While the shard keeps up, only one tail
+ * flush runs at a time, so checkpoints never come in bursts.
  *
  * Large tails are written to their segments at once. Checkpoints, which need a sync, become more
  * frequent as the journal fills, and go first to the partition with the oldest entry that is not
- * checkpointed. The oldest tails are also flushed when the memory for tails runs short. */
+ * checkpointed. The oldest tails are also flushed when the memory for tails runs short.
+ *
+ * A checkpoint costs several syncs however little it writes. When the shard is behind, or has so
+ * many partitions to checkpoint that it soon would be, further threads run the checkpoints of small
+ * tails concurrently. Each file is still synced through the descriptor that wrote it. */
 #include "partition/log/raft/raft.h"
 
 #include "base/assert.h"
@@ -16,6 +20,11 @@
 
 #define CHECKPOINT_FULLNESS 0.25 /* The journal fullness at which paced checkpoints begin. */
 #define URGENT_FULLNESS 0.5 /* The journal fullness from which checkpoints run without a pause. */
+/* With this many partitions to checkpoint, concurrent checkpoints begin at CHECKPOINT_FULLNESS
+ * instead of URGENT_FULLNESS. One thread would need many seconds for them. */
+#define MANY_PARTITIONS 8192
+/* Writes that wait this long for checkpoints degrade the node's health, for as long again: 1 s. */
+#define LONG_WAIT_NS ESK_NS_PER_S
 /* The pause between checkpoints at CHECKPOINT_FULLNESS: 20 ms. */
 #define CHECKPOINT_PAUSE_NS UINT64_C(20000000)
 #define IDLE_NS UINT64_C(2000000000) /* A shard is idle after 2 s without an entry. */
@@ -51,8 +60,22 @@ void eski_segment_writer_request_checkpoint(struct esk_partition *partition) {
 }
 
 bool eski_segment_writer_is_idle(const struct esk_shard *shard) {
-    return !shard->segment_writer.flushing && shard->segment_writer.checkpoints_out == 0 &&
+    return !shard->segment_writer.flushing && shard->segment_writer.syncs_out == 0 &&
+           shard->segment_writer.checkpoints_out == 0 &&
            esk_deadlines_min(&shard->segment_writer.oldest) == NULL;
+}
+
+enum esk_err eski_segment_writer_delay(struct esk_shard *shard) {
+    struct eski_segment_writer *writer = &shard->segment_writer;
+    uint64_t now_ns = esk_loop_now_ns(shard->loop);
+    if (writer->waits_since_ns == 0 || now_ns > writer->waited_ns + LONG_WAIT_NS) {
+        writer->waits_since_ns = now_ns;
+    }
+    writer->waited_ns = now_ns;
+    if (now_ns >= writer->waits_since_ns + LONG_WAIT_NS) {
+        esk_counter_set(&shard->metrics.checkpoints_late_until_ns, now_ns + LONG_WAIT_NS);
+    }
+    return ESK_ERR_AGAIN;
 }
 
 /* --- Storing checkpoints in the journal --- */
@@ -130,6 +153,10 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
     struct esk_error error = {0};
     bool checkpoint;
     enum esk_err err = eski_tail_flush_finish(flush, &checkpoint, &state, &error);
+    if (err != ESK_OK && flush->has_left_queue && !eski_is_removed(partition)) {
+        esk_deadlines_push(&shard->segment_writer.oldest, &partition->flush.oldest,
+                           flush->oldest_position);
+    }
     eski_stage_return(&shard->direct_writer, flush->stage);
     eski_tail_flush_destroy(flush);
     if (err == ESK_ERR_NO_SPACE || err == ESK_ERR_LIMIT) {
@@ -162,6 +189,15 @@ enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
         eski_segment_writer_track_tail(partition);
     }
     return err;
+}
+
+/* Takes a partition whose checkpoint is about to run out of the queue, so that the next partition's
+ * can run concurrently. */
+static void leave_queue(struct eski_tail_flush *flush) {
+    struct esk_partition *partition = flush->partition;
+    flush->has_left_queue = true;
+    flush->oldest_position = partition->flush.oldest.due_ns;
+    esk_deadlines_remove(&partition->shard->segment_writer.oldest, &partition->flush.oldest);
 }
 
 static void flush_done(struct esk_mail *mail) {
@@ -289,8 +325,8 @@ static struct eski_tail_flush *pick_oldest(struct esk_shard *shard) {
         esk_timer_start(shard->loop, &shard->segment_writer.timer, now + RANGE_SOON_NS);
         return NULL;
     }
-    if (partition->direct_write.out) {
-        /* The checkpoint stays due for when the direct write ends. */
+    if (eski_is_flushed_concurrently(partition)) {
+        /* The checkpoint stays due for when that flush ends. */
         shard->segment_writer.next_ns = 0;
         return NULL;
     }
@@ -302,6 +338,8 @@ static struct eski_tail_flush *pick_oldest(struct esk_shard *shard) {
         esk_deadlines_remove(&shard->segment_writer.oldest, first);
     } else if (flush == NULL) {
         make_durable(partition);
+    } else {
+        leave_queue(flush);
     }
     return flush;
 }
@@ -416,11 +454,7 @@ static void choose_cache(struct eski_tail_flush *flush) {
     }
 }
 
-void eski_segment_writer_kick(struct esk_shard *shard) {
-    if (shard->segment_writer.flushing || shard->failed || shard->segment_writer.stuck ||
-        shard->journal == NULL || shard->closing || shard->flushes_end) {
-        return;
-    }
+static void start_flush(struct esk_shard *shard) {
     struct eski_tail_flush *flush = NULL;
     bool urgent = esk_journal_fullness(shard->journal) >= URGENT_FULLNESS;
     if (!urgent) {
@@ -429,7 +463,8 @@ void eski_segment_writer_kick(struct esk_shard *shard) {
     if (flush == NULL && !urgent) {
         flush = pick_requested(shard);
     }
-    if (flush == NULL && try_begin_checkpoint(shard)) {
+    if (flush == NULL && shard->segment_writer.syncs_out < ESKI_SYNCS_OUT_MAX &&
+        try_begin_checkpoint(shard)) {
         flush = pick_oldest(shard);
     }
     if (flush == NULL) {
@@ -443,6 +478,82 @@ void eski_segment_writer_kick(struct esk_shard *shard) {
         choose_cache(flush);
         shard->segment_writer.flushing = true;
         eski_tail_flush_start(flush, shard->writer, flush_done);
+    }
+}
+
+/* --- Running checkpoints concurrently --- */
+
+void eski_segment_writer_resume_removals(const struct esk_partition *partition) {
+    struct eski_segment_writer *writer = &partition->shard->segment_writer;
+    writer->out_removed -= eski_is_removed(partition);
+    while (writer->out_removed == 0 && writer->removals != NULL) {
+        struct esk_mail *removal = writer->removals;
+        writer->removals = removal->next;
+        esk_post(&partition->shard->loop->executor, removal);
+    }
+}
+
+static void sync_done(struct esk_mail *mail) {
+    struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
+    struct esk_partition *partition = flush->partition;
+    struct esk_shard *shard = partition->shard;
+    partition->flush.is_concurrent = false;
+    shard->segment_writer.syncs_out--;
+    eski_segment_writer_resume_removals(partition);
+    (void)eski_segment_writer_complete(flush);
+    eski_partition_release(partition);
+    eski_shard_advance(shard);
+}
+
+static bool needs_concurrency(const struct esk_shard *shard) {
+    bool has_many = shard->segment_writer.oldest.count >= MANY_PARTITIONS;
+    return is_room_awaited(shard) || esk_journal_fullness(shard->journal) >=
+                                         (has_many ? CHECKPOINT_FULLNESS : URGENT_FULLNESS);
+}
+
+/* Starts a checkpoint on another thread, if it has little to write and needs no order with the jobs
+ * of the writer thread. */
+static bool try_start_sync(struct esk_partition *partition) {
+    struct esk_shard *shard = partition->shard;
+    struct eski_segment_writer *writer = &shard->segment_writer;
+    bool is_suitable = partition->machine == NULL && !partition->is_repairing &&
+                       !expects_range(partition) &&
+                       partition->tail.bytes < shard->options.tail_flush_bytes;
+    struct eski_tail_flush *flush =
+        is_suitable ? eski_tail_flush_create(partition, ESKI_TAIL_FLUSH_BYTES_MAX, true) : NULL;
+    if (flush == NULL) {
+        return false;
+    }
+    if (writer->syncers == NULL) {
+        writer->syncers = esk_worker_create(shard->platform, "syncer", ESKI_SYNCS_OUT_MAX);
+    }
+    leave_queue(flush);
+    partition->flush.is_concurrent = true;
+    writer->syncs_out++;
+    eski_tail_flush_start(flush, writer->syncers, sync_done);
+    return true;
+}
+
+/* Starts the checkpoints of the oldest partitions, up to the first that is left to the writer
+ * thread. */
+static void start_syncs(struct esk_shard *shard) {
+    struct eski_segment_writer *writer = &shard->segment_writer;
+    while (writer->syncs_out < ESKI_SYNCS_OUT_MAX && writer->oldest.count > 1 &&
+           try_start_sync(ESK_CONTAINER(esk_deadlines_min(&writer->oldest), struct esk_partition,
+                                        flush.oldest))) {
+    }
+}
+
+void eski_segment_writer_kick(struct esk_shard *shard) {
+    if (shard->failed || shard->segment_writer.stuck || shard->journal == NULL || shard->closing ||
+        shard->flushes_end) {
+        return;
+    }
+    if (needs_concurrency(shard)) {
+        start_syncs(shard);
+    }
+    if (!shard->segment_writer.flushing) {
+        start_flush(shard);
     }
 }
 

@@ -47,6 +47,10 @@ struct eski_tail_flush {
     bool sync;
     bool sync_names;
     uint64_t pause_ns;
+    /* The partition has left the segment writer's `oldest` queue, and returns to oldest_position if
+     * the flush fails. */
+    bool has_left_queue;
+    uint64_t oldest_position;
     struct eski_segment_run *runs;
     size_t run_count;
     struct esk_slice *slices;

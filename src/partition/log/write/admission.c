@@ -49,7 +49,7 @@ static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool fr
     }
     enum esk_err err;
     if (!esk_journal_has_room(shard->journal, &err) && !(err == ESK_ERR_NO_SPACE && frees_room)) {
-        return err;
+        return err == ESK_ERR_AGAIN ? eski_segment_writer_delay(shard) : err;
     }
     if (size == 0) {
         return ESK_OK;
@@ -57,8 +57,9 @@ static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool fr
     uint64_t open_bytes = shard->replicas.open_bytes;
     if (shard->admission.tail_bytes > open_bytes &&
         shard->admission.tail_bytes - open_bytes + size > shard->options.tail_bytes_max) {
-        return shard->segment_writer.stuck ? ESK_ERR_NO_SPACE : ESK_ERR_AGAIN;
+        return shard->segment_writer.stuck ? ESK_ERR_NO_SPACE : eski_segment_writer_delay(shard);
     }
+    shard->segment_writer.waits_since_ns = 0;
     err = esk_ballast_take(shard->options.storage->ballast, size);
     if (err == ESK_OK) {
         shard->admission.reserved_bytes += size;

@@ -159,12 +159,7 @@ static void range_done(struct esk_mail *mail) {
     partition->direct_write.out = false;
     partition->direct_write.ended_ns = esk_loop_now_ns(shard->loop);
     shard->direct_writer.out--;
-    shard->direct_writer.out_removed -= eski_is_removed(partition);
-    while (shard->direct_writer.out_removed == 0 && shard->direct_writer.removals != NULL) {
-        struct esk_mail *removal = shard->direct_writer.removals;
-        shard->direct_writer.removals = removal->next;
-        esk_post(&shard->loop->executor, removal);
-    }
+    eski_segment_writer_resume_removals(partition);
     if (ESK_MUTATED(RANGE_WITHOUT_ROOM_COUNTS) && flush->err == ESK_ERR_NO_SPACE) {
         flush->err = ESK_OK;
     }

@@ -47,9 +47,7 @@ struct eski_direct_writer {
      * journal is congested. They return to the queue when the journal has completed a write. */
     struct esk_link gathering;
     struct eski_congestion congestion;
-    unsigned out;              /* The number of direct writes in progress. */
-    unsigned out_removed;      /* How many of those belong to partitions that were removed since. */
-    struct esk_mail *removals; /* File removals, posted to the loop when out_removed reaches 0. */
+    unsigned out;                     /* The number of direct writes in progress. */
     uint8_t *stages[ESKI_STAGES_MAX]; /* The staging buffers that are not in use. */
     unsigned stage_count;
     struct esk_mail mail;
