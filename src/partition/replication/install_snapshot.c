@@ -199,6 +199,7 @@ static void adopt_snapshot(struct eski_install_snapshot *install) {
             esk_field_u64("bytes", install->puller.received));
     partition->replica->installed_ns = eski_now_ns(partition);
     partition->replica->refused_snapshots = 0;
+    partition->replica->needs_replacement = false;
     if (!eski_is_removed(partition)) {
         esk_raft_group_state_stored(partition->group);
         eski_partition_advance(partition, NULL);
@@ -447,6 +448,8 @@ static void chunk_written(struct eski_install_snapshot *install) {
         install->writer.chunk.size = 0;
         start_job(install, WRITING, eski_snapshot_writer_write, chunk_written);
     } else if (install->err != ESK_OK) {
+        /* A replacement may fit in the place of the files where their continuation does not fit. */
+        install->partition->replica->needs_replacement |= install->err == ESK_ERR_NO_SPACE;
         fail_install_snapshot(install, install->error.text);
     } else if (!eski_snapshot_writer_is_whole(&install->writer)) {
         continue_copy(install);

@@ -132,6 +132,7 @@ void esk_shard_receive(struct esk_shard *shard, uint32_t node, uint64_t group_id
     if (message.kind == ESKI_REPLICA_RAFT) {
         receive_raft_message(partition, &message, entries);
     } else if (message.kind == ESKI_REPLICA_SNAPSHOT_PULL ||
+               message.kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM ||
                message.kind == ESKI_REPLICA_SNAPSHOT_WINDOW) {
         eski_snapshot_sender_on_pull(partition, &message);
     } else if (message.kind == ESKI_REPLICA_READ_REQUEST ||

@@ -6,7 +6,7 @@
 #include "model/limits.h"
 
 #define VERSION 1
-#define FIELDS_MAX 10
+#define FIELDS_MAX 11
 #define SEGMENT_BYTES_MIN 7 /* The smallest encoding of a segment in a description. */
 /* The largest accepted time, which keeps differences of clock values from overflowing. */
 #define TIME_MS_MAX (INT64_C(1) << 60)
@@ -37,6 +37,9 @@ static const size_t fields[][FIELDS_MAX] = {
     [ESKI_REPLICA_COMMIT_SUBSCRIPTION] = {ADDRESS},
     [ESKI_REPLICA_SNAPSHOT_WINDOW] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
                                       FIELD(end_position)},
+    [ESKI_REPLICA_SNAPSHOT_PULL_FROM] = {ADDRESS, FIELD(session), FIELD(position), FIELD(size),
+                                         FIELD(applied_index), FIELD(segment_offset),
+                                         FIELD(segment_bytes), FIELD(offset)},
 };
 
 void eski_replica_message_write(struct esk_buffer *buffer,

@@ -42,6 +42,9 @@ enum eski_replica_message_kind {
     /* From a follower, from ESK_LEVEL_3 on: it has written the snapshot up to `position`, and the
      * leader may send chunks of `size` bytes up to end_position. */
     ESKI_REPLICA_SNAPSHOT_WINDOW = 24,
+    /* From a follower, from ESK_LEVEL_4 on: a PULL that accepts compacted segments from `offset` on
+     * as the continuation of its log. */
+    ESKI_REPLICA_SNAPSHOT_PULL_FROM = 28,
 };
 
 /* What a leader says about its clients in each chunk. */
@@ -77,7 +80,8 @@ struct eski_replica_message {
     struct esk_slice bytes; /* CHUNK, READ_RESPONSE: the payload; set only by decoding. */
     /* READ_REQUEST: the first offset wanted; cleaned_offset is then the offset up to which the
      * receiver must have compacted. READ_RESPONSE: the offset after the returned batches, or 0 for
-     * a refusal. `session` matches a response to its request. */
+     * a refusal. `session` matches a response to its request. PULL_FROM: the next offset of the
+     * follower's checkpoint. */
     uint64_t offset;
 };
 

@@ -102,6 +102,18 @@ static void repair_messages_have_their_golden_bytes(void **state) {
     }
 }
 
+static void expect_golden(const struct eski_replica_message *message, const char *path) {
+    struct esk_buffer written = {0};
+    uint8_t bytes[64];
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    const struct esk_slice golden = esk_slice(bytes, fread(bytes, 1, sizeof(bytes), file));
+    fclose(file);
+    eski_replica_message_write(&written, message, entries);
+    assert_true(esk_slice_equal(esk_buffer_slice(&written), golden));
+    esk_buffer_fini(&written);
+}
+
 static void a_window_has_its_golden_bytes(void **state) {
     (void)state;
     const struct eski_replica_message window = {.kind = ESKI_REPLICA_SNAPSHOT_WINDOW,
@@ -110,20 +122,26 @@ static void a_window_has_its_golden_bytes(void **state) {
                                                 .position = 128,
                                                 .size = 256,
                                                 .end_position = 1024};
-    struct esk_buffer written = {0};
-    uint8_t bytes[64];
-    FILE *file = fopen("tests/golden/snapshot-window-v1.bin", "rb");
-    assert_non_null(file);
-    const struct esk_slice golden = esk_slice(bytes, fread(bytes, 1, sizeof(bytes), file));
-    fclose(file);
-    eski_replica_message_write(&written, &window, entries);
-    assert_true(esk_slice_equal(esk_buffer_slice(&written), golden));
-    esk_buffer_fini(&written);
+    expect_golden(&window, "tests/golden/snapshot-window-v1.bin");
+}
+
+static void a_pull_from_an_offset_has_its_golden_bytes(void **state) {
+    (void)state;
+    const struct eski_replica_message pull = {.kind = ESKI_REPLICA_SNAPSHOT_PULL_FROM,
+                                              .raft = {.from = 1, .to = 2, .term = 7},
+                                              .session = 99,
+                                              .size = 256,
+                                              .applied_index = 50,
+                                              .segment_offset = 100,
+                                              .segment_bytes = 1000,
+                                              .offset = 130};
+    expect_golden(&pull, "tests/golden/snapshot-pull-from-v1.bin");
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_window_has_its_golden_bytes),
+        cmocka_unit_test(a_pull_from_an_offset_has_its_golden_bytes),
         cmocka_unit_test(each_kind_has_its_golden_bytes_and_no_shorter_form),
         cmocka_unit_test(repair_messages_have_their_golden_bytes),
         cmocka_unit_test(a_snapshot_continues_at_the_pulled_position),

@@ -44,10 +44,22 @@ static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
 
 /* --- Sending and repeating requests --- */
 
+/* Returns whether compacted segments may continue the log (snapshot_plan.c). The first of them
+ * could not take the place of an active segment whose file exists but is empty. */
+static bool accepts_compacted(const struct esk_partition *partition) {
+    if (partition->machine != NULL || !esk_shard_has_level(partition->shard, ESK_LEVEL_4)) {
+        return false;
+    }
+    const struct eski_segment *open = eski_active_segment(partition);
+    return !eski_awaits_snapshot(partition) && !partition->replica->needs_replacement &&
+           (open->bytes > 0 || !open->on_disk);
+}
+
 static void send_pull(const struct eski_snapshot_puller *puller, uint64_t size) {
     struct esk_partition *partition = puller->partition;
     struct eski_replica_message pull = {
-        .kind = ESKI_REPLICA_SNAPSHOT_PULL,
+        .kind = accepts_compacted(partition) ? ESKI_REPLICA_SNAPSHOT_PULL_FROM
+                                             : ESKI_REPLICA_SNAPSHOT_PULL,
         .session = puller->session,
         .position = puller->received,
         .size = size,
@@ -57,6 +69,7 @@ static void send_pull(const struct eski_snapshot_puller *puller, uint64_t size) 
         .segment_offset =
             eski_awaits_snapshot(partition) ? UINT64_MAX : partition->checkpoint.segment_offset,
         .segment_bytes = partition->checkpoint.segment_bytes,
+        .offset = partition->checkpoint.next_offset,
     };
     eski_replica_message_send(partition, puller->leader, &pull, NULL);
 }

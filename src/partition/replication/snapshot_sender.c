@@ -5,10 +5,11 @@
  * tail as they are pulled. That works because applied data changes only through retention and
  * compaction, and both wait for the transfer, up to a bound. If a segment changes anyway, the
  * session ends and the follower starts a new one. */
-#include "partition/replication/replication_private.h"
+#include "partition/replication/snapshot_plan.h"
 
 #include "base/mutation.h"
 #include "base/time_units.h"
+#include "partition/log/read/segment_read_private.h"
 #include "storage/header_check.h"
 
 #include <stdlib.h>
@@ -33,6 +34,14 @@ struct eski_snapshot_sender {
     struct esk_buffer description;
     uint64_t bytes; /* The total size of the description and the batches. */
     unsigned failed_reads;
+    /* The lookup of the follower's end offset, which the first pull waits for, or NULL. */
+    struct eski_segment_read *lookup;
+    struct eski_replica_message first_pull;
+    struct esk_buffer state; /* The encoded applied state, until the description is written. */
+    /* The snapshot's segment at first_pull.offset is the rest of the partition's segment at
+     * cut_base_offset, from cut_position on. */
+    bool is_cut;
+    uint64_t cut_base_offset, cut_position;
     /* Verifies batch headers. Belongs to the helper thread while a chunk is being read. */
     struct esk_header_check headers;
 
@@ -51,7 +60,7 @@ struct eski_snapshot_sender {
     uint64_t chunk_position;
     struct esk_block *chunk; /* Not NULL while the chunk is being read from its file. */
     const struct esk_segment_summary *segment;
-    uint64_t segment_position;
+    uint64_t file_offset, segment_position; /* The base offset of its file, and the position. */
     struct esk_mail mail;
     enum esk_err err;
     struct esk_error error;
@@ -91,7 +100,8 @@ static void end_sender(struct eski_snapshot_sender *sender) {
         sender->awaits_grant = false;
         esk_timer_stop(sender->partition->shard->loop, &sender->timer);
     }
-    if (sender->chunk == NULL) {
+    if (sender->chunk == NULL && sender->lookup == NULL) {
+        esk_buffer_fini(&sender->state);
         free(sender->snapshot.segments);
         esk_header_check_fini(&sender->headers);
         esk_buffer_fini(&sender->description);
@@ -126,6 +136,17 @@ static const struct esk_segment_summary *locate(const struct eski_snapshot_sende
     return segment;
 }
 
+static bool is_cut(const struct eski_snapshot_sender *sender,
+                   const struct esk_segment_summary *segment) {
+    return sender->is_cut && segment->base_offset == sender->first_pull.offset;
+}
+
+/* Returns the base offset of the partition's segment that has the batches of `segment`. */
+static uint64_t file_offset_of(const struct eski_snapshot_sender *sender,
+                               const struct esk_segment_summary *segment) {
+    return is_cut(sender, segment) ? sender->cut_base_offset : segment->base_offset;
+}
+
 static const struct esk_segment_summary *
 first_unwritten(const struct eski_snapshot_sender *sender) {
     uint64_t position = sender->written;
@@ -144,7 +165,7 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all) {
             !lacks_entry(partition, sender->to, sender->snapshot.metadata.index)) {
             end_sender(sender);
         } else if (partition->machine == NULL) {
-            uint64_t offset = first_unwritten(sender)->base_offset;
+            uint64_t offset = file_offset_of(sender, first_unwritten(sender));
             *unsent_offset = offset < *unsent_offset ? offset : *unsent_offset;
         }
     }
@@ -165,33 +186,63 @@ void eski_snapshot_sender_on_damage(struct esk_partition *partition, uint64_t to
     }
     for (const struct esk_segment_summary *segment = first_unwritten(sender);
          segment <= sender->segment; segment++) {
-        partition->shard->repairer->suspect(partition, segment->base_offset);
+        partition->shard->repairer->suspect(partition, file_offset_of(sender, segment));
     }
 }
 
 /* --- Describing the snapshot to send --- */
 
-/* Lists the segments to send, and decides whether they extend or replace the follower's files. Only
- * uncompacted segments can extend them. A compacted segment has different byte positions, and may
- * lack the tombstone for a record that the follower still has. */
-static void list_segments(const struct esk_partition *partition,
-                          const struct eski_replica_message *pull,
-                          struct eski_partition_snapshot *snapshot) {
-    struct eski_segment *const *segments = partition->segments;
-    size_t first = partition->segment_count - 1;
-    while (first > 0 && segments[first]->base_offset > partition->log_start &&
-           (snapshot->replaces || segments[first]->base_offset != pull->segment_offset)) {
-        snapshot->replaces |= segments[--first]->revision > 0;
+static void describe(struct eski_snapshot_sender *sender) {
+    sender->snapshot.state = esk_buffer_slice(&sender->state);
+    eski_snapshot_description_write(&sender->description, &sender->snapshot);
+    sender->bytes = sender->description.size + eski_snapshot_batch_bytes(&sender->snapshot);
+    esk_buffer_fini(&sender->state);
+    sender->state = (struct esk_buffer){0};
+    sender->snapshot.state = (struct esk_slice){0};
+}
+
+/* If the lookup has failed, the snapshot replaces the follower's files. */
+static void looked_up(struct esk_mail *mail) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+    struct esk_partition *partition = sender->partition;
+    struct esk_shard *shard = partition->shard;
+    struct eski_segment_read *io = sender->lookup;
+    const struct eski_replica_message pull = sender->first_pull;
+    sender->lookup = NULL;
+    sender->is_cut =
+        sender->err == ESK_OK &&
+        (io->to == io->from || esk_load_u64(io->block->data + io->from) >= pull.offset);
+    sender->cut_base_offset = io->base_offset;
+    sender->cut_position = io->position + io->from;
+    eski_segment_read_destroy(io);
+    if (esk_list_empty(&sender->link)) {
+        end_sender(sender);
+    } else {
+        if (sender->is_cut) {
+            eski_snapshot_plan_continuation(&pull, sender->cut_position, &sender->snapshot);
+        }
+        describe(sender);
+        eski_snapshot_sender_on_pull(partition, &pull);
     }
-    snapshot->replaces |= segments[first]->base_offset != pull->segment_offset;
-    snapshot->held_bytes = snapshot->replaces ? 0 : pull->segment_bytes;
-    snapshot->begun_ms = eski_active_segment(partition)->begun_ms;
-    snapshot->limit_bytes = eski_active_segment(partition)->limit_bytes;
-    snapshot->segment_count = partition->segment_count - first;
-    snapshot->segments = esk_alloc(snapshot->segment_count * sizeof(*snapshot->segments));
-    for (size_t i = 0; i < snapshot->segment_count; i++) {
-        snapshot->segments[i] = eski_segment_summary(segments[first + i]);
-    }
+    eski_partition_release(partition);
+    shard->replicas.jobs_out--;
+    eski_shard_step_stop(shard);
+}
+
+static void look_up(struct esk_mail *mail) {
+    struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
+    sender->err = eski_segment_read_blocking(sender->lookup);
+    mail->run = looked_up;
+    esk_post(&sender->partition->shard->loop->executor, mail);
+}
+
+/* Runs `job` on a helper thread. Its continuation releases the partition. */
+static void start_job(struct eski_snapshot_sender *sender, void (*job)(struct esk_mail *mail)) {
+    struct esk_shard *shard = sender->partition->shard;
+    sender->mail.run = job;
+    eski_partition_retain(sender->partition);
+    shard->replicas.jobs_out++;
+    esk_post(shard->options.helpers, &sender->mail);
 }
 
 static struct eski_snapshot_sender *create_sender(struct esk_partition *partition,
@@ -203,22 +254,26 @@ static struct eski_snapshot_sender *create_sender(struct esk_partition *partitio
                                     partition->applied_term, &snapshot.metadata)) {
         return NULL;
     }
-    if (partition->machine == NULL) {
-        list_segments(partition, pull, &snapshot);
-    }
+    const struct eski_segment *to_cut =
+        partition->machine == NULL ? eski_snapshot_plan(partition, pull, &snapshot) : NULL;
     struct eski_snapshot_sender *sender = esk_alloc_zeroed(1, sizeof(*sender));
     sender->partition = partition;
     sender->to = pull->raft.from;
     sender->session = pull->session;
-    sender->made_ns = eski_now_ns(partition);
+    sender->first_pull = *pull;
+    sender->made_ns = sender->pulled_ns = eski_now_ns(partition);
     sender->snapshot = snapshot;
     partition->replica->sent_snapshot_index = snapshot.metadata.index;
-    eski_snapshot_description_write(&sender->description, &snapshot);
     if (partition->machine != NULL || !ESK_MUTATED(INSTALL_WITHOUT_WINDOWS)) {
-        /* The encoded applied state is the last part of the description. */
-        eski_applied_encode(partition, &sender->description);
+        eski_applied_encode(partition, &sender->state);
     }
-    sender->bytes = sender->description.size + eski_snapshot_batch_bytes(&snapshot);
+    if (to_cut != NULL) {
+        sender->lookup = eski_segment_read_create(partition, to_cut, pull->offset);
+        sender->lookup->size = ESKI_SEGMENT_READ_BYTES_MIN;
+        start_job(sender, look_up);
+    } else {
+        describe(sender);
+    }
     esk_list_append(&partition->replica->snapshot_senders, &sender->link);
     partition->replica->unsent_offset = 0; /* The next sweep raises it. */
     return sender;
@@ -273,9 +328,8 @@ static void send_chunk(struct eski_snapshot_sender *sender, struct esk_block *bl
 /* Returns the partition's segment for the current chunk, or NULL if that segment was deleted or
  * rewritten since the snapshot was described. */
 static const struct eski_segment *live_segment(const struct eski_snapshot_sender *sender) {
-    const struct eski_segment *segment =
-        eski_segment_at(sender->partition, sender->segment->base_offset);
-    return segment->base_offset == sender->segment->base_offset &&
+    const struct eski_segment *segment = eski_segment_at(sender->partition, sender->file_offset);
+    return segment->base_offset == sender->file_offset &&
                    segment->revision == sender->segment->revision
                ? segment
                : NULL;
@@ -298,7 +352,7 @@ static void chunk_was_read(struct esk_mail *mail) {
         ESK_LOG(shard->options.log, ESK_LOG_WARN, "copy-unreadable",
                 "a segment cannot be read for another replica; check the disk",
                 esk_field_text("detail", sender->error.text));
-        shard->repairer->suspect(partition, sender->segment->base_offset);
+        shard->repairer->suspect(partition, sender->file_offset);
         if (++sender->failed_reads == FAILED_READS_MAX) {
             (void)esk_partition_transfer_leadership(partition, 0);
         }
@@ -318,8 +372,8 @@ static void read_chunk(struct esk_mail *mail) {
     struct esk_segment *file = NULL;
     size_t got;
     sender->err = esk_segment_open_revision(shard->options.storage, sender->partition->group_id,
-                                            sender->segment->base_offset, sender->segment->revision,
-                                            &file, &sender->error);
+                                            sender->file_offset, sender->segment->revision, &file,
+                                            &sender->error);
     if (sender->err == ESK_OK) {
         sender->err =
             esk_segment_read(file, sender->chunk->data, sender->chunk->size,
@@ -358,11 +412,12 @@ static struct esk_block *copy_from_tail(const struct eski_snapshot_sender *sende
 /* Sends up to `size` bytes of batches from sender->position, or begins to read them. A chunk never
  * spans two segments. Returns false if the segment has changed. */
 static bool send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
-    struct esk_shard *shard = sender->partition->shard;
     uint64_t position = sender->position;
     sender->segment = locate(sender, &position);
-    sender->segment_position = position;
     size = lesser(size, sender->segment->bytes - position);
+    position += is_cut(sender, sender->segment) ? sender->cut_position : 0;
+    sender->file_offset = file_offset_of(sender, sender->segment);
+    sender->segment_position = position;
     const struct eski_segment *segment = live_segment(sender);
     if (segment == NULL) {
         return false;
@@ -376,10 +431,7 @@ static bool send_batches(struct eski_snapshot_sender *sender, uint32_t size) {
     begin_chunk(sender, size);
     sender->chunk = esk_block_create(size);
     sender->chunk->size = size;
-    sender->mail.run = read_chunk;
-    eski_partition_retain(sender->partition);
-    shard->replicas.jobs_out++;
-    esk_post(shard->options.helpers, &sender->mail);
+    start_job(sender, read_chunk);
     return true;
 }
 
@@ -467,6 +519,10 @@ void eski_snapshot_sender_on_pull(struct esk_partition *partition,
             end_sender(sender);
         }
         sender = create_sender(partition, pull);
+    }
+    if (is_its_leader && sender != NULL && sender->session == pull->session &&
+        sender->lookup != NULL) {
+        return; /* The end of the lookup answers the first pull. */
     }
     if (!is_its_leader || sender == NULL || sender->session != pull->session ||
         pull->position >= sender->bytes || pull->size == 0 || pull->end_position > sender->bytes) {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes a received snapshot to disk. A snapshot that extends the follower's files is written in
- * place, after the checkpoint. Its bytes equal those that applying the entries would write, and
- * recovery ignores them until the journal records the installation. A snapshot that replaces the
- * files is written to an incoming folder (storage/incoming.h). */
+ * place, after the checkpoint. Its bytes equal those that applying the entries would write, unless
+ * they go to compacted segments, whose files have other names. Recovery ignores them until the
+ * journal records the installation. A snapshot that replaces the files is written to an incoming
+ * folder (storage/incoming.h). */
 #include "partition/replication/snapshot_writer_private.h"
 
 #include "base/mutation.h"
@@ -52,7 +53,8 @@ bool eski_snapshot_writer_init(struct eski_snapshot_writer *writer,
     writer->has_first_file = open->on_disk;
     writer->verifier.cursor.next_offset = partition->next_offset;
     return open->base_offset == snapshot->segments[0].base_offset &&
-           open->bytes == snapshot->held_bytes;
+           open->bytes == snapshot->held_bytes &&
+           (!open->on_disk || snapshot->segments[0].revision == 0);
 }
 
 static void close_file(struct eski_snapshot_writer *writer) {
@@ -221,8 +223,9 @@ enum esk_err eski_snapshot_writer_discard(struct eski_snapshot_writer *writer,
     }
     for (size_t i = writer->has_first_file ? 1 : 0;
          err == ESK_OK && i <= writer->segment && i < snapshot->segment_count; i++) {
-        err = esk_segment_remove(writer->storage, writer->group_id,
-                                 snapshot->segments[i].base_offset, 0, error);
+        err =
+            esk_segment_remove(writer->storage, writer->group_id, snapshot->segments[i].base_offset,
+                               snapshot->segments[i].revision, error);
     }
     return err;
 }

@@ -51,6 +51,7 @@ static void a_damaged_snapshot_waits_for_room_to_copy_the_followers_records(void
 static void damage_all_but_follower(uint64_t offset) {
     fill_keyed();
     set_dead(3, true);
+    records_at(3)->replica->needs_replacement = true;
     for (uint8_t i = 0; i < 19; i++) {
         write_keyed(REPLACED + 1, 408);
     }

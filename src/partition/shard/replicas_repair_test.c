@@ -504,10 +504,12 @@ static void leave_follower_behind(void) {
     on_node(1)->shard->options.tail_bytes_max = 16u << 10;
 }
 
-/* Leaves node 3 enough space for the leader's files only if it discards its own files. */
+/* Makes node 3 ask for all the leader's files, and leaves it enough space for them only if it
+ * discards its own files. */
 static void limit_disk_of_follower(void) {
     struct fake_disk *disk = &on_node(3)->fake.disk;
     disk->capacity = disk->used + 18000;
+    records_at(3)->replica->needs_replacement = true;
 }
 
 static void run_until_discarded(void) {

@@ -269,6 +269,9 @@ void eski_partition_begin(struct esk_partition *partition) {
         esk_raft_group_state_stored(partition->group);
         take_update(partition, NULL);
     } else if (partition->state == ESKI_PARTITION_STARTING) {
+        /* Below this level, a leader removes tombstones without waiting for this replica. */
+        partition->replica->needs_replacement =
+            !esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
         eski_partition_mark_ready(partition);
         eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
         eski_partition_report_started(partition);

@@ -134,6 +134,9 @@ struct eski_replica {
     uint64_t install_after_ns; /* The earliest time for another installation after a failed one. */
     /* The number of snapshots refused as damaged since the last installation. */
     unsigned refused_snapshots;
+    /* The next snapshot must replace the files instead of continuing them with compacted
+     * segments. */
+    bool needs_replacement;
 };
 
 struct eski_known_node {

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements snapshot_plan.h. A follower's log can be continued in two ways:
+ * - If the leader has the follower's active segment unchanged, its bytes are appended to that file.
+ * - Otherwise the follower seals its active segment, and the rest of the leader's compacted segment
+ *   becomes a new one. A follower with 100..129 gets 130..199 of a segment that covers 0..199.
+ *
+ * The follower keeps records that the leader has removed, until it compacts them itself. That is
+ * safe if the reason for each removal reaches it. A newer record of the key does. A tombstone and
+ * an aborted transaction do too, because the leader keeps them until every member has compacted
+ * past them (cleaned_offsets.c). Commit markers may be gone, but the snapshot's producer state
+ * closes those transactions. */
+#include "partition/replication/snapshot_plan.h"
+
+/* Returns the position in the snapshot's list of the last segment that begins at or below
+ * `offset`, or 0 if there is none. */
+static size_t find_segment(const struct eski_partition_snapshot *snapshot, uint64_t offset) {
+    size_t at = snapshot->segment_count - 1;
+    while (at > 0 && snapshot->segments[at].base_offset > offset) {
+        at--;
+    }
+    return at;
+}
+
+static void continue_at(struct eski_partition_snapshot *snapshot, size_t first,
+                        uint64_t held_bytes) {
+    snapshot->segment_count -= first;
+    memmove(snapshot->segments, snapshot->segments + first,
+            snapshot->segment_count * sizeof(*snapshot->segments));
+    snapshot->replaces = false;
+    snapshot->held_bytes = held_bytes;
+}
+
+static void list_all(const struct esk_partition *partition,
+                     struct eski_partition_snapshot *snapshot) {
+    size_t first = partition->segment_count - 1;
+    while (first > 0 && partition->segments[first]->base_offset > partition->log_start) {
+        first--;
+    }
+    snapshot->replaces = true;
+    snapshot->begun_ms = eski_active_segment(partition)->begun_ms;
+    snapshot->limit_bytes = eski_active_segment(partition)->limit_bytes;
+    snapshot->segment_count = partition->segment_count - first;
+    /* A continuation may need one more. */
+    snapshot->segments = esk_alloc((snapshot->segment_count + 1) * sizeof(*snapshot->segments));
+    for (size_t i = 0; i < snapshot->segment_count; i++) {
+        snapshot->segments[i] = eski_segment_summary(partition->segments[first + i]);
+    }
+}
+
+const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partition,
+                                              const struct eski_replica_message *pull,
+                                              struct eski_partition_snapshot *snapshot) {
+    list_all(partition, snapshot);
+    bool accepts_compacted = pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
+                             esk_shard_has_level(partition->shard, ESK_LEVEL_4) &&
+                             pull->offset >= partition->replica->all_cleaned_offset;
+    size_t at = find_segment(snapshot, pull->segment_offset);
+    const struct esk_segment_summary *segment = &snapshot->segments[at];
+    /* The segment is shorter than the follower's if a continuation has sealed it early. */
+    bool extends = segment->base_offset == pull->segment_offset && segment->revision == 0 &&
+                   segment->bytes >= pull->segment_bytes;
+    for (size_t i = at; !accepts_compacted && i < snapshot->segment_count; i++) {
+        extends &= snapshot->segments[i].revision == 0;
+    }
+    if (extends) {
+        continue_at(snapshot, at, pull->segment_bytes);
+        return NULL;
+    }
+    segment = &snapshot->segments[find_segment(snapshot, pull->offset)];
+    if (!accepts_compacted || pull->segment_offset > pull->offset ||
+        (pull->segment_offset == pull->offset) != (pull->segment_bytes == 0)) {
+        return NULL;
+    }
+    if (segment->base_offset == pull->offset) {
+        eski_snapshot_plan_continuation(pull, 0, snapshot);
+    }
+    return segment->base_offset < pull->offset && snapshot->replaces && segment->revision > 0
+               ? eski_segment_at(partition, pull->offset)
+               : NULL;
+}
+
+void eski_snapshot_plan_continuation(const struct eski_replica_message *pull, uint64_t position,
+                                     struct eski_partition_snapshot *snapshot) {
+    continue_at(snapshot, find_segment(snapshot, pull->offset), pull->segment_bytes);
+    struct esk_segment_summary *first = snapshot->segments;
+    if (first->base_offset < pull->offset) {
+        first->base_offset = pull->offset;
+        first->bytes -= position;
+        first->largest_ms = INT64_MIN;
+    }
+    if (pull->segment_bytes > 0) {
+        memmove(first + 1, first, snapshot->segment_count++ * sizeof(*first));
+        /* The follower's records are at most as new as those that follow them. */
+        *first = (struct esk_segment_summary){
+            .base_offset = pull->segment_offset,
+            .end_offset = pull->offset,
+            .bytes = pull->segment_bytes,
+            .timestamp_ms = first[1].timestamp_ms >= 0 ? first[1].timestamp_ms : snapshot->begun_ms,
+            .horizon_ms = ESK_HORIZON_NONE,
+            .largest_ms = INT64_MIN};
+    }
+}
