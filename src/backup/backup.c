@@ -63,16 +63,16 @@ static enum esk_err take_image(struct job *job) {
         return esk_fail(&job->backup.error, ESK_ERR_CONFLICT,
                         "another backup is running; try again when it has ended");
     }
+    job->backup.total_bytes = eski_image_prepare(backups->data_folder, &job->scope);
     pthread_rwlock_wrlock(&backups->lock);
     enum esk_err err = eski_image_create(backups->inner, backups->data_folder, &job->scope,
                                          &job->image, &job->backup.error);
     atomic_store(&backups->image, err ? NULL : job->image); /* The backup's instant. */
     pthread_rwlock_unlock(&backups->lock);
-    job->backup.total_bytes = job->image->total_bytes;
     if (job->part_folder != NULL) {
         return err;
     }
-    esk_archive_begin(ESK_ARCHIVE_VERSION_FOLDER, job->image->total_bytes,
+    esk_archive_begin(ESK_ARCHIVE_VERSION_FOLDER, job->backup.total_bytes,
                       esk_wall_ms(backups->inner), &job->backup.checksum, &job->backup.bytes);
     if (job->missing.size > 0) {
         esk_archive_write_file(ESK_ARCHIVE_MISSING_FILE, esk_buffer_slice(&job->missing),

@@ -6,10 +6,10 @@
  * Normal recovery turns the image into a consistent broker, so this code is independent of the file
  * formats.
  *
- * The broker accesses its files through a wrapper platform (watch.c). At the backup's instant, each
- * file is hard-linked into backup.tmp, so that renames and removals do not affect the image. A
- * block that the backup has not read yet is copied before it is overwritten or truncated. If that
- * copy fails, the backup fails and the broker's write proceeds. */
+ * The broker accesses its files through a wrapper platform (watch.c). At the backup's instant, the
+ * files are listed. A file that the backup has not read yet is hard-linked into backup.tmp before
+ * it is renamed or removed, and an unread block is copied before it is overwritten or truncated. If
+ * that fails, the backup fails and the broker's change proceeds. */
 #ifndef ESK_BACKUP_BACKUP_H
 #define ESK_BACKUP_BACKUP_H
 

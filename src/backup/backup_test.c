@@ -48,12 +48,19 @@ static void change(struct esk_platform *platform, struct esk_file **files, unsig
     struct esk_slice bytes = esk_slice(contents[1], (size_t)rand_r(seed) % ESKI_BLOCK_BYTES + 1);
     const struct esk_slice twice[] = {bytes, bytes};
     struct esk_error error;
-    switch (rand_r(seed) % 6) {
+    switch (rand_r(seed) % 8) {
     case 0:
         assert_int_equal(esk_file_truncate(files[file], position, &error), ESK_OK);
         break;
     case 1:
         (void)esk_file_allocate(files[file], position, bytes.size, &error);
+        break;
+    case 3:
+        (void)esk_path_remove(platform, names[file], &error);
+        break;
+    case 4: /* Moves a whole folder, or moves another file into this one's place. */
+        (void)(file == 0 ? esk_path_rename(platform, "groups", "aside", &error)
+                         : esk_path_rename(platform, "moved", names[file], &error));
         break;
     case 2: /* Replaces the previously moved file. The files stay open. */
         (void)esk_path_rename(platform, names[file], "moved", &error);
@@ -70,6 +77,8 @@ static void back_up_among_changes(struct esk_backups *backups, unsigned seed) {
     struct esk_file *files[FILES];
     struct esk_archive_reader reader;
     struct esk_error error;
+    eski_tree_remove("aside");
+    assert_int_equal(esk_folder_make(platform, "groups", &error), ESK_OK);
     for (int i = 0; i < FILES; i++) {
         (void)unlink(names[i]);
         assert_int_equal(
@@ -109,7 +118,6 @@ static void a_backup_has_the_files_as_of_its_first_read(void **state) {
     struct esk_platform *real = esk_runtime_platform_create();
     assert_true(mkdtemp(folder) && chdir(folder) == 0);
     assert_int_equal(esk_folder_make(real, "journal", &error), ESK_OK);
-    assert_int_equal(esk_folder_make(real, "groups", &error), ESK_OK);
     for (int i = 0; i < FILES; i++) {
         esk_random_bytes(real, contents[i], sizes[i]);
     }

@@ -53,6 +53,36 @@ void eski_image_on_removal(struct eski_image *image) {
     (void)record_failure(image, check_room(image, &error), &error);
 }
 
+/* Returns the path under which the file exists for as long as the entry's lock is held. */
+static char *live_path(const struct eski_image *image, const struct eski_image_entry *entry) {
+    return entry->is_linked ? eski_image_path(image, entry, "")
+                            : esk_text_format("%s/%s", image->data_folder, entry->name);
+}
+
+static bool is_within(const struct eski_image_entry *entry, const struct eski_image_entry *top) {
+    size_t length = strlen(top->name);
+    return entry == top ||
+           (strncmp(entry->name, top->name, length) == 0 && entry->name[length] == '/');
+}
+
+/* A removed folder's inode may be used again. Its files are then linked or read already. */
+void eski_image_keep(struct eski_image *image, const char *path) {
+    struct esk_error error;
+    struct stat status;
+    if (stat(path, &status) != 0) {
+        return; /* If a needed file vanishes all the same, reading it fails the backup. */
+    }
+    struct eski_image_entry *top = eski_image_find(image, status.st_ino);
+    for (struct eski_image_entry *entry = top;
+         top != NULL && entry < image->entries + image->count && is_within(entry, top); entry++) {
+        pthread_mutex_lock(&entry->lock);
+        if (!entry->is_folder && !entry->is_linked && !entry->is_read) {
+            (void)record_failure(image, eski_image_link(image, entry, &error), &error);
+        }
+        pthread_mutex_unlock(&entry->lock);
+    }
+}
+
 /* Records the file's size on first access. Every writer calls this before its change, so this is
  * the size at the image's instant. */
 static enum esk_err capture_size(const struct eski_image *image, struct eski_image_entry *entry,
@@ -60,10 +90,15 @@ static enum esk_err capture_size(const struct eski_image *image, struct eski_ima
     if (entry->is_set_aside) {
         return ESK_OK;
     }
-    char *path = eski_image_path(image, entry, "");
+    char *path = live_path(image, entry);
     struct stat status = {0};
     enum esk_err err =
         stat(path, &status) == 0 ? ESK_OK : esk_fail_errno(error, ESK_ERR_IO, errno, "%s", path);
+    if (err == ESK_OK && status.st_ino != entry->inode) {
+        err = esk_fail(error, ESK_ERR_CONFLICT,
+                       "another program has replaced %s during the backup; run the backup again",
+                       entry->name);
+    }
     entry->size = (uint64_t)status.st_size;
     entry->is_set_aside = esk_alloc_zeroed(entry->size / ESKI_BLOCK_BYTES + 1, sizeof(bool));
     free(path);
@@ -78,7 +113,7 @@ static enum esk_err read_block_as(const struct eski_image *image,
                                   const struct eski_image_entry *entry, unsigned flags,
                                   uint64_t position, uint8_t *block, struct esk_error *error) {
     bool is_old = entry->is_set_aside[position / ESKI_BLOCK_BYTES];
-    char *path = eski_image_path(image, entry, is_old ? ".old" : "");
+    char *path = is_old ? eski_image_path(image, entry, ".old") : live_path(image, entry);
     struct esk_file *file = NULL;
     size_t got = 0;
     enum esk_err err =
@@ -126,7 +161,7 @@ void eski_image_preserve(struct eski_image *image, int descriptor, uint64_t from
                            ? ESK_OK
                            : esk_fail_errno(&error, ESK_ERR_IO, errno, "fstat");
     struct eski_image_entry *entry = eski_image_find(image, status.st_ino);
-    if (record_failure(image, err, &error) != ESK_OK || !entry) {
+    if (record_failure(image, err, &error) != ESK_OK || !entry || entry->is_folder) {
         return;
     }
     pthread_mutex_lock(&entry->lock);
@@ -159,8 +194,9 @@ enum esk_err eski_image_read(struct eski_image *image, struct eski_image_entry *
     err = err ? err : read_block(image, entry, entry->read_upto, block, error);
     *size = block_size(entry, entry->read_upto);
     entry->read_upto += *size;
+    entry->is_read = entry->read_upto == entry->size;
     pthread_mutex_unlock(&entry->lock);
-    if (entry->read_upto == entry->size) {
+    if (entry->is_read) {
         let_go(image, entry, "");
         let_go(image, entry, ".old");
     }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Selects the files of an image and hard-links them into backup.tmp. */
+/* Lists the files of an image. The broker cannot create or remove files meanwhile, so the list
+ * takes inode numbers from the folders instead of asking for each file's status. */
 #include "backup/image_private.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -13,6 +15,11 @@
 
 #define DESCRIPTORS_MAX 4 /* The descriptors that nftw may use. */
 #define GROUP_ID_DIGITS 16
+/* This many inode numbers from folders are compared with the files' own, because some file systems
+ * report other numbers there. */
+#define COMPARED_INODES 64
+/* The most files whose sizes are read to estimate the total. */
+#define SAMPLED_FILES 2048
 
 /* Journals are overwritten soonest, so they are read first. */
 static const char *const taken[] = {"esker.meta", "journal", "groups"};
@@ -21,9 +28,11 @@ static const char *const left_out[] = {"*.spare", "next.tmp", ".*"};
 
 struct walk {
     struct eski_image *image;
-    const char *data_folder;
     const struct esk_backup_scope *scope;
-    const char *below; /* The current folder relative to the data directory, or "". */
+    bool skips_errors; /* Files may vanish during the walk. */
+    dev_t device;      /* The device of the data directory. */
+    unsigned equal_inodes;
+    bool distrusts_inodes;
     struct esk_error *error;
 };
 
@@ -39,9 +48,8 @@ static int compare_group_ids(const void *a, const void *b) {
 
 /* Returns false for the folder of a Raft group outside the scope. Such a folder's name begins with
  * the group id in hex. */
-static bool is_in_scope(const struct walk *walk, const char *name) {
-    const struct esk_backup_scope *scope = walk->scope;
-    if (scope->node == 0 || strcmp(walk->below, "groups") != 0) {
+static bool is_in_scope(const struct esk_backup_scope *scope, const char *below, const char *name) {
+    if (scope->node == 0 || strcmp(below, "groups") != 0) {
         return true;
     }
     char *end;
@@ -51,43 +59,131 @@ static bool is_in_scope(const struct walk *walk, const char *name) {
                    compare_group_ids) != NULL;
 }
 
-static enum esk_err add_entry(void *context, const char *name, bool is_folder) {
-    const struct walk *walk = context;
-    struct eski_image *image = walk->image;
-    (void)is_folder; /* stat decides instead, so that symbolic links are followed. */
+static int is_wanted(const struct dirent *found) {
     for (size_t i = 0; i < sizeof(left_out) / sizeof(*left_out); i++) {
-        if (fnmatch(left_out[i], name, 0) == 0) {
-            return ESK_OK;
+        if (fnmatch(left_out[i], found->d_name, 0) == 0) {
+            return 0;
         }
     }
-    if (!is_in_scope(walk, name)) {
-        return ESK_OK;
+    return 1;
+}
+
+static int compare_names(const struct dirent **a, const struct dirent **b) {
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+static enum esk_err refuse_link(int number, const char *name, struct esk_error *error) {
+    return esk_fail_errno(error, number == ENOSPC ? ESK_ERR_NO_SPACE : ESK_ERR_CONFLICT, number,
+                          "a backup needs hard links within the data directory: %s", name);
+}
+
+static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent *found);
+
+static enum esk_err add_contents(struct walk *walk, const char *below, const char *path) {
+    struct dirent **found = NULL;
+    int count = scandir(path, &found, is_wanted, compare_names);
+    enum esk_err err =
+        count >= 0 ? ESK_OK : esk_fail_errno(walk->error, ESK_ERR_IO, errno, "list %s", path);
+    for (int i = 0; i < count; i++) {
+        if ((err == ESK_OK || walk->skips_errors) &&
+            is_in_scope(walk->scope, below, found[i]->d_name)) {
+            err = add_entry(walk, esk_text_format("%s/%s", below, found[i]->d_name), found[i]);
+        }
+        free(found[i]);
     }
+    free(found);
+    return err;
+}
+
+/* Takes `name`, which is relative to the data directory. `found` may be NULL. */
+static enum esk_err add_entry(struct walk *walk, char *name, const struct dirent *found) {
+    struct eski_image *image = walk->image;
     if (image->count == image->capacity) {
         image->capacity = image->capacity * 2 + 64;
         image->entries = esk_realloc(image->entries, image->capacity * sizeof(*image->entries));
     }
     struct eski_image_entry *entry = &image->entries[image->count++];
-    *entry = (struct eski_image_entry){
-        .name = esk_text_format("%s%s%s", walk->below, *walk->below ? "/" : "", name)};
-    char *path = esk_text_format("%s/%s", walk->data_folder, entry->name);
-    char *link_path = eski_image_path(image, entry, "");
+    bool is_plain_file = found != NULL && found->d_type == DT_REG;
+    *entry = (struct eski_image_entry){.name = name, .inode = is_plain_file ? found->d_ino : 0};
+    if (is_plain_file && walk->equal_inodes >= COMPARED_INODES && !walk->distrusts_inodes) {
+        return ESK_OK;
+    }
+    char *path = esk_text_format("%s/%s", image->data_folder, name);
     struct stat status;
     enum esk_err err = ESK_OK;
-    if (stat(path, &status) != 0) {
+    if (stat(path, &status) != 0) { /* Follows symbolic links. */
         err = esk_fail_errno(walk->error, ESK_ERR_IO, errno, "%s", path);
-    } else if (S_ISDIR(status.st_mode)) {
-        struct walk inner = {image, walk->data_folder, walk->scope, entry->name, walk->error};
-        entry->is_folder = true;
-        err = esk_folder_list(image->platform, path, add_entry, &inner, walk->error);
-    } else if (linkat(AT_FDCWD, path, AT_FDCWD, link_path, AT_SYMLINK_FOLLOW) != 0) {
-        err = esk_fail_errno(walk->error, errno == ENOSPC ? ESK_ERR_NO_SPACE : ESK_ERR_CONFLICT,
-                             errno, "a backup needs hard links within the data directory: %s",
-                             entry->name);
+    } else if (S_ISDIR(status.st_mode) && status.st_dev != walk->device) {
+        err = refuse_link(EXDEV, name, walk->error);
     } else {
+        walk->equal_inodes += is_plain_file && entry->inode == status.st_ino;
+        walk->distrusts_inodes |= is_plain_file && entry->inode != status.st_ino;
         entry->inode = status.st_ino;
-        image->total_bytes += (uint64_t)status.st_size;
+        entry->is_folder = S_ISDIR(status.st_mode);
+        err = entry->is_folder ? add_contents(walk, name, path) : ESK_OK;
     }
+    free(path);
+    return err;
+}
+
+static enum esk_err add_all(struct walk *walk) {
+    struct stat status;
+    if (stat(walk->image->data_folder, &status) != 0) {
+        return esk_fail_errno(walk->error, ESK_ERR_IO, errno, "%s", walk->image->data_folder);
+    }
+    walk->device = status.st_dev;
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; (err == ESK_OK || walk->skips_errors) && i < sizeof(taken) / sizeof(*taken);
+         i++) {
+        err = add_entry(walk, esk_text_copy(taken[i]), NULL);
+    }
+    return err;
+}
+
+static uint64_t file_bytes(const struct eski_image *image, const struct eski_image_entry *entry) {
+    char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
+    struct stat status;
+    bool is_file = !entry->is_folder && stat(path, &status) == 0;
+    free(path);
+    return is_file ? (uint64_t)status.st_size : 0;
+}
+
+/* Measures the journals, and one file from each of up to SAMPLED_FILES equal runs of the groups'
+ * files. Its place in the run varies, because segments and their small indexes alternate. */
+static uint64_t estimate_bytes(const struct eski_image *image) {
+    uint64_t bytes = 0, random = 0;
+    size_t at = 0;
+    for (; at < image->count && strcmp(image->entries[at].name, "groups") != 0; at++) {
+        bytes += file_bytes(image, &image->entries[at]);
+    }
+    size_t step = (image->count - at) / SAMPLED_FILES + 1;
+    for (; at < image->count; at += step) {
+        size_t run = image->count - at < step ? image->count - at : step;
+        random = random * UINT64_C(6364136223846793005) + 1; /* Knuth's MMIX multiplier. */
+        bytes += run * file_bytes(image, &image->entries[at + (size_t)(random >> 32) % run]);
+    }
+    return bytes;
+}
+
+uint64_t eski_image_prepare(const char *data_folder, const struct esk_backup_scope *scope) {
+    struct eski_image image = {.data_folder = data_folder};
+    struct esk_error error;
+    (void)add_all(
+        &(struct walk){.image = &image, .scope = scope, .skips_errors = true, .error = &error});
+    uint64_t bytes = estimate_bytes(&image);
+    for (size_t i = 0; i < image.count; i++) {
+        free(image.entries[i].name);
+    }
+    free(image.entries);
+    return bytes;
+}
+
+enum esk_err eski_image_link(const struct eski_image *image, struct eski_image_entry *entry,
+                             struct esk_error *error) {
+    char *path = esk_text_format("%s/%s", image->data_folder, entry->name);
+    char *link_path = eski_image_path(image, entry, "");
+    entry->is_linked = linkat(AT_FDCWD, path, AT_FDCWD, link_path, AT_SYMLINK_FOLLOW) == 0;
+    enum esk_err err = entry->is_linked ? ESK_OK : refuse_link(errno, entry->name, error);
     free(link_path);
     free(path);
     return err;
@@ -110,14 +206,14 @@ enum esk_err eski_image_create(struct esk_platform *platform, const char *data_f
                                const struct esk_backup_scope *scope, struct eski_image **made,
                                struct esk_error *error) {
     struct eski_image *image = *made = esk_alloc_zeroed(1, sizeof(*image));
-    struct walk walk = {image, data_folder, scope, "", error};
     image->platform = platform;
+    image->data_folder = data_folder;
     image->folder = esk_text_format("%s/" ESKI_IMAGE_FOLDER, data_folder);
     pthread_mutex_init(&image->lock, NULL);
     enum esk_err err = esk_folder_make(platform, image->folder, error);
-    for (size_t i = 0; err == ESK_OK && i < sizeof(taken) / sizeof(*taken); i++) {
-        err = add_entry(&walk, taken[i], false);
-    }
+    err = err ? err : add_all(&(struct walk){.image = image, .scope = scope, .error = error});
+    /* The first file shows at once whether the file system has hard links. */
+    err = err ? err : eski_image_link(image, &image->entries[0], error);
     image->by_inode = esk_alloc(image->count * sizeof(struct eski_image_entry *));
     for (size_t i = 0; i < image->count; i++) {
         pthread_mutex_init(&image->entries[i].lock, NULL);

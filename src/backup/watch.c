@@ -118,6 +118,14 @@ static const struct esk_file_ops file_ops = {
 
 /* --- Wrappers for calls that create, rename or remove a file or folder --- */
 
+/* Lets a running backup keep what `path` names. The caller holds the backup service's lock. */
+static void keep(struct esk_backups *backups, const char *path) {
+    struct eski_image *image = atomic_load(&backups->image);
+    if (image) {
+        eski_image_keep(image, path);
+    }
+}
+
 static enum esk_err file_open(struct esk_platform *platform, const char *path, unsigned flags,
                               struct esk_file **file, struct esk_error *error) {
     struct esk_backups *backups = backups_of(platform);
@@ -150,6 +158,8 @@ static enum esk_err path_rename(struct esk_platform *platform, const char *from,
                                 struct esk_error *error) {
     struct esk_backups *backups = backups_of(platform);
     pthread_rwlock_rdlock(&backups->lock);
+    keep(backups, from);
+    keep(backups, to);
     enum esk_err err = esk_path_rename(backups->inner, from, to, error);
     pthread_rwlock_unlock(&backups->lock);
     return err;
@@ -159,6 +169,7 @@ static enum esk_err path_remove(struct esk_platform *platform, const char *path,
                                 struct esk_error *error) {
     struct esk_backups *backups = backups_of(platform);
     pthread_rwlock_rdlock(&backups->lock);
+    keep(backups, path);
     enum esk_err err = esk_path_remove(backups->inner, path, error);
     struct eski_image *image = atomic_load(&backups->image);
     if (image) {

@@ -219,9 +219,9 @@ def test_trouble_fails_the_backup_and_no_write(broker, data_root):
     add_weight(broker.client())
     client = broker.restart().client()
     backup = begin(broker.client())
-    for link in list(broker.data_dir.glob("backup.tmp/*[0-9]")):
+    for entry in range(len(list(broker.data_dir.rglob("*")))):
         with contextlib.suppress(FileExistsError):
-            link.with_suffix(".old").mkdir()  # so no block can be set aside
+            (broker.data_dir / f"backup.tmp/{entry}.old").mkdir()  # so no block can be set aside
     segment = max(broker.data_dir.glob("groups/*/*.segment"))
     assert client.delete("/topics/weight").status == 200
     client.create_topic("t")

@@ -13,11 +13,17 @@
 /* The check stops waiting for a snapshot file's repair after more than this many failed attempts.
  * Retries are needed because the repair fails while a checkpoint replaces the snapshot. */
 #define SNAPSHOT_FAILURES_MAX 2
+/* A shard reads the header and the index of this many segments. Of further segments it checks only
+ * the file's size, which its inode has. Reading ten terabytes' indexes would take minutes. */
+#define READ_SEGMENTS_MAX 4096
+/* The files that one job checks. Produces and reads use the helpers too. */
+#define FILES_PER_JOB 32
 
 struct checked_file {
     struct eski_file_name name;
     uint64_t size_bytes; /* The size of a segment's batches. */
     bool has_index;
+    bool is_read; /* The segment's header and index are read. */
     bool has_failed;
 };
 
@@ -25,6 +31,8 @@ struct check {
     struct eski_pass pass;
     struct esk_buffer files;    /* A struct checked_file for each file of the current partition. */
     struct esk_buffer failures; /* A struct eski_file_name for each file that failed the check. */
+    size_t next_file;
+    uint64_t segment_count; /* The segments that were listed so far. */
     uint64_t deadline_ns;
     struct esk_buffer damaged;
     struct esk_journal_check journal;
@@ -40,6 +48,10 @@ static bool is_segment_loadable(const struct esk_storage *storage,
     struct esk_error error;
     uint8_t last_byte;
     size_t got = 1;
+    if (!file->is_read) {
+        return esk_segment_file_holds(storage, name->group_id, name->number, name->revision,
+                                      file->size_bytes);
+    }
     enum esk_err err = esk_segment_open_revision(storage, name->group_id, name->number,
                                                  name->revision, &segment, &error);
     if (err != ESK_OK) {
@@ -64,7 +76,10 @@ static void check_files(struct esk_mail *mail) {
     const struct esk_shard *shard = check->pass.shard;
     const struct esk_storage *storage = shard->options.storage;
     struct checked_file *files = (void *)check->files.data;
-    for (size_t i = 0; i < check->files.size / sizeof(*files); i++) {
+    size_t count = check->files.size / sizeof(*files);
+    size_t end =
+        count - check->next_file < FILES_PER_JOB ? count : check->next_file + FILES_PER_JOB;
+    for (size_t i = check->next_file; i < end; i++) {
         struct esk_error error;
         uint64_t bytes;
         files[i].has_failed =
@@ -72,6 +87,7 @@ static void check_files(struct esk_mail *mail) {
                 ? eski_snapshot_verify(storage, files[i].name, &bytes, &error) != ESK_OK
                 : !is_segment_loadable(storage, &files[i]);
     }
+    check->next_file = end;
     mail->run = report_failures;
     esk_post(&shard->loop->executor, mail);
 }
@@ -81,6 +97,12 @@ static void check_files(struct esk_mail *mail) {
 static void report_failures(struct esk_mail *mail) {
     struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
     const struct checked_file *files = (const void *)check->files.data;
+    if (check->next_file < check->files.size / sizeof(*files) &&
+        !eski_cleaning_is_stopping(check->pass.shard)) {
+        mail->run = check_files;
+        esk_post(check->pass.shard->options.helpers, mail);
+        return;
+    }
     for (size_t i = 0; i < check->files.size / sizeof(*files); i++) {
         if (files[i].has_failed) {
             (void)eski_damage_report(check->pass.shard, files[i].name);
@@ -90,7 +112,8 @@ static void report_failures(struct esk_mail *mail) {
     eski_pass_walk_on(&check->pass);
 }
 
-static void list_files(const struct esk_partition *partition, struct esk_buffer *files) {
+static void list_files(struct check *check, const struct esk_partition *partition) {
+    struct esk_buffer *files = &check->files;
     if (partition->checkpoint.snapshot_index > 0) {
         const struct checked_file file = {.name = {.group_id = partition->group_id,
                                                    .number = partition->checkpoint.snapshot_index,
@@ -103,8 +126,10 @@ static void list_files(const struct esk_partition *partition, struct esk_buffer 
                                                    .number = segment->base_offset,
                                                    .revision = segment->revision},
                                           .size_bytes = segment->written,
-                                          .has_index = segment->stored};
+                                          .has_index = segment->stored,
+                                          .is_read = check->segment_count < READ_SEGMENTS_MAX};
         if (eski_segment_named(partition, file.name) != NULL) {
+            check->segment_count++;
             esk_buffer_append(files, &file, sizeof(file));
         }
     }
@@ -112,9 +137,9 @@ static void list_files(const struct esk_partition *partition, struct esk_buffer 
 
 static bool visit(struct eski_pass *pass, struct esk_partition *partition) {
     struct check *check = (struct check *)pass;
-    check->files.size = 0;
+    check->files.size = check->next_file = 0;
     if (eski_is_serving(partition)) {
-        list_files(partition, &check->files);
+        list_files(check, partition);
     }
     if (check->files.size > 0) {
         pass->mail.run = check_files;

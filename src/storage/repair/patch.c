@@ -168,6 +168,18 @@ enum esk_err esk_group_folder_restore(const struct esk_storage *storage, uint64_
     return err == ESK_OK ? esk_segment_sync_names(storage, group_id, error) : err;
 }
 
+bool esk_segment_file_holds(const struct esk_storage *storage, uint64_t group_id,
+                            uint64_t base_offset, uint32_t revision, uint64_t bytes) {
+    char *path = eski_segment_path(storage, group_id, base_offset, revision);
+    struct esk_file *file = NULL;
+    uint64_t size = 0;
+    bool has_size = esk_file_open(storage->platform, path, ESK_FILE_READ, &file, NULL) == ESK_OK &&
+                    esk_file_size(file, &size, NULL) == ESK_OK;
+    esk_file_close(file);
+    free(path);
+    return has_size && size >= ESK_SEGMENT_HEADER_BYTES + bytes;
+}
+
 enum esk_err esk_segment_check_index(const struct esk_storage *storage, uint64_t group_id,
                                      uint64_t base_offset, uint32_t revision,
                                      struct esk_error *error) {

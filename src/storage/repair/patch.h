@@ -39,5 +39,9 @@ enum esk_err esk_segment_check_index(const struct esk_storage *storage, uint64_t
 enum esk_err esk_segment_reindex(struct esk_segment *segment,
                                  const struct esk_segment_summary *summary,
                                  struct esk_error *error);
+/* Returns whether the segment's file exists and is long enough for `bytes` of batches. Reads none
+ * of its contents. */
+bool esk_segment_file_holds(const struct esk_storage *storage, uint64_t group_id,
+                            uint64_t base_offset, uint32_t revision, uint64_t bytes);
 
 #endif
