@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A simulated cloud volume with ext4. It needs root, loop devices and the package libfuse3-dev.
+"""Disks with ext4, which need root and loop devices. The cloud volume also needs libfuse3-dev.
 
-The limits are below the block device, so they also apply to the writeback of the page cache. Like a
+Its limits are below the block device, so they also apply to the writeback of the page cache. Like a
 real network volume, the device has no write cache: a write is durable when it completes.
 """
 import contextlib
@@ -50,3 +50,31 @@ def cloud_volume(folder: pathlib.Path) -> Iterator[pathlib.Path]:
         output("mount", "-o", "noinit_itable", device, mount)
         stack.callback(output, "umount", mount)
         yield mount
+
+
+class LoopDisk:
+    """An ext4 file system on a loop device with direct I/O, whose caches can be emptied alone."""
+
+    def __init__(self, folder: pathlib.Path, size_bytes: int, inodes: int) -> None:
+        folder.mkdir()
+        self.image, self.mount = folder / "image", folder / "mount"
+        self.mount.mkdir()
+        output("truncate", "--size", size_bytes, self.image)
+        output("mkfs.ext4", "-q", "-N", inodes, "-E", "lazy_journal_init", self.image)
+        self.device = output("losetup", "--find", "--show", "--direct-io=on", self.image)
+        output("mount", "-o", "noinit_itable", self.device, self.mount)
+
+    def close(self) -> None:
+        output("umount", "--lazy", self.mount)
+        output("losetup", "--detach", self.device)
+        self.image.unlink()
+
+    def empty_caches(self) -> None:
+        """Nothing may have a file open."""
+        output("umount", self.mount)
+        output("blockdev", "--flushbufs", self.device)
+        output("mount", "-o", "noinit_itable", self.device, self.mount)
+
+    def reads(self) -> int:
+        counts = pathlib.Path("/sys/block") / pathlib.Path(self.device).name / "stat"
+        return int(counts.read_text(encoding="ascii").split()[0])
