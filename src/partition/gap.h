@@ -16,6 +16,17 @@ void esk_partition_raise_epoch(struct esk_partition *partition, int32_t seen_epo
 enum esk_err esk_partition_skip_to(struct esk_partition *partition, uint64_t offset,
                                    struct esk_error *error);
 
+/* Batches do not show their transaction's serial number, so an open transaction that was found in
+ * the segments has this one. No marker has a lower number. */
+#define ESK_REBUILT_SERIAL 1
+enum esk_rebuilt_transactions {
+    ESK_TRANSACTIONS_AS_STORED,
+    ESK_TRANSACTIONS_FROM_WHOLE_LOG,
+    ESK_TRANSACTIONS_FROM_PART_OF_LOG, /* An open transaction may have ended in the lost part. */
+};
+enum esk_rebuilt_transactions
+esk_partition_rebuilt_transactions(const struct esk_partition *partition);
+
 struct esk_manifest_copy;
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,

@@ -124,6 +124,20 @@ def test_a_damaged_snapshot_costs_no_record_and_revives_no_abort(make_broker):
         assert client.post("/admin/run-compaction").status == 200
 
 
+def test_a_rebuilt_open_transaction_is_not_taken_for_an_earlier_one(broker, client):
+    client.create_topic("other")
+    client.create_topic("t")
+    producer = Producer(broker.kafka(), protocol=1)
+    for _ in range(2):
+        producer.run(True, "other", "committed")
+    assert producer.send("t", "open") == Errors.NONE
+    broker.stop()
+    flip_snapshot(max(broker.data_dir.glob("groups/*/*.segment")).parent)
+    broker.start("--accept-data-loss").wait_for_event("transaction-recovered", outcome="aborted")
+    Producer(broker.kafka(), protocol=1).run(True, "t", "after")
+    assert committed_values(broker.kafka(), "t") == ["after"]
+
+
 def upload_part_of_an_abort(broker, store):
     producer = Producer(broker.kafka(), protocol=1)
     producer.run(True, "t", "before")
@@ -203,6 +217,7 @@ def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, o
     fill(client, 0, 44)
     until(lambda: figures(client).get("local_start_offset", 0) > 20)
     wait_until_listed(store, client)
+    Producer(holder.kafka()).run(False, "t", "aborted")
     holder.stop()
     manifest, objects = next(store.glob("**/list.b")).read_bytes(), set(store.glob("**/*.records"))
     flip_snapshot(folder_of(holder))
@@ -211,5 +226,7 @@ def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, o
                              check=False).returncode == 0)
     name = holder.wait_for_event("tier-manifest-saved")["object"]
     assert (store / f"{name}.b").read_bytes() == manifest
+    assert holder.client().values("t")[-1] == value(43)
+    fill(holder.client(), 44, 52)
     until(lambda: next(store.glob("**/list.b")).read_bytes() != manifest)
     assert all(path.exists() for path in objects)

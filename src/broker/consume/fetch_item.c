@@ -159,7 +159,8 @@ bool eski_fetch_take_records(struct esk_fetch_item *item, const struct esk_read_
 }
 
 bool eski_fetch_cross_gap(struct esk_fetch_item *item, uint64_t offset) {
-    if (!take_lost_markers(item, offset, &item->shard_fetch->aborted) || item->bytes > 0) {
+    uint64_t end = offset < eski_fetch_end(item) ? offset : eski_fetch_end(item);
+    if (!take_lost_markers(item, end, &item->shard_fetch->aborted) || item->bytes > 0) {
         return false;
     }
     if (offset < eski_fetch_end(item)) {

@@ -27,6 +27,7 @@ static void list_logs(struct eski_reconciliation *work) {
             uint64_t id = esk_partition_group(&row.topic->groups, row.number);
             row.partition = esk_shard_find(eski_owner(work->broker, id)->log, id);
             ESK_ASSERT(row.partition != NULL);
+            row.rebuilt = esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);
             row.log.end_offset = esk_partition_end_offset(row.partition);
             esk_buffer_append(&rows, &row, sizeof(row));

@@ -13,6 +13,7 @@
 
 #include "broker/core/broker_private.h"
 #include "groups/offsets/recovered_logs.h"
+#include "partition/gap.h"
 #include "tier/manifest.h"
 
 /* A partition of a topic. */
@@ -21,6 +22,7 @@ struct eski_reconciled_log {
     const struct esk_topic *topic;
     uint32_t number;
     struct esk_partition *partition;
+    enum esk_rebuilt_transactions rebuilt;
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
     bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */

@@ -31,6 +31,8 @@ struct resolution {
     struct esk_map open; /* Maps a transaction_key to its struct open_transaction. */
     /* For each producer id, the highest transaction serial number found in any partition. */
     struct esk_u64_map highest_serials;
+    /* For each producer id, the serial number of the transaction that its coordinator has open. */
+    struct esk_u64_map current_serials;
 };
 
 static struct open_transaction *find_open(const struct resolution *resolution, uint64_t producer_id,
@@ -73,12 +75,29 @@ static void record_open(struct resolution *resolution, uint64_t group_id,
     record_serial(resolution, row->producer_id, row->serial);
 }
 
+/* Records a transaction whose serial number is unknown. In a whole log it is the producer's current
+ * transaction. Otherwise no marker in another partition can be shown to be its own, so it is
+ * aborted unless it is the producer's first. */
+static void record_rebuilt(struct resolution *resolution, const struct eski_reconciled_log *log,
+                           struct esk_participant row) {
+    uint64_t current = (uintptr_t)esk_u64_map_get(&resolution->current_serials, row.producer_id);
+    bool is_current = log->rebuilt == ESK_TRANSACTIONS_FROM_WHOLE_LOG && current > 0;
+    row.serial = is_current ? current : row.serial;
+    record_open(resolution, esk_partition_group_id(log->partition), &row);
+    find_open(resolution, row.producer_id, row.serial)->is_decided |= !is_current;
+}
+
 static void find_open_in_partitions(struct resolution *resolution) {
     const struct eski_reconciliation *work = resolution->work;
     for (size_t i = 0; i < work->log_count; i++) {
         const struct esk_partition *partition = work->logs[i].partition;
         ESK_PARTICIPANTS_EACH(row, &esk_partition_participants(partition)->open) {
-            record_open(resolution, esk_partition_group_id(partition), row);
+            if (work->logs[i].rebuilt != ESK_TRANSACTIONS_AS_STORED &&
+                row->serial == ESK_REBUILT_SERIAL) {
+                record_rebuilt(resolution, &work->logs[i], *row);
+            } else {
+                record_open(resolution, esk_partition_group_id(partition), row);
+            }
         }
     }
     for (uint32_t i = 0; i < work->broker->options.offset_partitions; i++) {
@@ -120,6 +139,17 @@ static void visit_transactional_ids(struct resolution *resolution, id_visitor *v
         (void)esk_transaction_table_scan_idle(ids, &cursor, SIZE_MAX, visit_idle_id,
                                               &(struct id_visit){resolution, i, visit});
         esk_buffer_fini(&cursor);
+    }
+}
+
+static void record_current(struct resolution *resolution, uint32_t offset_partition,
+                           struct esk_slice id, const struct esk_transaction *state) {
+    (void)offset_partition, (void)id;
+    if (state->phase == ESK_TRANSACTION_ONGOING || esk_transaction_is_ending(state->phase)) {
+        int64_t producer_id =
+            state->phase == ESK_TRANSACTION_ONGOING ? state->producer.id : state->marked.id;
+        esk_u64_map_put(&resolution->current_serials, (uint64_t)producer_id,
+                        (void *)(uintptr_t)state->serial);
     }
 }
 
@@ -259,6 +289,8 @@ enum esk_err eski_reconcile_transactions(struct eski_reconciliation *work,
     struct resolution resolution = {.work = work};
     esk_map_init(&resolution.open);
     esk_u64_map_init(&resolution.highest_serials);
+    esk_u64_map_init(&resolution.current_serials);
+    visit_transactional_ids(&resolution, record_current);
     find_open_in_partitions(&resolution);
     visit_transactional_ids(&resolution, record_decision);
     enum esk_err err = find_commit_markers(&resolution, error);
@@ -277,5 +309,6 @@ enum esk_err eski_reconcile_transactions(struct eski_reconciliation *work,
     }
     esk_map_fini(&resolution.open);
     esk_u64_map_fini(&resolution.highest_serials);
+    esk_u64_map_fini(&resolution.current_serials);
     return err ? err : eski_steps_run(work, error);
 }

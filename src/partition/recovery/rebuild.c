@@ -11,9 +11,6 @@
 #include "partition/salvage.h"
 #include "storage/repair/salvage.h"
 
-/* A transaction's batches do not show its serial number. No marker has a lower one. */
-#define UNKNOWN_SERIAL 1
-
 struct scan {
     struct esk_partition *partition;
     const struct eski_segment *segment;
@@ -43,9 +40,11 @@ static void take_transactional(struct scan *scan, const struct esk_batch_header 
     bool is_marker = (header->attributes & ESK_BATCH_CONTROL) != 0;
     const struct eski_producer_state_trailer trailer = {
         .used_ms = scan->segment->timestamp_ms,
-        .serial = is_marker ? esk_marker_batch_serial(batch) : UNKNOWN_SERIAL,
+        .serial = is_marker ? esk_marker_batch_serial(batch) : ESK_REBUILT_SERIAL,
         .commits = is_marker && esk_marker_batch_commits(batch),
     };
+    struct eski_partition_recovery *recovery = scan->partition->recovery;
+    recovery->has_rebuilt_state = recovery->has_rebuilt_transactions = true;
     producers->transactions.index = 0; /* All batches count as part of the checkpoint's entry. */
     eski_transactions_apply(&producers->transactions, header, &trailer,
                             scan->partition->applied_index);
@@ -67,6 +66,7 @@ static void take_sequence(struct scan *scan, const struct esk_batch_header *head
             .used_ms = scan->segment->timestamp_ms,
             .owner = state->owner,
         };
+        partition->recovery->has_rebuilt_state = true;
         state->index = 0;
         eski_producer_state_apply(&partition->producers, header, &trailer,
                                   partition->applied_index);
@@ -93,7 +93,6 @@ static void take_batch(void *context, const struct esk_batch_header *header,
         take_transactional(scan, header, batch);
     }
     take_sequence(scan, header);
-    scan->partition->recovery->has_rebuilt_state = true;
 }
 
 /* Returns the offset after the last batch that has left a trace in the transactions. */
@@ -114,6 +113,12 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
     size_t count = partition->segment_count;
     if (partition->recovery->has_lost_snapshot) {
         return 0;
+    }
+    const struct esk_link *states = &partition->producers.states;
+    for (struct esk_link *link = states->next; link != states; link = link->next) {
+        const struct eski_producer_state *state =
+            ESK_CONTAINER(link, struct eski_producer_state, in_partition);
+        start = larger(start, state->applied.batches[0].base_offset);
     }
     return partition->shard->options.salvage->accepts_loss || count < 2
                ? start
@@ -150,6 +155,16 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
     }
     eski_producers_count_aborted(producers);
     return err;
+}
+
+enum esk_rebuilt_transactions
+esk_partition_rebuilt_transactions(const struct esk_partition *partition) {
+    if (!partition->recovery->has_rebuilt_transactions) {
+        return ESK_TRANSACTIONS_AS_STORED;
+    }
+    return partition->recovery->is_from_files || partition->shard->is_salvaged
+               ? ESK_TRANSACTIONS_FROM_PART_OF_LOG
+               : ESK_TRANSACTIONS_FROM_WHOLE_LOG;
 }
 
 /* --- Keeping the records that tiered storage has --- */

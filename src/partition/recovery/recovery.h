@@ -40,6 +40,7 @@ struct eski_partition_recovery {
     bool has_failed_to_load; /* Another salvage pass is needed. */
     bool may_lack_files; /* The replica is loaded even if its snapshot or old segments are gone. */
     bool has_lost_snapshot;
+    bool has_rebuilt_transactions;
     uint64_t snapshot_offset; /* The snapshot is known to include the batches below this offset. */
     bool
         has_rebuilt_state; /* The state differs from the snapshot in a way that no entry records. */

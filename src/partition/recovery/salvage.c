@@ -206,8 +206,8 @@ static enum esk_err find_snapshot(struct esk_partition *partition, uint64_t *ind
     }
     free(payload);
     if (partition->machine == NULL && is_damage(partition, err)) {
+        partition->recovery->has_lost_snapshot = *index > 0;
         *index = 0; /* The producer state is rebuilt from the records. */
-        partition->recovery->has_lost_snapshot = true;
         return ESK_OK;
     }
     return err;
