@@ -23,6 +23,7 @@
 #include "observe/limits.h"
 #include "platform/descriptors.h"
 #include "runtime/faults.h"
+#include "runtime/long_turn.h"
 #include "runtime/loop.h"
 #include "runtime/platform.h"
 #include "runtime/probe.h"
@@ -162,11 +163,19 @@ static enum esk_err make_platform(struct startup *startup, struct esk_error *err
 
 static enum esk_err start_loops(struct startup *startup, struct esk_error *error) {
     enum esk_err err = ESK_OK;
+    uint32_t long_turn_ms = ESK_LONG_TURN_MS;
+#ifdef ESK_TEST_HOOKS
+    const char *given = getenv("ESKER_LONG_TURN_MS");
+    long_turn_ms = given != NULL ? (uint32_t)strtoul(given, NULL, 10) : long_turn_ms;
+#endif
     startup->loops = esk_alloc_zeroed(startup->shard_count, sizeof(struct esk_loop *));
     for (uint32_t i = 0; i < startup->shard_count && err == ESK_OK; i++) {
         char name[24];
         snprintf(name, sizeof(name), "shard %u", (unsigned)i);
         err = esk_loop_launch(name, &startup->loops[i], error);
+        if (err == ESK_OK) {
+            esk_loop_log_long_turns(startup->loops[i], startup->log, long_turn_ms);
+        }
     }
     return err;
 }

@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/time_units.h"
 #include "runtime/aio.h"
+#include "runtime/long_turn_private.h"
 #include "runtime/mailbox_private.h"
 #include "runtime/poll.h"
 #include "runtime/runtime_private.h"
@@ -67,6 +68,7 @@ struct runtime_loop {
     uint64_t unmeasured_ns; /* The elapsed time of all iterations since then. */
     struct esk_counter iteration_max_ns;
     struct esk_counter iteration_recent_max_ns;
+    struct eski_turn turn;
     struct esk_mail stop;
     bool is_stopping;
     pthread_t thread;
@@ -182,6 +184,7 @@ static uint64_t run_timers(struct runtime_loop *l) {
     struct esk_deadline *due;
     while ((due = esk_deadlines_pop(&l->deadlines, now))) {
         struct esk_timer *timer = ESK_CONTAINER(due, struct esk_timer, deadline);
+        eski_turn_enter(&l->turn, (uintptr_t)timer->run);
         timer->run(timer);
         if (over_budget(l, ++done, TIMERS_PER_ITERATION)) {
             break;
@@ -214,6 +217,7 @@ static void measure_iteration(struct runtime_loop *l, uint64_t elapsed_ns) {
     if (iteration > esk_counter_get(&l->iteration_recent_max_ns)) {
         esk_counter_set(&l->iteration_recent_max_ns, iteration);
     }
+    eski_turn_end(&l->turn, l->name, iteration);
 }
 
 int esk_poll_start(struct esk_loop *loop, struct esk_poll *poll, int fd, uint32_t events) {
@@ -279,12 +283,14 @@ static void run_polls(struct runtime_loop *l) {
     for (int i = 0; i < l->event_count; i++) {
         struct esk_poll *poll = l->events[i].data.ptr;
         if (poll) {
+            eski_turn_enter(&l->turn, (uintptr_t)poll->ready);
             poll->ready(poll, l->events[i].events);
         }
     }
     l->event_count = 0;
     while (l->after_polls.first) {
         struct esk_mail *mail = queue_take(&l->after_polls);
+        eski_turn_enter(&l->turn, (uintptr_t)mail->run);
         mail->run(mail);
     }
 }
@@ -307,6 +313,7 @@ static void run_mails(struct runtime_loop *l) {
         collect(l);
         while (l->ready.first) {
             struct esk_mail *mail = queue_take(&l->ready);
+            eski_turn_enter(&l->turn, (uintptr_t)mail->run);
             mail->run(mail);
             if (over_budget(l, ++done, MAILS_PER_ITERATION)) {
                 return;
@@ -395,11 +402,13 @@ void esk_loop_run(struct esk_loop *loop) {
     l->cpu_ns = cpu_ns();
     l->is_stopping = false;
     uint64_t started_ns = eski_monotonic_ns();
+    eski_turn_begin(&l->turn);
     while (!l->is_stopping) {
         uint64_t now = run_timers(l);
         measure_iteration(l, now - started_ns);
         await_events(l, now);
         l->now_ns = started_ns = eski_monotonic_ns();
+        eski_turn_begin(&l->turn);
         run_polls(l);
         run_mails(l);
     }
@@ -439,6 +448,10 @@ void esk_loop_join(struct esk_loop *loop) {
 
 void esk_loop_stop(struct esk_loop *loop) {
     esk_post(&loop->executor, &runtime_loop(loop)->stop);
+}
+
+struct eski_turn *eski_loop_turn(struct esk_loop *loop) {
+    return &runtime_loop(loop)->turn;
 }
 
 struct eski_aio *eski_loop_aio(struct esk_loop *loop) {

@@ -3,6 +3,7 @@
  * for the broker (broker/report/connections.h). */
 #include "server/connection/description.h"
 
+#include "runtime/long_turn.h"
 #include "runtime/loop.h"
 #include "security/principal.h"
 #include "server/connection/connection_private.h"
@@ -59,6 +60,12 @@ void eski_description_free(struct esk_connection *connection) {
 
 static const char *or_empty(const char *text) {
     return text != NULL ? text : "";
+}
+
+void esk_connection_note_request(const struct esk_connection *connection, const char *operation) {
+    esk_loop_note_request(connection->shard->loop, or_empty(connection->listener->protocol_name),
+                          operation, esk_slice_text(or_empty(connection->user)),
+                          connection->peer.bytes);
 }
 
 void eski_description_list(struct esk_connection_source *source, struct esk_arena *scratch,

@@ -11,6 +11,9 @@ struct esk_connection;
 
 /* Counts a request, and returns whether it is the connection's first. */
 bool esk_connection_count_request(struct esk_connection *connection);
+/* Says that the running callback works for this client's request (runtime/long_turn.h). `operation`
+ * must be static. */
+void esk_connection_note_request(const struct esk_connection *connection, const char *operation);
 void esk_connection_set_user(struct esk_connection *connection, struct esk_slice name);
 /* Sets the id of the key or user that has logged in, and returns whether it has changed. */
 bool esk_connection_change_login(struct esk_connection *connection, uint64_t id);

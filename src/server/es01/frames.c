@@ -66,6 +66,7 @@ static void whole(struct eski_es01_client *client, uint32_t id, uint8_t opcode,
     struct esk_error error;
     bool is_malformed = false;
     client->partial_since_ns = 0;
+    esk_connection_note_request(client->connection, call->name);
     if (!client->gzip || payload.size == 0) {
         if (check_topic(client, opcode, payload, &is_malformed, &error) != ESK_OK) {
             refuse_frame(client, id, opcode, request, is_malformed, error.code, error.text);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "broker/core/steps.h"
+#include "server/connection/description.h"
 
 void eski_kafka_answers_write(struct eski_kafka_client *client) {
     struct esk_connection *connection = client->session.connection;
@@ -31,6 +32,8 @@ static void end_call(struct eski_kafka_request *request) {
     struct eski_kafka_shard *shard = client->shard;
     ESK_ASSERT(esk_executor_is_current(&shard->loop->executor));
     ESK_ASSERT(!request->is_ended);
+    esk_connection_note_request(client->session.connection,
+                                shard->kafka->by_key[request->key]->name);
     struct eski_kafka_counters *counters =
         &shard->counters[shard->kafka->by_key[request->key] - shard->kafka->options.apis];
     esk_counter_add(&counters->requests, 1);

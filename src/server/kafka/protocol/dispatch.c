@@ -90,6 +90,7 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     request->started_ns = esk_loop_now_ns(client->shard->loop);
     esk_list_append(&client->requests, &request->link);
     (void)esk_connection_count_request(client->session.connection);
+    esk_connection_note_request(client->session.connection, api->name);
     if (request->is_bare) {
         struct esk_slice *token = esk_kafka_alloc(call, 1, sizeof *token);
         *token = request->frame.size > 0 ? esk_buffer_slice(&request->frame) : esk_slice("", 0);
