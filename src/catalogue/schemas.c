@@ -23,6 +23,7 @@ const char *const esk_schema_level_names[ESK_SCHEMA_LEVELS] = {
 
 static void free_schema(struct esk_schema *schema) {
     esk_block_release(schema->text);
+    free(schema->edges);
     free(schema);
 }
 
@@ -111,6 +112,8 @@ void esk_schemas_retire(struct esk_schemas *schemas) {
         schemas->gone = schema;
     }
     eski_schemas_clear_ids(schemas);
+    eski_schemas_clear_edges(schemas);
+    schemas->version_count = 0;
     esk_map_fini(&schemas->by_guid);
     esk_map_fini(&schemas->subjects);
     esk_map_init(&schemas->subjects);
@@ -133,7 +136,16 @@ const struct esk_subject *esk_schemas_subject(const struct esk_schemas *schemas,
 
 const struct esk_schema *esk_subject_version(const struct esk_subject *subject, uint32_t version,
                                              bool with_deleted) {
-    for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
+    uint32_t end = subject != NULL ? subject->count : 0;
+    for (uint32_t first = 0; version != 0 && first < end;) { /* Skips the later versions. */
+        uint32_t middle = first + (end - first) / 2;
+        if (subject->versions[middle]->version > version) {
+            end = middle;
+        } else {
+            first = middle + 1;
+        }
+    }
+    for (uint32_t i = end; i-- > 0;) {
         const struct esk_schema *schema = subject->versions[i];
         if (schema->version < version) {
             break;
@@ -268,6 +280,9 @@ static void add_version(struct esk_schemas *schemas, struct esk_schema *schema) 
     schemas->next_id = schema->id >= schemas->next_id ? schema->id + 1 : schemas->next_id;
     eski_schemas_add_id(schemas, schema);
     eski_schemas_add_guid(schemas, schema);
+    eski_schemas_add_edges(schemas, schema);
+    schemas->version_count++;
+    subject->bytes += schema->text->size + schema->links.size + ESK_SCHEMA_OVERHEAD_BYTES;
 }
 
 static enum esk_err check_version(const struct esk_schemas *schemas,
@@ -340,12 +355,15 @@ static enum esk_err apply_version(struct esk_schemas *schemas,
 /* Removes a version permanently. Its memory stays valid for the current readers. */
 static void remove_version(struct esk_schemas *schemas, struct esk_schema *schema) {
     bool is_shared = false;
-    for (const struct esk_schema *other = esk_schemas_find(schemas, schema->id); other != NULL;
-         other = other->next_same) {
-        is_shared = is_shared || (other != schema && other->text == schema->text);
+    for (const struct esk_schema *other = esk_schemas_find(schemas, schema->id);
+         other != NULL && !is_shared; other = other->next_same) {
+        is_shared = other != schema && other->text == schema->text;
     }
     eski_schemas_remove_id(schemas, schema);
     eski_schemas_remove_guid(schemas, schema);
+    eski_schemas_remove_edges(schemas, schema);
+    schemas->version_count--;
+    schema->subject->bytes -= schema->text->size + schema->links.size + ESK_SCHEMA_OVERHEAD_BYTES;
     schemas->bytes -= schema->links.size + (is_shared ? 0 : schema->text->size);
     esk_list_remove(&schema->link);
     schema->next_same = schemas->gone;

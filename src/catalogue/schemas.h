@@ -18,6 +18,7 @@
 /* The limit for one text; an entry has at most 16 MiB. */
 #define ESK_SCHEMA_BYTES_MAX (15u << 20)
 #define ESK_SCHEMA_SUBJECT_BYTES_MAX 1000
+#define ESK_SCHEMA_OVERHEAD_BYTES 256 /* About the memory of a version without its text. */
 /* The most references of one schema, including indirect references. */
 #define ESK_SCHEMA_REFERENCES_MAX 1000
 /* The ids that a recovery or a fail-over skips, because lost schemas may have had them. */
@@ -71,6 +72,12 @@ struct esk_schema_link {
 bool esk_schema_link_next(struct esk_slice *links, struct esk_schema_link *link);
 void esk_schema_link_append(struct esk_buffer *links, const struct esk_schema_link *link);
 
+/* One reference of a version, in the list of the references to its target. */
+struct esk_schema_edge {
+    struct esk_link link;
+    const struct esk_schema *from;
+};
+
 /* A version of a subject. */
 struct esk_schema {
     struct esk_link link;         /* In the list of all versions, in registration order. */
@@ -86,8 +93,9 @@ struct esk_schema {
     uint8_t guid[ESK_SCHEMA_GUID_BYTES]; /* A hash of the text and the references. */
     struct esk_schema *next_with_guid;   /* A version with the same GUID that was added earlier. */
     struct esk_subject *subject;
-    struct esk_block *text; /* May be shared by versions with the same id. */
-    struct esk_slice links; /* The encoded references, stored in link_bytes. */
+    struct esk_block *text;        /* May be shared by versions with the same id. */
+    struct esk_schema_edge *edges; /* One for each reference. */
+    struct esk_slice links;        /* The encoded references, stored in link_bytes. */
     uint8_t link_bytes[];
 };
 
@@ -105,6 +113,8 @@ struct esk_subject {
     uint32_t count;               /* 0 if the subject has only settings. */
     uint32_t capacity;
     uint32_t live_count; /* The versions that are not deleted. */
+    /* The size of the versions as if they shared no text, with ESK_SCHEMA_OVERHEAD_BYTES each. */
+    uint64_t bytes;
     struct esk_schema_settings settings;
     struct esk_subject *next_gone;
     size_t name_size;
@@ -133,6 +143,9 @@ struct esk_schemas {
     /* Maps a fingerprint to the id that was added last with it. */
     struct esk_u64_map by_fingerprint;
     struct esk_map by_guid; /* Maps a GUID to the version that was added last with it. */
+    /* Maps a version's number and subject to the head of a list of struct esk_schema_edge. */
+    struct esk_map referrers;
+    size_t version_count;
     uint32_t next_id;
     uint64_t bytes; /* The size of all texts and references. */
     struct esk_schema_settings settings;
@@ -174,6 +187,9 @@ const struct esk_subject **esk_schemas_sorted(const struct esk_schemas *schemas,
  * `subject` may be NULL. */
 struct esk_schema_settings esk_schemas_settings(const struct esk_schemas *schemas,
                                                 const struct esk_subject *subject);
+/* Returns the head of the list of edges that lead to `schema`, which may be empty. */
+const struct esk_link *esk_schemas_edges_to(const struct esk_schemas *schemas,
+                                            const struct esk_schema *schema);
 /* Returns a version that refers to `schema`, or NULL. Soft-deleted versions count only if
  * with_deleted is set. Versions of the subject `apart`, which may be NULL, never count. */
 const struct esk_schema *esk_schemas_referrer(const struct esk_schemas *schemas,

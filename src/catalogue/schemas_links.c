@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Encodes and resolves references between schemas. A schema refers only to versions that existed
- * before it, so there are no cycles. */
-#include "catalogue/schemas.h"
+/* Encodes, resolves and indexes references between schemas. A schema refers only to versions that
+ * existed before it, so there are no cycles. */
+#include "catalogue/schemas_private.h"
 
 #include <stdlib.h>
 
@@ -109,21 +109,82 @@ enum esk_err esk_schemas_resolve(const struct esk_schemas *schemas, enum esk_sch
     return err;
 }
 
+/* --- Finding the versions that refer to a version --- */
+
+#define KEY_BYTES_MAX (sizeof(uint32_t) + ESK_SCHEMA_SUBJECT_BYTES_MAX + 1)
+
+/* A name that is too long for a subject is cut, and still matches no subject. */
+static struct esk_slice key_of(struct esk_slice subject, uint32_t version, uint8_t *key) {
+    size_t size = subject.size <= ESK_SCHEMA_SUBJECT_BYTES_MAX ? subject.size
+                                                               : ESK_SCHEMA_SUBJECT_BYTES_MAX + 1;
+    esk_store_u32(key, version);
+    memcpy(key + sizeof version, subject.data, size);
+    return esk_slice(key, sizeof version + size);
+}
+
+void eski_schemas_add_edges(struct esk_schemas *schemas, struct esk_schema *schema) {
+    struct esk_schema_link link;
+    size_t count = 0;
+    for (struct esk_slice rest = schema->links; esk_schema_link_next(&rest, &link);) {
+        count++;
+    }
+    struct esk_schema_edge *edge = count > 0 ? esk_alloc_zeroed(count, sizeof *edge) : NULL;
+    schema->edges = edge;
+    for (struct esk_slice rest = schema->links; count-- > 0 && esk_schema_link_next(&rest, &link);
+         edge++) {
+        uint8_t bytes[KEY_BYTES_MAX];
+        const struct esk_slice key = key_of(link.subject, link.version, bytes);
+        struct esk_link *head = esk_map_get(&schemas->referrers, key);
+        if (head == NULL) {
+            head = esk_alloc(sizeof *head);
+            esk_list_init(head);
+            esk_map_put(&schemas->referrers, key, head);
+        }
+        edge->from = schema;
+        esk_list_append(head, &edge->link);
+    }
+}
+
+void eski_schemas_remove_edges(struct esk_schemas *schemas, struct esk_schema *schema) {
+    struct esk_schema_link link;
+    struct esk_schema_edge *edge = schema->edges;
+    for (struct esk_slice rest = schema->links; esk_schema_link_next(&rest, &link); edge++) {
+        uint8_t bytes[KEY_BYTES_MAX];
+        const struct esk_slice key = key_of(link.subject, link.version, bytes);
+        esk_list_remove(&edge->link);
+        if (esk_list_empty(esk_map_get(&schemas->referrers, key))) {
+            free(esk_map_remove(&schemas->referrers, key));
+        }
+    }
+}
+
+void eski_schemas_clear_edges(struct esk_schemas *schemas) {
+    void *head;
+    for (size_t at = 0; esk_map_next(&schemas->referrers, &at, NULL, &head);) {
+        free(head);
+    }
+    esk_map_fini(&schemas->referrers);
+    esk_map_init(&schemas->referrers);
+}
+
+const struct esk_link *esk_schemas_edges_to(const struct esk_schemas *schemas,
+                                            const struct esk_schema *schema) {
+    static struct esk_link none = {&none, &none};
+    uint8_t bytes[KEY_BYTES_MAX];
+    const struct esk_slice name = esk_slice(schema->subject->name, schema->subject->name_size);
+    const struct esk_link *head =
+        esk_map_get(&schemas->referrers, key_of(name, schema->version, bytes));
+    return head != NULL ? head : &none;
+}
+
 const struct esk_schema *esk_schemas_referrer(const struct esk_schemas *schemas,
                                               const struct esk_schema *schema, bool with_deleted,
                                               const struct esk_subject *apart) {
-    struct esk_slice name = esk_slice(schema->subject->name, schema->subject->name_size);
-    for (struct esk_link *at = schemas->versions.next; at != &schemas->versions; at = at->next) {
-        const struct esk_schema *other = ESK_CONTAINER(at, struct esk_schema, link);
-        struct esk_slice links = other->links;
-        struct esk_schema_link link;
-        if (other->subject == apart || (other->is_deleted && !with_deleted)) {
-            continue;
-        }
-        while (esk_schema_link_next(&links, &link)) {
-            if (link.version == schema->version && esk_slice_equal(link.subject, name)) {
-                return other;
-            }
+    const struct esk_link *head = esk_schemas_edges_to(schemas, schema);
+    for (struct esk_link *at = head->next; at != head; at = at->next) {
+        const struct esk_schema *other = ESK_CONTAINER(at, struct esk_schema_edge, link)->from;
+        if (other->subject != apart && (!other->is_deleted || with_deleted)) {
+            return other;
         }
     }
     return NULL;

@@ -15,4 +15,9 @@ void eski_schemas_clear_ids(struct esk_schemas *schemas);
 void eski_schemas_add_guid(struct esk_schemas *schemas, struct esk_schema *schema);
 void eski_schemas_remove_guid(struct esk_schemas *schemas, struct esk_schema *schema);
 
+/* Maintain the index of references (schemas_links.c). */
+void eski_schemas_add_edges(struct esk_schemas *schemas, struct esk_schema *schema);
+void eski_schemas_remove_edges(struct esk_schemas *schemas, struct esk_schema *schema);
+void eski_schemas_clear_edges(struct esk_schemas *schemas);
+
 #endif

@@ -159,6 +159,12 @@ bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller,
                   NULL) == ESK_RULE_DENY;
 }
 
+bool esk_caller_is_allowed_subject_itself(const struct esk_caller *caller,
+                                          enum esk_acl_operation operation,
+                                          struct esk_slice subject) {
+    return decide(caller, operation, ESK_RESOURCE_SUBJECT, subject, NULL) == ESK_RULE_ALLOW;
+}
+
 enum esk_err esk_rule_refuse(enum esk_rule rule, const struct esk_caller *caller,
                              enum esk_acl_operation operation, enum esk_acl_resource resource,
                              struct esk_error *error) {

@@ -103,6 +103,10 @@ static inline bool esk_caller_may_read_subject(const struct esk_caller *caller,
 
 /* Returns whether a DENY of Read on the subject matches, whatever the rules for its topic say. */
 bool esk_caller_is_denied_subject_itself(const struct esk_caller *caller, struct esk_slice subject);
+/* Returns whether an ALLOW on the subject decides the operation, whatever those rules say. */
+bool esk_caller_is_allowed_subject_itself(const struct esk_caller *caller,
+                                          enum esk_acl_operation operation,
+                                          struct esk_slice subject);
 
 /* Calls `visit` for the ACLs of a resource type that match the caller and the operation, until it
  * returns false. `visit` must not call the authorizer. */

@@ -164,6 +164,8 @@ static void destroy(struct esk_broker *broker) {
     if (broker->helpers != NULL) {
         esk_worker_destroy(platform, broker->helpers);
         esk_fair_queue_destroy(broker->schema_turns);
+        esk_worker_destroy(platform, broker->control_worker);
+        esk_fair_queue_destroy(broker->control_turns);
     }
     if (broker->storage.pool != NULL) {
         esk_pool_destroy(broker->storage.pool);
@@ -240,6 +242,8 @@ enum esk_err esk_broker_start(const struct esk_broker_options *options, struct e
     broker->quota_budgets = esk_budget_table_create();
     broker->helpers = esk_worker_create(broker->guard, "helper", options->helper_threads);
     broker->schema_turns = esk_fair_queue_create(broker->helpers, options->helper_threads);
+    broker->control_worker = esk_worker_create(broker->guard, "control", options->helper_threads);
+    broker->control_turns = esk_fair_queue_create(broker->control_worker, options->helper_threads);
     enum esk_err err = eski_layout_lock(broker->guard, broker->data_folder, &broker->lock, error);
     if (err == ESK_OK) {
         err = eski_layout_recover(broker, error);

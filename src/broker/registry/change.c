@@ -65,9 +65,8 @@ static enum esk_err check_referrer(struct esk_schema_operation *operation,
     }
     operation->fault = ESK_SCHEMA_FAULT_REFERRED_TO;
     if (operation->caller != NULL &&
-        esk_authorize_subject(operation->caller,
-                              esk_slice(referrer->subject->name, referrer->subject->name_size)) ==
-            ESK_RULE_DENY) {
+        !esk_caller_may_read_subject(
+            operation->caller, esk_slice(referrer->subject->name, referrer->subject->name_size))) {
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "version %u of subject '%.200s' is referred to by another subject; delete "
                         "the referring schema first",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Refuses an operation that would use a subject which the caller may not read. The result of a
  * comparison reveals the schemas that took part in it, for example their field names in a
- * compatibility error, and a registered reference makes its subject readable. */
+ * compatibility error, and a registered reference makes its version readable. */
 #include "broker/registry/denials.h"
 
 #include "broker/access/authorizer.h"
@@ -74,7 +74,8 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
     }
     struct esk_schema_link link;
     for (struct esk_slice links = operation->links; esk_schema_link_next(&links, &link);) {
-        if (!esk_broker_schema_may_read(operation->shard, caller, link.subject)) {
+        if (!esk_broker_schema_may_read_version(operation->shard, caller, link.subject,
+                                                link.version, true)) {
             return esk_fail(
                 &operation->error, ESK_ERR_FORBIDDEN,
                 "the user needs a grant or an ACL to read the referenced subject '%.*s'",

@@ -81,96 +81,56 @@ struct esk_schema_settings esk_broker_schema_settings(const struct esk_broker_sh
     return subject != NULL ? subject->settings : (struct esk_schema_settings){0};
 }
 
-/* --- Checking whether a caller may read a subject --- */
+/* --- Choosing a version that the caller may read --- */
 
-/* Adds to `seen` the subjects that reference a subject in `seen`. Returns true as soon as the
- * caller may read an added subject. */
-static bool walk_referrers(const struct esk_schemas *schemas, const struct esk_caller *caller,
-                           struct esk_map *seen) {
-    for (struct esk_link *at = schemas->versions.next; at != &schemas->versions; at = at->next) {
-        const struct esk_schema *schema = ESK_CONTAINER(at, struct esk_schema, link);
-        struct esk_slice from = esk_slice(schema->subject->name, schema->subject->name_size);
-        struct esk_slice links = schema->links;
-        struct esk_schema_link link;
-        while (esk_schema_link_next(&links, &link)) {
-            if (esk_map_get(seen, link.subject) != NULL && esk_map_get(seen, from) == NULL) {
-                esk_map_put(seen, from, seen);
-                if (esk_caller_may_read_subject(caller, from)) {
-                    return true;
-                }
-            }
-        }
-    }
-    return false;
-}
-
-static bool may_read_via_referrer(const struct esk_schemas *schemas,
-                                  const struct esk_caller *caller, struct esk_map *seen) {
-    bool may = false;
-    for (size_t before = 0; before < seen->count && !may;) {
-        before = seen->count;
-        may = walk_referrers(schemas, caller, seen);
-    }
-    return may;
-}
-
-bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,
-                                const struct esk_caller *caller, struct esk_slice subject) {
+bool esk_broker_schema_choose(const struct esk_broker_shard *shard, const struct esk_caller *caller,
+                              struct esk_slice wanted, struct esk_schema_view *view) {
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
-    enum esk_rule rule = esk_authorize_subject(caller, subject);
-    if (esk_rule_permits(rule)) {
-        return true;
+    const struct esk_subject *subject = esk_schemas_subject(schemas, wanted);
+    const struct esk_schema *found =
+        subject != NULL ? eski_schema_find_readable_id(schemas, caller, view->id, subject, true)
+                        : NULL;
+    found =
+        found != NULL ? found : eski_schema_find_readable_id(schemas, caller, view->id, NULL, true);
+    if (found != NULL) {
+        view_schema(found, schemas, view);
     }
-    if (rule == ESK_RULE_DENY || esk_schemas_subject(schemas, subject) == NULL) {
-        return false;
-    }
-    struct esk_map seen;
-    esk_map_init(&seen);
-    esk_map_put(&seen, subject, &seen);
-    bool may = may_read_via_referrer(schemas, caller, &seen);
-    esk_map_fini(&seen);
-    return may;
+    return found != NULL;
 }
 
 bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
                                    const struct esk_caller *caller,
                                    const struct esk_schema_view *view) {
-    struct esk_schema_view at = *view;
-    struct esk_map seen;
-    bool may = false;
-    esk_map_init(&seen);
-    do {
-        enum esk_rule rule = esk_authorize_subject(caller, at.subject);
-        may = esk_rule_permits(rule);
-        if (rule != ESK_RULE_DENY) {
-            esk_map_put(&seen, at.subject, &seen);
-        }
-    } while (!may && esk_broker_schema_next(&at));
-    may = may || may_read_via_referrer(&shard->catalogue.schemas, caller, &seen);
-    esk_map_fini(&seen);
-    return may;
+    return eski_schema_find_readable_id(&shard->catalogue.schemas, caller, view->id, NULL, true) !=
+           NULL;
 }
 
 bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
                                  const struct esk_caller *caller, const uint8_t *guid,
                                  struct esk_schema_view *view) {
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
-    const struct esk_schema *found = NULL;
+    const struct esk_schema *found = NULL, *label = NULL, *readable = NULL;
     uint32_t checked_id = 0;
-    bool may = false;
     /* The oldest version counts, so that a later registration cannot change the result. */
     for (const struct esk_schema *at = esk_schemas_with_guid(schemas, guid); at != NULL;
          at = at->next_with_guid) {
         if (at->id != checked_id) {
             checked_id = at->id;
-            view_schema(esk_schemas_find(schemas, at->id), schemas, view);
-            may = esk_broker_schema_may_read_id(shard, caller, view);
+            readable = eski_schema_find_readable_id(schemas, caller, at->id, NULL, true);
         }
-        struct esk_slice subject = esk_slice(at->subject->name, at->subject->name_size);
-        found = may && esk_authorize_subject(caller, subject) != ESK_RULE_DENY ? at : found;
+        enum esk_rule rule =
+            esk_authorize_subject(caller, esk_slice(at->subject->name, at->subject->name_size));
+        if (readable != NULL && rule != ESK_RULE_DENY) {
+            found = at;
+            label = esk_rule_permits(rule) ? at : readable;
+        }
     }
     if (found != NULL) {
+        /* The GUID names a spelling, which may be stored only in a subject that must stay hidden.
+         */
         view_schema(found, schemas, view);
+        view->subject = esk_slice(label->subject->name, label->subject->name_size);
+        view->version = label->version;
     }
     return found != NULL;
 }

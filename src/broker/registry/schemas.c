@@ -7,8 +7,9 @@
  * schemas throughout, which keeps their texts in memory. */
 #include "broker/registry/schemas_private.h"
 
+#include "broker/access/authorizer.h"
 #include "catalogue/mirror_copies.h"
-#include "observe/limits.h"
+#include "platform/fair_queue.h"
 
 #include <stdlib.h>
 
@@ -65,6 +66,13 @@ void esk_broker_subject_each(const struct esk_broker_shard *shard,
 /* --- Registering a schema text, looking it up, and checking its compatibility --- */
 
 static void compare(struct esk_schema_operation *operation);
+
+static void post_to_worker(struct esk_schema_operation *operation,
+                           void (*run)(struct esk_mail *mail)) {
+    operation->mail.run = run;
+    esk_fair_queue_post(operation->shard->broker->control_turns,
+                        esk_caller_client_id(operation->caller), &operation->mail);
+}
 
 /* Returns whether an equal schema may have been given an id since the comparison. New ids of
  * different schemas do not matter. */
@@ -138,10 +146,8 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (work->is_stale || err != ESK_OK) {
         return err;
     }
-    if (operation->text.size + operation->links.size > ESK_SCHEMAS_BYTES_MAX - schemas->bytes) {
-        esk_limit_refuse(ESK_LIMIT_SCHEMA_REGISTRY);
-        return esk_fail(error, ESK_ERR_NO_SPACE, "the schema registry is full: it holds %u MiB",
-                        ESK_SCHEMAS_BYTES_MAX >> 20);
+    if ((err = eski_schema_check_room(operation, schemas, error)) != ESK_OK) {
+        return err;
     }
     if (eski_schema_makes_room(operation, schemas, entry)) {
         work->is_stale = true; /* The registration is repeated after that entry. */
@@ -193,6 +199,12 @@ static void changed(struct esk_change *change, enum esk_err err) {
 static void compared(struct esk_mail *mail) {
     struct esk_schema_operation *operation = ESK_CONTAINER(mail, struct esk_schema_operation, mail);
     struct eski_schema_work *work = operation->work;
+    if (work->match != NULL && operation->act == ESK_SCHEMA_LOOK_UP &&
+        !esk_caller_may_read_subject(operation->caller, operation->subject)) {
+        work->match = eski_schema_find_readable_id(&operation->shard->catalogue.schemas,
+                                                   operation->caller, work->match->id,
+                                                   work->match->subject, operation->with_deleted);
+    }
     if (work->match != NULL) {
         operation->id = work->match->id;
         operation->version = work->match->version;
@@ -232,8 +244,7 @@ static void compare(struct esk_schema_operation *operation) {
         eski_schema_finish(operation, err);
         return;
     }
-    operation->mail.run = compare_run;
-    esk_post(operation->shard->broker->helpers, &operation->mail);
+    post_to_worker(operation, compare_run);
 }
 
 /* Looks for a version with byte-identical text and references. An older release may have stored a
@@ -321,8 +332,9 @@ static enum esk_err fix_links(struct esk_schema_operation *operation) {
     struct esk_slice links = operation->links;
     struct esk_schema_link link;
     while (esk_schema_link_next(&links, &link)) {
+        const struct esk_subject *subject = esk_schemas_subject(schemas, link.subject);
         const struct esk_schema *newest =
-            esk_subject_version(esk_schemas_subject(schemas, link.subject), 0, false);
+            esk_subject_version(subject, 0, subject != NULL && subject->live_count == 0);
         if (link.version == 0 && newest != NULL) {
             esk_store_u32((uint8_t *)links.data - sizeof(uint32_t), newest->version);
         }
@@ -349,8 +361,7 @@ static void start_schema_job(struct esk_broker_shard *shard,
         return;
     }
     operation->work->err = fix_links(operation);
-    operation->mail.run = read_run;
-    esk_post(shard->broker->helpers, &operation->mail);
+    post_to_worker(operation, read_run);
 }
 
 void esk_broker_schema_register(struct esk_broker_shard *shard,

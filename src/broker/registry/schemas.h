@@ -79,12 +79,20 @@ void esk_broker_schema_each(const struct esk_broker_shard *shard, struct esk_sli
 struct esk_schema_settings esk_broker_schema_settings(const struct esk_broker_shard *shard,
                                                       struct esk_slice subject,
                                                       struct esk_schema_settings *in_force);
-/* Returns whether the caller may read the subject, either by a grant on its name or because a
- * readable subject references it, directly or transitively. */
+/* Returns whether the caller may read a version, either by a right on its subject or because a
+ * readable version references it, directly or transitively. Version 0 means the newest. Only a
+ * right on the subject reveals that a version does not exist. */
+bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,
+                                        const struct esk_caller *caller, struct esk_slice subject,
+                                        uint32_t version, bool with_deleted);
+/* Returns whether the caller may read, in the same sense, the subject or some version of it. */
 bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,
                                 const struct esk_caller *caller, struct esk_slice subject);
-/* Returns whether the caller may read, in the same sense, any subject that has the view's schema
- * id. */
+/* Moves the view to a version with its id that the caller may read, if possible in the subject
+ * `wanted`, which may be empty. Returns false if there is none. */
+bool esk_broker_schema_choose(const struct esk_broker_shard *shard, const struct esk_caller *caller,
+                              struct esk_slice wanted, struct esk_schema_view *view);
+/* Returns whether the caller may read some version that has the view's schema id. */
 bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
                                    const struct esk_caller *caller,
                                    const struct esk_schema_view *view);

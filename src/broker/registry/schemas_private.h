@@ -34,6 +34,17 @@ enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct
 enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
                                        struct esk_slice links);
 
+/* Returns a version with this id that the caller may read, or NULL (readable.c). Unless `subject`
+ * is NULL, only its versions count. */
+const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *schemas,
+                                                      const struct esk_caller *caller, uint32_t id,
+                                                      const struct esk_subject *subject,
+                                                      bool with_deleted);
+/* Returns ESK_ERR_NO_SPACE if a new version exceeds the registry's limit or the caller's share of
+ * it (room.c). Runs in shard 0. */
+enum esk_err eski_schema_check_room(const struct esk_schema_operation *operation,
+                                    const struct esk_schemas *schemas, struct esk_error *error);
+
 /* Returns true if the operation may be retried now (retries.c). Otherwise its mail, whose `run` the
  * caller has set, is posted once the subject's earlier retries have ended. */
 bool eski_schema_queue_retry(struct esk_schema_operation *operation);

@@ -38,8 +38,8 @@ static const struct {
     [ESK_RULE_ALLOW] = {"allow", "An ACL allows the operation."},
     [ESK_RULE_GRANT] = {"grant", "A grant of the key permits the operation."},
     [ESK_RULE_OWNER] = {"owner", "The key owns the group."},
-    [ESK_RULE_REFERENCE] = {"reference",
-                            "A subject that the user may read references this subject."},
+    [ESK_RULE_REFERENCE] =
+        {"reference", "The user may read only the versions that a readable schema references."},
 };
 
 static struct esk_slice without_user_prefix(struct esk_slice user) {

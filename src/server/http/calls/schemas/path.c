@@ -51,17 +51,19 @@ bool eski_subject_unalias(struct esk_request *request) {
     return true;
 }
 
-bool eski_subject_take_readable(struct esk_request *request) {
-    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    if (!eski_subject_take(request)) {
-        return false;
-    }
-    if (!esk_broker_schema_may_read(request->broker, &request->caller, call->operation.subject)) {
+bool eski_subject_admit(struct esk_request *request, bool may_read) {
+    if (!may_read) {
         esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
                                "the key has no grant to read this subject");
-        return false;
     }
-    return true;
+    return may_read;
+}
+
+bool eski_subject_take_readable(struct esk_request *request) {
+    struct eski_schema_call *call = esk_request_call(request, sizeof *call);
+    return eski_subject_take(request) &&
+           eski_subject_admit(request, esk_broker_schema_may_read(request->broker, &request->caller,
+                                                                  call->operation.subject));
 }
 
 bool eski_version_take(struct esk_request *request) {

@@ -28,21 +28,7 @@ static bool find_id(struct esk_request *request, struct eski_registry_query *que
 
 void eski_schema_choose_subject(struct esk_request *request, struct esk_slice wanted) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
-    struct esk_schema_view at = call->view;
-    bool is_chosen = false;
-    do {
-        if (esk_authorize_subject(&request->caller, at.subject) == ESK_RULE_DENY) {
-            continue;
-        }
-        bool is_wanted_subject = wanted.size == 0 || esk_slice_equal(at.subject, wanted);
-        if (!is_chosen || is_wanted_subject) {
-            call->view = at;
-            is_chosen = true;
-        }
-        if (is_wanted_subject) {
-            return;
-        }
-    } while (esk_broker_schema_next(&at));
+    (void)esk_broker_schema_choose(request->broker, &request->caller, wanted, &call->view);
 }
 
 void eski_schema_by_id_run(struct esk_request *request) {
@@ -120,7 +106,6 @@ static bool find_guid(struct esk_request *request) {
 void eski_schema_by_guid_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     if (find_guid(request)) {
-        eski_schema_choose_subject(request, esk_slice(NULL, 0));
         eski_respond_schema_as(request, &call->query);
     }
 }
@@ -204,7 +189,9 @@ void eski_subject_versions_run(struct esk_request *request) {
     struct esk_broker_shard *broker = request->broker;
     struct listing listing = {.request = request};
     struct esk_schema_view view;
-    if (!eski_subject_take_readable(request) ||
+    if (!eski_subject_take(request) ||
+        !eski_subject_admit(
+            request, esk_caller_may_read_subject(&request->caller, call->operation.subject)) ||
         !eski_registry_query_take(request, &listing.query)) {
         return;
     }
@@ -228,12 +215,17 @@ static bool find_version(struct esk_request *request, struct eski_registry_query
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_broker_shard *broker = request->broker;
     struct esk_schema_view *view = &call->view;
-    if (!eski_subject_take_readable(request) || !eski_version_take(request) ||
+    if (!eski_subject_take(request) || !eski_version_take(request) ||
         !eski_registry_query_take(request, query)) {
         return false;
     }
     struct esk_slice subject = call->operation.subject;
     uint32_t version = call->number;
+    if (!eski_subject_admit(request,
+                            esk_broker_schema_may_read_version(broker, &request->caller, subject,
+                                                               version, query->is_deleted))) {
+        return false;
+    }
     if (query->is_deleted ? esk_broker_schema_version_any(broker, subject, version, view)
                           : esk_broker_schema_version(broker, subject, version, view)) {
         return true;
@@ -269,7 +261,7 @@ static void list_referrer(void *context, const struct esk_schema_view *view) {
     while (esk_schema_link_next(&links, &link)) {
         if (link.version == listing->referred->version &&
             esk_slice_equal(link.subject, listing->referred->subject) &&
-            esk_authorize_subject(&listing->request->caller, view->subject) != ESK_RULE_DENY &&
+            esk_caller_may_read_subject(&listing->request->caller, view->subject) &&
             view->id != listing->last_id && is_wanted(&listing->query, view->is_deleted) &&
             eski_registry_query_shows(&listing->query)) {
             listing->last_id = view->id;

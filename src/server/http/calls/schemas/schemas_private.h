@@ -117,6 +117,8 @@ bool eski_subject_take(struct esk_request *request);
 bool eski_subject_unalias(struct esk_request *request);
 /* Like eski_subject_take, and checks that the caller may read the subject. */
 bool eski_subject_take_readable(struct esk_request *request);
+/* Returns `may_read`, and responds with 403 if that is false. */
+bool eski_subject_admit(struct esk_request *request, bool may_read);
 /* Reads the second path parameter into the call's `number`; "latest" becomes 0. */
 bool eski_version_take(struct esk_request *request);
 bool eski_registry_query_take(struct esk_request *request, struct eski_registry_query *query);

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Decides which versions a caller may read. These are the versions of the subjects on which it has
+ * a right, and the versions that those reference, directly or through subjects that no DENY hides.
+ * A search follows the references backwards, and visits each version at most once. */
+#include "broker/registry/schemas_private.h"
+
+#include "broker/access/authorizer.h"
+
+struct step {
+    const struct esk_schema *at;
+    const struct esk_schema *candidate; /* The version that `at` is, or references. */
+};
+
+struct search {
+    const struct esk_schemas *schemas;
+    const struct esk_caller *caller;
+    struct esk_buffer steps;
+    struct esk_u64_map seen;
+    const struct esk_schema *found;
+};
+
+static void visit(struct search *search, struct step step) {
+    const struct esk_subject *subject = step.at->subject;
+    if (search->found != NULL || esk_u64_map_get(&search->seen, (uintptr_t)step.at) != NULL) {
+        return;
+    }
+    enum esk_rule rule =
+        esk_authorize_subject(search->caller, esk_slice(subject->name, subject->name_size));
+    if (esk_rule_permits(rule)) {
+        search->found = step.candidate;
+        return;
+    }
+    esk_u64_map_put(&search->seen, (uintptr_t)step.at, search);
+    if (rule != ESK_RULE_DENY) {
+        esk_buffer_append(&search->steps, &step, sizeof step);
+    }
+}
+
+static void add_candidate(struct search *search, const struct esk_schema *candidate) {
+    visit(search, (struct step){candidate, candidate});
+}
+
+/* Returns a readable candidate, or NULL. A candidate in a readable subject is preferred. */
+static const struct esk_schema *finish(struct search *search) {
+    for (size_t next = 0; next < search->steps.size && search->found == NULL;
+         next += sizeof(struct step)) {
+        struct step step;
+        memcpy(&step, search->steps.data + next, sizeof step);
+        const struct esk_link *head = esk_schemas_edges_to(search->schemas, step.at);
+        for (struct esk_link *at = head->next; at != head && search->found == NULL; at = at->next) {
+            visit(search, (struct step){ESK_CONTAINER(at, struct esk_schema_edge, link)->from,
+                                        step.candidate});
+        }
+    }
+    esk_buffer_fini(&search->steps);
+    esk_u64_map_fini(&search->seen);
+    return search->found;
+}
+
+const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *schemas,
+                                                      const struct esk_caller *caller, uint32_t id,
+                                                      const struct esk_subject *subject,
+                                                      bool with_deleted) {
+    struct search search = {.schemas = schemas, .caller = caller};
+    for (const struct esk_schema *at = esk_schemas_find(schemas, id);
+         at != NULL && search.found == NULL; at = at->next_same) {
+        if ((subject == NULL || at->subject == subject) && (with_deleted || !at->is_deleted)) {
+            add_candidate(&search, at);
+        }
+    }
+    return finish(&search);
+}
+
+bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,
+                                        const struct esk_caller *caller, struct esk_slice subject,
+                                        uint32_t version, bool with_deleted) {
+    struct search search = {.schemas = &shard->catalogue.schemas, .caller = caller};
+    const struct esk_schema *schema =
+        esk_subject_version(esk_schemas_subject(search.schemas, subject), version, with_deleted);
+    if (schema == NULL) {
+        return esk_caller_may_read_subject(caller, subject);
+    }
+    add_candidate(&search, schema);
+    return finish(&search) != NULL;
+}
+
+bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,
+                                const struct esk_caller *caller, struct esk_slice name) {
+    struct search search = {.schemas = &shard->catalogue.schemas, .caller = caller};
+    const struct esk_subject *subject = esk_schemas_subject(search.schemas, name);
+    enum esk_rule rule = esk_authorize_subject(caller, name);
+    if (esk_rule_permits(rule) || rule == ESK_RULE_DENY || subject == NULL) {
+        return esk_rule_permits(rule);
+    }
+    for (uint32_t i = 0; i < subject->count; i++) {
+        const struct step step = {subject->versions[i], subject->versions[i]};
+        esk_buffer_append(&search.steps, &step, sizeof step);
+    }
+    return finish(&search) != NULL;
+}
