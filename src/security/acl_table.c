@@ -20,13 +20,15 @@
 struct stored_acl {
     struct esk_acl acl; /* Points into `encoded`. */
     struct esk_acl_network network;
+    atomic_uint references; /* One for the table, and one for each snapshot. */
+    size_t places[2];       /* The positions in its user's bucket and in that of `reserved`. */
     uint8_t encoded[];
 };
 
 /* The ACLs of one resource pattern. */
 struct bucket {
     size_t count;
-    const struct stored_acl *acls[];
+    struct stored_acl *acls[];
 };
 
 struct prefix_size {
@@ -61,6 +63,7 @@ struct esk_acl_table {
     atomic_size_t count;
     atomic_uint_fast64_t version;
     bool has_groups;
+    struct esk_acl_snapshot *snapshot; /* NULL until it is needed. */
 };
 
 /* --- Name indexes --- */
@@ -91,7 +94,7 @@ static void count_prefix(struct name_index *index, size_t size, bool adds) {
     }
 }
 
-static void update_user(struct user *user, const struct stored_acl *stored, bool adds) {
+static void update_user(struct user *user, bool is_reserved, struct stored_acl *stored, bool adds) {
     const struct esk_acl *acl = &stored->acl;
     struct name_index *index = &user->indexes[position_of(acl->resource)];
     struct esk_map *map = acl->pattern == ESK_PATTERN_LITERAL ? &index->literal : &index->prefixed;
@@ -104,16 +107,15 @@ static void update_user(struct user *user, const struct stored_acl *stored, bool
     if (adds) {
         bucket = esk_realloc(bucket, sizeof *bucket + (count + 1) * sizeof(struct stored_acl *));
         bucket->acls[count] = stored;
+        stored->places[is_reserved] = count;
         bucket->count = count + 1;
         esk_map_put(map, acl->name, bucket);
         return;
     }
     ESK_ASSERT(bucket != NULL);
-    size_t at = 0;
-    while (bucket->acls[at] != stored) {
-        at++;
-    }
+    size_t at = stored->places[is_reserved];
     bucket->acls[at] = bucket->acls[--bucket->count];
+    bucket->acls[at]->places[is_reserved] = at;
     if (bucket->count == 0) {
         free(esk_map_remove(map, acl->name));
     }
@@ -152,7 +154,7 @@ static bool take_type(struct esk_slice *principal, const char *type) {
     return true;
 }
 
-static void update_indexes(struct contents *contents, const struct stored_acl *stored, bool adds) {
+static void update_indexes(struct contents *contents, struct stored_acl *stored, bool adds) {
     struct esk_slice name = stored->acl.principal;
     struct esk_map *users = take_type(&name, ESK_USER_PREFIX)         ? &contents->users
                             : take_type(&name, ESK_USER_GROUP_PREFIX) ? &contents->groups
@@ -165,17 +167,49 @@ static void update_indexes(struct contents *contents, const struct stored_acl *s
         user = esk_alloc_zeroed(1, sizeof *user);
         esk_map_put(users, name, user);
     }
-    update_user(user, stored, adds);
+    update_user(user, false, stored, adds);
     if (user->acl_count == 0) {
         fini_user(user);
         free(esk_map_remove(users, name));
     }
     if (reserves_name(&stored->acl)) {
-        update_user(&contents->reserved, stored, adds);
+        update_user(&contents->reserved, true, stored, adds);
     }
 }
 
 /* --- Changing and listing a table --- */
+
+static void release_acl(struct stored_acl *stored) {
+    if (stored != NULL && atomic_fetch_sub(&stored->references, 1) == 1) {
+        free(stored);
+    }
+}
+
+struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table) {
+    if (table->snapshot == NULL) {
+        struct esk_acl_snapshot *made = esk_alloc_zeroed(
+            1, sizeof *made + table->contents.all.count * sizeof(struct esk_acl *));
+        void *value;
+        for (size_t at = 0; esk_map_next(&table->contents.all, &at, NULL, &value);) {
+            struct stored_acl *stored = value;
+            atomic_fetch_add(&stored->references, 1);
+            made->acls[made->count++] = &stored->acl;
+        }
+        made->references = 1;
+        table->snapshot = made;
+    }
+    atomic_fetch_add(&table->snapshot->references, 1);
+    return table->snapshot;
+}
+
+void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot) {
+    if (snapshot != NULL && atomic_fetch_sub(&snapshot->references, 1) == 1) {
+        for (size_t i = 0; i < snapshot->count; i++) {
+            release_acl((struct stored_acl *)(uintptr_t)snapshot->acls[i]);
+        }
+        free(snapshot);
+    }
+}
 
 struct esk_acl_table *esk_acl_table_create(void) {
     struct esk_acl_table *table = esk_alloc_zeroed(1, sizeof *table);
@@ -197,7 +231,12 @@ void esk_acl_table_destroy(struct esk_acl_table *table) {
     }
     fini_user(&table->contents.reserved);
     free_values(&table->contents.users);
-    free_values(&table->contents.all);
+    void *stored;
+    for (size_t position = 0; esk_map_next(&table->contents.all, &position, NULL, &stored);) {
+        release_acl(stored);
+    }
+    esk_map_fini(&table->contents.all);
+    esk_acl_snapshot_release(table->snapshot);
     esk_map_fini(&table->decisions);
     pthread_mutex_destroy(&table->lock);
     free(table);
@@ -208,6 +247,8 @@ static void end_change(struct esk_acl_table *table) {
     atomic_store(&table->count, table->contents.all.count);
     atomic_fetch_add(&table->version, 1);
     pthread_mutex_unlock(&table->lock);
+    esk_acl_snapshot_release(table->snapshot);
+    table->snapshot = NULL;
 }
 
 void esk_acl_table_add(struct esk_acl_table *table, const struct esk_acl *acl) {
@@ -215,6 +256,7 @@ void esk_acl_table_add(struct esk_acl_table *table, const struct esk_acl *acl) {
     esk_acl_encode(acl, &key);
     if (esk_map_get(&table->contents.all, esk_buffer_slice(&key)) == NULL) {
         struct stored_acl *stored = esk_alloc(sizeof *stored + key.size);
+        atomic_init(&stored->references, 1);
         memcpy(stored->encoded, key.data, key.size);
         struct esk_reader reader = esk_reader(esk_slice(stored->encoded, key.size));
         bool is_valid = esk_acl_decode(&reader, &stored->acl);
@@ -237,7 +279,7 @@ void esk_acl_table_remove(struct esk_acl_table *table, const struct esk_acl *acl
         update_indexes(&table->contents, stored, false);
     }
     end_change(table);
-    free(stored);
+    release_acl(stored);
     esk_buffer_fini(&key);
 }
 

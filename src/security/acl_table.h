@@ -10,6 +10,8 @@
 
 #include "security/acl.h"
 
+#include <stdatomic.h>
+
 #define ESK_ACLS_MAX 100000 /* The limit bounds each shard's copy, and the lists. */
 
 struct esk_acl_table;
@@ -26,6 +28,16 @@ bool esk_acl_table_has(const struct esk_acl_table *table, const struct esk_acl *
 /* Returns the next ACL in no particular order, or NULL at the end. *position must start at 0. The
  * ACL is valid until the table changes. */
 const struct esk_acl *esk_acl_table_next(const struct esk_acl_table *table, size_t *position);
+
+/* The ACLs of a table at one time, in no particular order. Any thread may read and release it. */
+struct esk_acl_snapshot {
+    atomic_size_t references;
+    size_t count;
+    const struct esk_acl *acls[];
+};
+/* Returns a snapshot, which is shared until the table changes. Its ACLs are not copied. */
+struct esk_acl_snapshot *esk_acl_table_snapshot(struct esk_acl_table *table);
+void esk_acl_snapshot_release(struct esk_acl_snapshot *snapshot); /* Does nothing for NULL. */
 
 /* --- Matching --- */
 

@@ -1,86 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists and changes ACLs; see acls.h. A change goes through its rows in order. Consecutive stored
+/* Changes ACLs; see acls.h. A change goes through its rows in order. Consecutive stored
  * ACLs share one catalogue entry, and each grant is one edit of its key. */
 #include "broker/access/acls.h"
 
 #include "broker/access/keys_private.h"
 #include "catalogue/mirror_copies.h"
 #include "observe/limits.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-
-/* --- Listing ACLs and grants --- */
-
-static bool is_principal_of(struct esk_slice principal, struct esk_slice name) {
-    size_t skip = strlen(ESK_USER_PREFIX);
-    return principal.size == skip + name.size &&
-           memcmp(principal.data, ESK_USER_PREFIX, skip) == 0 &&
-           memcmp(principal.data + skip, name.data, name.size) == 0;
-}
-
-static void list_grants(const struct esk_keys *keys, const struct esk_key *key,
-                        const struct esk_acl *filter, struct esk_arena *arena,
-                        struct esk_buffer *rows) {
-    char id[ESK_KEY_ID_BYTES];
-    esk_key_id_format(key->about.id, id);
-    if (filter->principal.data != NULL && !is_principal_of(filter->principal, key->about.name) &&
-        !is_principal_of(filter->principal, esk_slice_text(id))) {
-        return;
-    }
-    struct esk_key *named;
-    (void)esk_keys_find_user(keys, key->about.name, &named, NULL);
-    const struct esk_slice user = named == key ? key->about.name : esk_slice_text(id);
-    char principal[ESK_ACL_TEXT_BYTES_MAX];
-    (void)snprintf(principal, sizeof principal, ESK_USER_PREFIX "%.*s", (int)user.size,
-                   (const char *)user.data);
-    for (uint32_t i = 0; i < key->about.grant_count; i++) {
-        const struct esk_acl acl =
-            esk_acl_of_grant(&key->about.grants[i], esk_slice_text(principal));
-        struct esk_acl wanted = *filter;
-        wanted.principal = acl.principal;
-        /* A grant's prefix covers fewer names than the same prefix in an ACL. */
-        bool covers = filter->pattern != ESK_PATTERN_MATCH || filter->name.data == NULL ||
-                      esk_prefix_covers(acl.name, filter->name);
-        if (covers && esk_acl_filter_matches(&wanted, &acl)) {
-            const struct esk_acl_row row = {.acl = esk_acl_copy(&acl, arena),
-                                            .key_id = key->about.id};
-            esk_buffer_append(rows, &row, sizeof row);
-        }
-    }
-}
-
-static int compare_rows(const void *a, const void *b) {
-    const struct esk_acl_row *left = a;
-    const struct esk_acl_row *right = b;
-    int order = esk_acl_compare(&left->acl, &right->acl);
-    return order != 0 ? order : (left->key_id > right->key_id) - (left->key_id < right->key_id);
-}
-
-struct esk_acl_rows esk_broker_acl_list(struct esk_broker_shard *shard,
-                                        const struct esk_acl *filter, struct esk_arena *arena) {
-    const struct esk_catalogue *catalogue = &shard->catalogue;
-    struct esk_buffer found = {0};
-    const struct esk_acl *acl;
-    for (size_t at = 0; (acl = esk_acl_table_next(catalogue->acls.table, &at)) != NULL;) {
-        if (esk_acl_filter_matches(filter, acl)) {
-            const struct esk_acl_row row = {.acl = esk_acl_copy(acl, arena)};
-            esk_buffer_append(&found, &row, sizeof row);
-        }
-    }
-    void *key;
-    for (size_t at = 0; esk_u64_map_next(&catalogue->keys.by_id, &at, NULL, &key);) {
-        list_grants(&catalogue->keys, key, filter, arena, &found);
-    }
-    struct esk_acl_rows rows = {.count = found.size / sizeof *rows.items};
-    rows.items = esk_arena_alloc_array(arena, rows.count + 1, sizeof *rows.items);
-    if (rows.count > 0) {
-        memcpy(rows.items, found.data, found.size);
-        qsort(rows.items, rows.count, sizeof *rows.items, compare_rows);
-    }
-    esk_buffer_fini(&found);
-    return rows;
-}
 
 /* --- Adding and removing ACLs --- */
 
@@ -119,6 +44,9 @@ static void end_rows(struct esk_acl_change *change, enum esk_err err,
         if (row->err == ESK_OK) {
             row->err = err;
             row->message = message;
+        }
+        if (row->err == ESK_OK) {
+            change->changed(change, row);
         }
     }
     start_next(change);
@@ -237,7 +165,7 @@ void esk_broker_acl_change(struct esk_broker_shard *shard, struct esk_acl_change
         struct esk_acl_row *row = &change->rows.items[i];
         struct esk_error error;
         ESK_ASSERT(change->removes || row->key_id == 0);
-        if (row->err == ESK_OK && esk_acl_check(&row->acl, &error) != ESK_OK) {
+        if (row->err == ESK_OK && !change->removes && esk_acl_check(&row->acl, &error) != ESK_OK) {
             row->err = error.code;
             row->message = esk_arena_text(change->arena, esk_slice_text(error.text));
         }

@@ -21,20 +21,37 @@ struct esk_acl_rows {
     size_t count;
 };
 
-/* Returns the ACLs and grants that match a filter, in the order of esk_acl_compare, with all their
- * data in the arena, which must have no limit. A grant's principal is the key's name, or its id if
- * the name is ambiguous; a filter finds the grant by either. */
-struct esk_acl_rows esk_broker_acl_list(struct esk_broker_shard *shard,
-                                        const struct esk_acl *filter, struct esk_arena *arena);
+/* Finds the ACLs and grants that match filters. This is an asynchronous operation as described in
+ * broker.h. A grant's principal is the key's name, or its id if the name is ambiguous; a filter
+ * finds the grant by either. */
+struct esk_acl_search {
+    struct esk_acl_rows filters; /* A filter whose `err` is set is skipped. */
+    bool omits_subjects;
+    /* The result has each row once, with the stored ACLs first. Otherwise it has the rows of each
+     * filter in turn, in the order of esk_acl_compare. */
+    bool merges_filters;
+    size_t rows_max; /* The most matches of all filters together; 0 means no limit. */
+    const struct esk_caller *caller;
+    struct esk_arena *arena; /* Gets the outputs on a worker; must have no limit. */
+    void (*done)(struct esk_acl_search *search);
+    /* Outputs: */
+    struct esk_acl_rows rows;
+    size_t served_count; /* The filters before the one that exceeds `rows_max`. */
+    size_t *row_counts;  /* For each filter. */
+};
+/* `done` may run before this function returns. */
+void esk_broker_acl_search(struct esk_broker_shard *shard, struct esk_acl_search *search);
 
 /* An asynchronous operation as described in broker.h. */
 struct esk_acl_change {
     /* For an addition, the caller fills in each row's `acl`. For a removal, the rows come from
-     * esk_broker_acl_list. A row whose `err` is already set is skipped. */
+     * esk_broker_acl_search. A row whose `err` is already set is skipped. */
     struct esk_acl_rows rows;
     bool removes;
     const struct esk_caller *caller; /* Decides which grants may be removed. */
     struct esk_arena *arena;         /* Holds the rows' messages; must have no limit. */
+    /* Called for each row as soon as it has been added or removed. */
+    void (*changed)(struct esk_acl_change *change, const struct esk_acl_row *row);
     void (*done)(struct esk_acl_change *change);
     /* Output: the nodes that have not confirmed a new DENY, or the removal of an ALLOW or a grant.
      */

@@ -46,11 +46,10 @@ static void repeat_denial(struct esk_buffer *rows, struct esk_acl acl, const str
     esk_buffer_append(rows, &(struct esk_acl_row){.acl = acl}, sizeof(struct esk_acl_row));
 }
 
-struct esk_acl_rows esk_broker_acl_list_for_mirror(struct esk_broker_shard *shard,
-                                                   struct esk_arena *arena) {
+struct esk_acl_rows esk_broker_acls_for_mirror(struct esk_broker_shard *shard,
+                                               struct esk_acl_rows rows, struct esk_arena *arena) {
     const struct esk_keys *keys = &shard->catalogue.keys;
     const size_t skip = strlen(ESK_USER_PREFIX);
-    struct esk_acl_rows rows = esk_broker_acl_list(shard, &ESK_ACL_FILTER_ALL, arena);
     struct esk_map aliases = list_aliases(keys, arena);
     struct esk_buffer added = {0};
     for (struct esk_acl_row *row = rows.items; row < rows.items + rows.count; row++) {

@@ -9,10 +9,10 @@
 
 #define ESK_MIRROR_ACL_TAG 0x65736b /* "esk"; Kafka numbers its own tags from 0. */
 
-/* Lists all ACLs and grants like esk_broker_acl_list. Key ids and former names mean nothing in
+/* Adapts the result of a search for all ACLs and grants. Key ids and former names mean nothing in
  * another cluster, so each DENY for one is repeated with its key's name. An ALLOW has a key_id if
  * it is a grant, or if it names a key that does not get its rights. */
-struct esk_acl_rows esk_broker_acl_list_for_mirror(struct esk_broker_shard *shard,
-                                                   struct esk_arena *arena);
+struct esk_acl_rows esk_broker_acls_for_mirror(struct esk_broker_shard *shard,
+                                               struct esk_acl_rows rows, struct esk_arena *arena);
 
 #endif

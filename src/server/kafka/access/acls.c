@@ -6,7 +6,7 @@
 #include "broker/access/mirrored_acls.h"
 #include "server/kafka/access/users_private.h"
 
-#define FILTERS_MAX 1000 /* Most filters in one DeleteAcls; each filter scans every ACL. */
+#define FILTERS_MAX 1000 /* Most filters in one DeleteAcls. */
 /* Most ACLs that one DeleteAcls may match, which bounds its response. */
 #define DELETED_MAX (2 * ESK_ACLS_MAX)
 
@@ -21,23 +21,15 @@
 
 struct acl_call {
     struct esk_kafka_call *call;
+    struct esk_acl_search search;
     struct esk_acl_change change;
-    size_t *row_counts; /* For DeleteAcls: the number of rows that each filter matched. */
+    struct esk_kafka_delete_acls_response deletions;
     struct esk_kafka_delete_acls_response_delete_acls_filter_result *filter_results;
 };
 
 /* Kafka has no resource type for subjects, so their number becomes Kafka's UNKNOWN. */
 static enum esk_acl_resource resource_of(int8_t type) {
     return (enum esk_acl_resource)(type == ESK_RESOURCE_SUBJECT ? 0 : type);
-}
-
-/* Lists the matching ACLs except those on subjects, which are sorted last. */
-static struct esk_acl_rows list_rows(struct esk_kafka_call *call, const struct esk_acl *filter) {
-    struct esk_acl_rows rows = esk_broker_acl_list(call->broker, filter, &call->arena);
-    while (rows.count > 0 && rows.items[rows.count - 1].acl.resource == ESK_RESOURCE_SUBJECT) {
-        rows.count--;
-    }
-    return rows;
 }
 
 static void report(struct esk_kafka_call *call, struct eski_entry_result result, enum esk_err err,
@@ -58,27 +50,32 @@ static void report(struct esk_kafka_call *call, struct eski_entry_result result,
     *result.message = esk_kafka_format(call, "%s", message);
 }
 
-/* Audits every changed ACL, but only a request's first failure. */
-static void audit_rows(struct esk_kafka_call *call, struct esk_acl_rows rows) {
-    bool has_failure = false;
-    for (const struct esk_acl_row *row = rows.items; row < rows.items + rows.count; row++) {
-        if (row->err == ESK_OK || !has_failure) {
-            char text[ESK_ACL_FORMATTED_BYTES] = "";
-            if (esk_acl_check(&row->acl, NULL) == ESK_OK) {
-                esk_acl_format(&row->acl, text);
-            }
-            esk_kafka_audit(call, esk_slice_text(text), row->err);
+static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *row) {
+    char text[ESK_ACL_FORMATTED_BYTES] = "";
+    if (row->err == ESK_OK || esk_acl_check(&row->acl, NULL) == ESK_OK) {
+        esk_acl_format(&row->acl, text);
+    }
+    esk_kafka_audit(ESK_CONTAINER(change, struct acl_call, change)->call, esk_slice_text(text),
+                    row->err);
+}
+
+static void audit_first_failure(struct esk_acl_change *change) {
+    for (size_t i = 0; i < change->rows.count; i++) {
+        if (change->rows.items[i].err != ESK_OK) {
+            audit_row(change, &change->rows.items[i]);
+            return;
         }
-        has_failure |= row->err != ESK_OK;
     }
 }
 
-static struct acl_call *open_change(struct esk_kafka_call *call,
-                                    void (*done)(struct esk_acl_change *change)) {
-    struct acl_call *own = esk_kafka_alloc(call, 1, sizeof *own);
+static struct acl_call *open_call(struct esk_kafka_call *call,
+                                  void (*done)(struct esk_acl_change *change)) {
+    struct acl_call *own = call->state = esk_kafka_alloc(call, 1, sizeof *own);
     own->call = call;
-    own->change =
-        (struct esk_acl_change){.caller = call->caller, .arena = &call->arena, .done = done};
+    own->search = (struct esk_acl_search){
+        .omits_subjects = true, .caller = call->caller, .arena = &call->arena};
+    own->change = (struct esk_acl_change){
+        .caller = call->caller, .arena = &call->arena, .changed = audit_row, .done = done};
     return own;
 }
 
@@ -98,7 +95,7 @@ static const struct esk_kafka_unknown_tag *mirror_tag(const struct esk_kafka_cal
 }
 
 static const void *list_by_resource(struct esk_kafka_call *call) {
-    const struct esk_acl_rows *rows = call->state;
+    const struct esk_acl_rows *rows = &((const struct acl_call *)call->state)->search.rows;
     struct esk_kafka_describe_acls_response *response = esk_kafka_alloc(call, 1, sizeof *response);
     struct esk_kafka_describe_acls_response_describe_acls_resource *resources, *resource = NULL;
     struct esk_kafka_describe_acls_response_acl_description *shown;
@@ -128,6 +125,15 @@ static const void *list_by_resource(struct esk_kafka_call *call) {
     return response;
 }
 
+static void on_listed(struct esk_acl_search *search) {
+    struct esk_kafka_call *call = ESK_CONTAINER(search, struct acl_call, search)->call;
+    if (mirror_tag(call) != NULL) {
+        search->rows = esk_broker_acls_for_mirror(call->broker, search->rows, &call->arena);
+    }
+    esk_kafka_charge(call, call->arena.bytes);
+    esk_kafka_answer_listing(call, search->rows.count, list_by_resource);
+}
+
 void esk_kafka_describe_acls(struct esk_kafka_call *call) {
     const struct esk_kafka_describe_acls_request *request = call->request;
     const struct esk_acl filter = FILTER_OF(request);
@@ -138,11 +144,13 @@ void esk_kafka_describe_acls(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &response);
         return;
     }
-    struct esk_acl_rows *rows = call->state = esk_kafka_alloc(call, 1, sizeof *rows);
-    *rows = mirror_tag(call) != NULL ? esk_broker_acl_list_for_mirror(call->broker, &call->arena)
-                                     : list_rows(call, &filter);
-    esk_kafka_charge(call, call->arena.bytes);
-    esk_kafka_answer_listing(call, rows->count, list_by_resource);
+    struct esk_acl_search *search = &open_call(call, NULL)->search;
+    search->filters.count = 1;
+    ESK_KAFKA_NEW(call, search->filters.items, 1);
+    search->filters.items->acl = mirror_tag(call) != NULL ? ESK_ACL_FILTER_ALL : filter;
+    search->omits_subjects = mirror_tag(call) == NULL;
+    search->done = on_listed;
+    esk_broker_acl_search(call->broker, search);
 }
 
 /* --- CreateAcls --- */
@@ -151,7 +159,7 @@ static void answer_creations(struct esk_acl_change *change) {
     struct esk_kafka_call *call = ESK_CONTAINER(change, struct acl_call, change)->call;
     struct esk_kafka_create_acls_response_acl_creation_result *results;
     ESK_KAFKA_NEW(call, results, change->rows.count);
-    audit_rows(call, change->rows);
+    audit_first_failure(change);
     for (size_t i = 0; i < change->rows.count; i++) {
         const struct esk_acl_row *row = &change->rows.items[i];
         report(call, ESKI_ENTRY_RESULT(&results[i]), row->err, row->message);
@@ -165,7 +173,7 @@ void esk_kafka_create_acls(struct esk_kafka_call *call) {
     if (!eski_entries_admit(call, request->creations.count, ESKI_USER_ENTRIES_MAX)) {
         return;
     }
-    struct acl_call *own = open_change(call, answer_creations);
+    struct acl_call *own = open_call(call, answer_creations);
     struct esk_acl_rows *rows = &own->change.rows;
     struct esk_error *error = esk_kafka_alloc(call, 1, sizeof *error);
     enum esk_err err = esk_authorize_cluster(call->caller, call->need->cluster, error);
@@ -209,35 +217,31 @@ static void show_deleted(struct esk_kafka_call *call, const struct esk_acl_row *
     }
 }
 
-static void answer_deletions(struct esk_acl_change *change) {
-    const struct acl_call *own = ESK_CONTAINER(change, struct acl_call, change);
-    const struct esk_kafka_delete_acls_request *request = own->call->request;
-    const struct esk_acl_row *rows = change->rows.items;
-    audit_rows(own->call, change->rows);
-    for (int32_t i = 0; i < request->filters.count; rows += own->row_counts[i++]) {
-        show_deleted(own->call, rows, own->row_counts[i], &own->filter_results[i]);
-    }
-    esk_kafka_answer(own->call,
-                     &(struct esk_kafka_delete_acls_response){
-                         .filter_results = {own->filter_results, request->filters.count}});
+static const void *deletions_of(struct esk_kafka_call *call) {
+    return &((const struct acl_call *)call->state)->deletions;
 }
 
-/* Appends the rows that a filter matches to `found`. Once the request has matched too many rows,
- * *is_full refuses the remaining filters. */
-static enum esk_err match_filter(struct esk_kafka_call *call, const struct esk_acl *filter,
-                                 struct esk_buffer *found, bool *is_full, struct esk_error *error) {
-    enum esk_err err = esk_authorize_cluster(call->caller, call->need->cluster, error);
-    err = err ? err : esk_need_check_login(call->need, call->broker, call->caller, error);
-    err = err ? err : esk_acl_filter_check(filter, error);
-    if (err == ESK_OK && !*is_full) {
-        const struct esk_acl_rows rows = list_rows(call, filter);
-        *is_full = found->size / sizeof *rows.items + rows.count > (size_t)DELETED_MAX;
-        esk_buffer_append(found, rows.items, *is_full ? 0 : rows.count * sizeof *rows.items);
+static void answer_deletions(struct esk_acl_change *change) {
+    const struct acl_call *own = ESK_CONTAINER(change, struct acl_call, change);
+    const struct esk_acl_row *rows = change->rows.items;
+    audit_first_failure(change);
+    for (size_t i = 0; i < own->search.filters.count; rows += own->search.row_counts[i++]) {
+        show_deleted(own->call, rows, own->search.row_counts[i], &own->filter_results[i]);
     }
-    return err == ESK_OK && *is_full ? esk_fail(error, ESK_ERR_INVALID,
-                                                "the filters match more ACLs than one request may "
-                                                "delete; use narrower filters")
-                                     : err;
+    esk_kafka_answer_listing(own->call, change->rows.count, deletions_of);
+}
+
+static void on_matched(struct esk_acl_search *search) {
+    struct acl_call *own = ESK_CONTAINER(search, struct acl_call, search);
+    for (size_t i = search->served_count; i < search->filters.count; i++) {
+        report(own->call, ESKI_ENTRY_RESULT(&own->filter_results[i]),
+               search->filters.items[i].err == ESK_OK ? ESK_ERR_INVALID : ESK_OK,
+               "the filters match more ACLs than one request may delete; use narrower filters");
+    }
+    own->change.rows = search->rows;
+    own->change.removes = true;
+    esk_kafka_charge(own->call, own->call->arena.bytes);
+    esk_broker_acl_change(own->call->broker, &own->change);
 }
 
 void esk_kafka_delete_acls(struct esk_kafka_call *call) {
@@ -245,26 +249,28 @@ void esk_kafka_delete_acls(struct esk_kafka_call *call) {
     if (!eski_entries_admit(call, request->filters.count, FILTERS_MAX)) {
         return;
     }
-    struct acl_call *own = open_change(call, answer_deletions);
-    struct esk_acl_rows *rows = &own->change.rows;
-    struct esk_buffer found = {0};
-    bool is_full = false;
-    ESK_KAFKA_NEW(call, own->row_counts, request->filters.count);
-    ESK_KAFKA_NEW(call, own->filter_results, request->filters.count);
-    for (int32_t i = 0; i < request->filters.count; i++) {
+    struct acl_call *own = open_call(call, answer_deletions);
+    struct esk_acl_rows *filters = &own->search.filters;
+    bool has_valid_filter = false;
+    filters->count = (size_t)request->filters.count;
+    ESK_KAFKA_NEW(call, filters->items, filters->count);
+    own->deletions.filter_results.items = ESK_KAFKA_NEW(call, own->filter_results, filters->count);
+    own->deletions.filter_results.count = request->filters.count;
+    for (size_t i = 0; i < filters->count; i++) {
         const struct esk_acl filter = FILTER_OF(&request->filters.items[i]);
         struct esk_error error;
-        enum esk_err err = match_filter(call, &filter, &found, &is_full, &error);
+        enum esk_err err = esk_authorize_cluster(call->caller, call->need->cluster, &error);
+        err = err ? err : esk_need_check_login(call->need, call->broker, call->caller, &error);
+        err = err ? err : esk_acl_filter_check(&filter, &error);
         report(call, ESKI_ENTRY_RESULT(&own->filter_results[i]), err, error.text);
-        own->row_counts[i] = found.size / sizeof *rows->items - rows->count;
-        rows->count += own->row_counts[i];
+        filters->items[i] = (struct esk_acl_row){.acl = filter, .err = err};
+        has_valid_filter |= err == ESK_OK;
     }
-    ESK_KAFKA_NEW(call, rows->items, rows->count + 1);
-    if (rows->count > 0) {
-        memcpy(rows->items, found.data, found.size);
+    if (!has_valid_filter) {
+        esk_kafka_answer(call, &own->deletions);
+        return;
     }
-    esk_buffer_fini(&found);
-    own->change.removes = true;
-    esk_kafka_charge(call, call->arena.bytes);
-    esk_broker_acl_change(call->broker, &own->change);
+    own->search.rows_max = (size_t)DELETED_MAX;
+    own->search.done = on_matched;
+    esk_broker_acl_search(call->broker, &own->search);
 }

@@ -5,10 +5,8 @@
 
 #include "broker/access/refusals.h"
 
-#include <stdlib.h>
-
 #define ADDED_MAX 10000
-#define FILTERS_MAX 1000 /* Each filter scans every ACL. */
+#define FILTERS_MAX 1000
 /* Most ACLs that the filters of one request may match, which bounds its memory. */
 #define MATCHED_MAX ((size_t)2 * ESK_ACLS_MAX)
 #define ROW_BYTES_MAX (2 * ESK_ACL_FORMATTED_BYTES + 300) /* Escaping at most doubles a text. */
@@ -23,6 +21,7 @@ struct acl_call {
     struct esk_request *request;
     struct esk_acl_rows given; /* The request's ACLs or filters. */
     struct esk_arena arena;    /* The broker needs an arena without a limit. */
+    struct esk_acl_search search;
     struct esk_acl_change change;
 };
 
@@ -190,6 +189,7 @@ enum esk_err eski_acl_list_read(struct esk_request *request, const struct esk_js
         texts[i] = query[i].is_given ? query[i].text : esk_slice(NULL, 0);
     }
     call->given.count = 1;
+    *call->given.items = (struct esk_acl_row){0};
     return err ? err : parse_members(texts, &call->given.items->acl, error);
 }
 
@@ -247,7 +247,8 @@ static bool fill_rows(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
-static void audit_row(struct esk_request *request, const struct esk_acl_row *row) {
+static void audit_row(struct esk_acl_change *change, const struct esk_acl_row *row) {
+    struct esk_request *request = ESK_CONTAINER(change, struct acl_call, change)->request;
     const struct esk_peer peer = esk_connection_peer(request->connection);
     char text[ESK_ACL_FORMATTED_BYTES];
     esk_acl_format(&row->acl, text);
@@ -264,7 +265,6 @@ static void changed(struct esk_acl_change *change) {
     for (size_t i = 0; i < change->rows.count; i++) {
         const struct esk_acl_row *row = &change->rows.items[i];
         if (row->err == ESK_OK) {
-            audit_row(request, row);
             done++;
         } else if (failed == NULL) {
             failed = row;
@@ -292,17 +292,25 @@ static struct acl_call *begin(struct esk_request *request) {
     struct acl_call *call = esk_request_call(request, sizeof *call);
     esk_arena_init(&call->arena, 0);
     request->clean = clean;
-    call->change =
-        (struct esk_acl_change){.caller = &request->caller, .arena = &call->arena, .done = changed};
+    call->change = (struct esk_acl_change){
+        .caller = &request->caller, .arena = &call->arena, .changed = audit_row, .done = changed};
+    call->search = (struct esk_acl_search){
+        .filters = call->given, .caller = &request->caller, .arena = &call->arena};
     return call;
+}
+
+static void on_listed(struct esk_acl_search *search) {
+    struct acl_call *call = ESK_CONTAINER(search, struct acl_call, search);
+    call->change.rows = search->rows;
+    if (esk_request_charge(call->request, call->arena.bytes)) {
+        esk_respond_fill(call->request, fill_rows);
+    }
 }
 
 void eski_acl_list_run(struct esk_request *request) {
     struct acl_call *call = begin(request);
-    call->change.rows = esk_broker_acl_list(request->broker, &call->given.items->acl, &call->arena);
-    if (esk_request_charge(request, call->arena.bytes)) {
-        esk_respond_fill(request, fill_rows);
-    }
+    call->search.done = on_listed;
+    esk_broker_acl_search(request->broker, &call->search);
 }
 
 void eski_acl_create_run(struct esk_request *request) {
@@ -314,49 +322,24 @@ void eski_acl_create_run(struct esk_request *request) {
     esk_broker_acl_change(request->broker, &call->change);
 }
 
-static int compare_rows(const void *a, const void *b) {
-    const struct esk_acl_row *left = a;
-    const struct esk_acl_row *right = b;
-    int order = (left->key_id > right->key_id) - (left->key_id < right->key_id);
-    return order != 0 ? order : esk_acl_compare(&left->acl, &right->acl);
-}
-
-/* Returns each of the found rows once. The stored ACLs come first, so they share few entries. */
-static struct esk_acl_rows distinct_rows(struct esk_buffer *found, struct esk_arena *arena) {
-    struct esk_acl_row *all = (void *)found->data;
-    size_t count = found->size / sizeof *all;
-    struct esk_acl_rows rows = {.items = esk_arena_alloc_array(arena, count + 1, sizeof *all)};
-    if (count > 0) {
-        qsort(all, count, sizeof *all, compare_rows);
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (i == 0 || compare_rows(&all[i - 1], &all[i]) != 0) {
-            rows.items[rows.count++] = all[i];
-        }
-    }
-    return rows;
-}
-
-void eski_acl_delete_run(struct esk_request *request) {
-    struct acl_call *call = begin(request);
-    struct esk_buffer found = {0};
-    size_t matched = 0;
-    for (size_t i = 0; i < call->given.count && matched <= MATCHED_MAX; i++) {
-        const struct esk_acl_rows rows =
-            esk_broker_acl_list(request->broker, &call->given.items[i].acl, &call->arena);
-        if (rows.count > 0) {
-            esk_buffer_append(&found, rows.items, rows.count * sizeof *rows.items);
-        }
-        matched += rows.count;
-    }
-    call->change.rows = distinct_rows(&found, &call->arena);
+static void on_matched(struct esk_acl_search *search) {
+    struct acl_call *call = ESK_CONTAINER(search, struct acl_call, search);
+    struct esk_request *request = call->request;
+    call->change.rows = search->rows;
     call->change.removes = true;
-    esk_buffer_fini(&found);
-    if (matched > MATCHED_MAX) {
+    if (search->served_count < search->filters.count) {
         esk_respond_error_text(
             request, ESK_ERR_INVALID,
             "the filters match more ACLs than one request may delete; use narrower filters");
     } else if (esk_request_charge(request, call->arena.bytes)) {
         esk_broker_acl_change(request->broker, &call->change);
     }
+}
+
+void eski_acl_delete_run(struct esk_request *request) {
+    struct acl_call *call = begin(request);
+    call->search.merges_filters = true; /* The stored ACLs then share few entries. */
+    call->search.rows_max = MATCHED_MAX;
+    call->search.done = on_matched;
+    esk_broker_acl_search(request->broker, &call->search);
 }
