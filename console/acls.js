@@ -19,6 +19,18 @@ const resourceFields = hint => h('div.fields',
   field('Resource type', select('resource_type', TYPES)),
   field('Resource name', input('resource_name', { placeholder: hint })));
 
+/** Refuses a name that no topic can have, because its ACL would match nothing. */
+function checkTopic({ resource_type, resource_name: name, pattern_type }) {
+  const isLiteral = pattern_type === 'literal';
+  if (resource_type !== 'topic' || !name || isLiteral && name === '*') return;
+  if (/^[\w.-]{1,249}$/.test(name) && !(isLiteral && /^\.\.?$/.test(name))) return;
+  throw new Error(`No topic can match “${name}”. ` + (
+    name.includes(',') ? 'Add one ACL for each topic.'
+      : name === '*' ? 'For all topics, choose the pattern type literal.'
+        : name.includes('*') ? 'For a prefix, leave out the * and choose the pattern type prefixed.'
+          : 'A name has up to 249 letters, digits, dots, hyphens and underscores.'));
+}
+
 function addDialog(changed) {
   actionDialog('New ACL', {
     fields: [
@@ -30,6 +42,7 @@ function addDialog(changed) {
         field('Host', input('host', { placeholder: '*' }))),
     ],
     label: 'Add ACL',
+    check: checkTopic,
     request: values => ({ method: 'POST', path: '/admin/acls', body: { acls: [given(values)] } }),
     done() {
       announce('The ACL is added.');

@@ -74,7 +74,7 @@ export async function send(request, signal) {
   const timer = request.method ? 0 : setTimeout(() => late.abort(), ANSWER_WAIT_MS);
   const response = await fetch(urlOf(request), {
     method: request.method,
-    headers,
+    headers: { ...headers, 'X-Requested-With': 'console' }, // no password prompt after a 401
     body: request.body && stringify(request.body),
     cache: 'no-store',
     signal: AbortSignal.any([late.signal, signal ?? late.signal]),

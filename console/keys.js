@@ -53,9 +53,11 @@ function createDialog(old, changed) {
       replaces: old?.key_id,
       expires_ms: old?.expires_ms && Date.now() + old.expires_ms - old.created_ms,
     } }),
-    done({ name, secret }) {
+    done({ name, secret, warning }) {
       changed();
-      dialog(`The secret of ${name}`, h('div.stack', h('p', 'The secret is shown only once.'),
+      dialog(`The secret of ${name}`, h('div.stack',
+        warning && h('p.notice.warn', `Warning: ${warning}.`),
+        h('p', 'The secret is shown only once.'),
         h('pre.listing', secret), copyButton('Copy secret', () => secret)));
     },
   });

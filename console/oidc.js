@@ -18,15 +18,29 @@ function askProvider(grant) {
   }).finally(() => worker.terminate());
 }
 
+/** Returns how long a JWT lasts. This clock may be wrong, so it can only shorten the lifetime. */
+function lifetimeS(jwt) {
+  try {
+    const claims = jwt.split('.')[1].replaceAll('-', '+').replaceAll('_', '/');
+    const { exp, iat } = JSON.parse(atob(claims));
+    return Math.min(...[exp - iat, exp - Date.now() / 1000].filter(seconds => seconds > 0));
+  } catch {
+    return Infinity;
+  }
+}
+
 async function credentialsFor(grant) {
   const tokens = await askProvider(grant);
   // The broker cannot check an opaque access token.
   const secret = [tokens.access_token, tokens.id_token].find(each => each?.split('.').length === 3);
   if (!secret) throw new Error('The provider sent no JWT. Check --oidc-console-scope.');
+  // `expires_in` is the lifetime of the access token only.
+  const statedS = secret === tokens.access_token && tokens.expires_in || Infinity;
+  const leftS = Math.min(lifetimeS(secret), statedS);
   return {
     secret,
     refreshToken: tokens.refresh_token ?? grant.refresh_token,
-    renewAtMs: Date.now() + (tokens.expires_in ?? 300) * 1000 * 0.75,
+    renewAtMs: Date.now() + (leftS < Infinity ? leftS : 300) * 1000 * 0.75,
   };
 }
 

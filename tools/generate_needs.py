@@ -30,7 +30,8 @@ PAGE = """\
 This table says which operation a request needs on each resource that it names. The guide to
 [ACLs](../guides/acls.md) explains how ACLs, grants and ownership permit an operation. The column
 *HTTP* has the operations of [the routes](http-routes.md). A route that needs an admin key and is
-not listed here is open to no ACL.
+not listed here is open to no ACL. Every POST, PUT and DELETE under `/admin` and `/cluster` also
+needs [a login](../guides/api-keys.md#authentication-in-a-cluster).
 
 | purpose | needs | Kafka | HTTP | ES01 |
 |---|---|---|---|---|

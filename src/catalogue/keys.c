@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define FROM_CLIENT 0x80 /* The flag for is_from_client in the hash of a stored verifier. */
+
 void esk_keys_init(struct esk_keys *keys) {
     *keys = (struct esk_keys){0};
     esk_u64_map_init(&keys->by_id);
@@ -143,7 +145,7 @@ static void write_verifiers(const struct esk_scram_verifier *verifiers, struct e
     for (uint8_t hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
         const struct esk_scram_verifier *verifier = &verifiers[hash];
         if (verifier->iterations != 0) {
-            esk_buffer_u8(room, hash);
+            esk_buffer_u8(room, verifier->is_from_client ? hash | FROM_CLIENT : hash);
             esk_buffer_u32(room, verifier->iterations);
             esk_buffer_u8(room, verifier->salt_bytes);
             esk_buffer_append(room, verifier->salt, verifier->salt_bytes);
@@ -238,7 +240,7 @@ static bool read_verifiers(struct esk_slice bytes, struct esk_key_description *d
     struct esk_reader reader = esk_reader(bytes);
     memset(description->verifiers, 0, sizeof(description->verifiers));
     while (esk_reader_left(&reader) > 0) {
-        uint8_t hash = esk_read_u8(&reader);
+        uint8_t first = esk_read_u8(&reader), hash = first & (FROM_CLIENT - 1);
         uint32_t iterations = esk_read_u32(&reader);
         struct esk_slice salt = esk_read_bytes(&reader, esk_read_u8(&reader));
         if (hash >= ESK_SCRAM_HASHES || iterations < ESK_SCRAM_ITERATIONS_MIN ||
@@ -252,6 +254,7 @@ static bool read_verifiers(struct esk_slice bytes, struct esk_key_description *d
         }
         struct esk_scram_verifier *verifier = &description->verifiers[hash];
         verifier->iterations = iterations;
+        verifier->is_from_client = (first & FROM_CLIENT) != 0;
         verifier->salt_bytes = (uint8_t)salt.size;
         memcpy(verifier->salt, salt.data, salt.size);
         memcpy(verifier->stored_key, both.data, size);

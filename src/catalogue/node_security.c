@@ -2,9 +2,14 @@
 /* Compares the nodes' security settings; see node_security.h. */
 #include "catalogue/node_security.h"
 
-struct esk_catalogue_change esk_node_security_entry(uint32_t node, const char *settings) {
+struct esk_slice esk_node_security_summary(const char *settings) {
+    const char *end = strstr(settings, ESK_LISTENER_SECURITY_START);
+    return end != NULL ? esk_slice(settings, (size_t)(end - settings)) : esk_slice_text(settings);
+}
+
+struct esk_catalogue_change esk_node_security_entry(uint32_t node, struct esk_slice settings) {
     return (struct esk_catalogue_change){.kind = ESK_CATALOGUE_NODE_SECURITY,
-                                         .node_security = {node, esk_slice_text(settings)}};
+                                         .node_security = {node, settings}};
 }
 
 bool esk_node_requires_auth(const struct esk_node *node) {
@@ -12,8 +17,20 @@ bool esk_node_requires_auth(const struct esk_node *node) {
     return node->security != NULL && strncmp(node->security, start, sizeof start - 1) == 0;
 }
 
+/* Returns whether the settings say that listeners differ, but not how, as below ESK_LEVEL_4. */
+static bool lacks_listeners(const char *settings) {
+    return strstr(settings, "-listeners=some") != NULL &&
+           strstr(settings, ESK_LISTENER_SECURITY_START) == NULL;
+}
+
 static bool agree(const struct esk_node *a, const struct esk_node *b) {
-    return a->security != NULL && b->security != NULL && strcmp(a->security, b->security) == 0;
+    if (a->security == NULL || b->security == NULL) {
+        return false;
+    }
+    return lacks_listeners(a->security) || lacks_listeners(b->security)
+               ? esk_slice_equal(esk_node_security_summary(a->security),
+                                 esk_node_security_summary(b->security))
+               : strcmp(a->security, b->security) == 0;
 }
 
 bool esk_node_security_differs(const struct esk_nodes *nodes, const struct esk_node *node) {

@@ -6,8 +6,13 @@
 
 #include "catalogue/nodes.h"
 
+/* Begins each setting of a single listener. These settings come last, and need ESK_LEVEL_4. */
+#define ESK_LISTENER_SECURITY_START " listener."
+
+/* Returns the settings without those of single listeners. */
+struct esk_slice esk_node_security_summary(const char *settings);
 /* Returns the entry that records a node's settings. The entry borrows `settings`. */
-struct esk_catalogue_change esk_node_security_entry(uint32_t node, const char *settings);
+struct esk_catalogue_change esk_node_security_entry(uint32_t node, struct esk_slice settings);
 bool esk_node_requires_auth(const struct esk_node *node);
 /* Returns whether the node's settings differ from those that most nodes have. In a tie, settings
  * that require authentication count as the usual ones, and then those of the lowest id. */

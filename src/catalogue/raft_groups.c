@@ -219,8 +219,9 @@ void eski_cluster_snapshot(const struct esk_catalogue *catalogue,
                         context);
         }
         if (nodes->all[i].security != NULL) {
-            emit_change(esk_node_security_entry(nodes->all[i].id, nodes->all[i].security), emit,
-                        context);
+            emit_change(
+                esk_node_security_entry(nodes->all[i].id, esk_slice_text(nodes->all[i].security)),
+                emit, context);
         }
         if (nodes->all[i].version != NULL) {
             const struct esk_node *node = &nodes->all[i];

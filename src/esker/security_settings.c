@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes what decides who gets in, and under which name. Paths, addresses and the number of
- * listeners may differ between nodes, so they are left out. So are options with their defaults, and
- * a release can therefore add an option without causing a difference. */
+/* Describes what decides who gets in, and under which name. Paths, addresses and the number of the
+ * strictest listeners may differ between nodes, so they are left out. So are options with their
+ * defaults, and a release can therefore add an option without causing a difference. */
 #include "esker/security_settings.h"
 
 #include "base/hash.h"
+#include "catalogue/node_security.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #define VALUE_BYTES_MAX 200 /* A longer value is replaced by its hash. */
 
@@ -37,22 +40,64 @@ static const char *next_rules(const struct esk_listener_plans *plans, const char
     return next;
 }
 
+enum { ANONYMOUS, TLS, CLIENT_CA, USER_RULES, ATTRIBUTE_COUNT };
+
+static const char *rules_of(const struct esk_listener_plan *plan) {
+    return plan->tls.user_rules != NULL ? plan->tls.user_rules : "";
+}
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(((const struct esk_listener_plan *)a)->settings.name,
+                  ((const struct esk_listener_plan *)b)->settings.name);
+}
+
+/* Says how a listener lets more clients in than others do. `is_mixed` has the attributes in which
+ * the listeners differ. */
+static void add_listener(struct esk_buffer *out, const struct esk_listener_plan *plan,
+                         const bool is_mixed[ATTRIBUTE_COUNT]) {
+    char rules[32];
+    (void)snprintf(rules, sizeof rules, "user-rules#%016" PRIx64,
+                   esk_hash64(rules_of(plan), strlen(rules_of(plan))));
+    const char *const words[ATTRIBUTE_COUNT] = {
+        [ANONYMOUS] = plan->settings.allows_anonymous ? "anonymous" : NULL,
+        [TLS] = plan->tls.certificate == NULL ? "no-tls" : NULL,
+        [CLIENT_CA] = plan->tls.client_authorities == NULL ? "no-client-ca" : NULL,
+        [USER_RULES] = plan->tls.user_rules != NULL ? rules : NULL};
+    const size_t start = out->size;
+    for (size_t i = 0; i < ATTRIBUTE_COUNT; i++) {
+        if (is_mixed[i] && words[i] != NULL && out->size == start) {
+            esk_buffer_format(out, ESK_LISTENER_SECURITY_START "%s=%s", plan->settings.name,
+                              words[i]);
+        } else if (is_mixed[i] && words[i] != NULL) {
+            esk_buffer_format(out, ",%s", words[i]);
+        }
+    }
+}
+
 static void add_listeners(struct esk_buffer *out, const struct esk_listener_plans *plans) {
     static const char *const names[] = {"anonymous-listeners", "tls-listeners",
                                         "client-ca-listeners"};
     uint32_t counts[3] = {0};
+    bool is_mixed[ATTRIBUTE_COUNT] = {0};
     for (uint32_t i = 0; i < plans->count; i++) {
-        counts[0] += plans->all[i].settings.allows_anonymous;
-        counts[1] += plans->all[i].tls.certificate != NULL;
-        counts[2] += plans->all[i].tls.client_authorities != NULL;
+        counts[ANONYMOUS] += plans->all[i].settings.allows_anonymous;
+        counts[TLS] += plans->all[i].tls.certificate != NULL;
+        counts[CLIENT_CA] += plans->all[i].tls.client_authorities != NULL;
+        is_mixed[USER_RULES] |= strcmp(rules_of(&plans->all[i]), rules_of(&plans->all[0])) != 0;
     }
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        is_mixed[i] = counts[i] > 0 && counts[i] < plans->count;
         if (counts[i] > 0) {
-            add(out, names[i], counts[i] == plans->count ? "all" : "some");
+            add(out, names[i], is_mixed[i] ? "some" : "all");
         }
     }
     for (const char *rules = ""; (rules = next_rules(plans, rules)) != NULL;) {
         add(out, "tls-user-rules", rules);
+    }
+    struct esk_listener_plans sorted = *plans;
+    qsort(sorted.all, sorted.count, sizeof *sorted.all, compare_names);
+    for (uint32_t i = 0; i < sorted.count; i++) {
+        add_listener(out, &sorted.all[i], is_mixed);
     }
 }
 

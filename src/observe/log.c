@@ -67,6 +67,26 @@ static size_t utf8_length(const unsigned char *at, size_t left) {
     return overlong || surrogate || beyond ? 0 : length;
 }
 
+/* Returns the code point of a valid UTF-8 sequence if a viewer may treat it as a control, a line
+ * break or a change of direction, or may not show it. Otherwise returns 0. */
+static unsigned hidden_code_point(const unsigned char *at, size_t length) {
+    static const unsigned ranges[][2] = {{0x80, 0x9f},     {0x61c, 0x61c},   {0x200b, 0x200f},
+                                         {0x2028, 0x202e}, {0x2060, 0x206f}, {0xfeff, 0xfeff}};
+    if (length != 2 && length != 3) {
+        return 0;
+    }
+    unsigned point = at[0] & (length == 2 ? 0x1fu : 0x0fu);
+    for (size_t i = 1; i < length; i++) {
+        point = point << 6 | (at[i] & 0x3fu);
+    }
+    for (size_t i = 0; i < sizeof ranges / sizeof *ranges; i++) {
+        if (point >= ranges[i][0] && point <= ranges[i][1]) {
+            return point;
+        }
+    }
+    return 0;
+}
+
 /* Writes the escaped form of the character at `at` to `out`, and returns its size (at most 8
  * bytes). Sets *taken to the number of input bytes consumed. */
 static size_t escape(const unsigned char *at, size_t left, bool json, char *out, size_t *taken) {
@@ -83,6 +103,10 @@ static size_t escape(const unsigned char *at, size_t left, bool json, char *out,
     }
     if (c < 0x20 || c == 0x7f) {
         return (size_t)snprintf(out, 8, json ? "\\u%04x" : "\\x%02x", c);
+    }
+    unsigned hidden = hidden_code_point(at, length);
+    if (hidden != 0) {
+        return (size_t)snprintf(out, 8, "\\u%04x", hidden & 0xffff);
     }
     memcpy(out, at, length);
     return length;
@@ -233,7 +257,8 @@ void esk_log_line(const struct esk_log *log, enum esk_log_level level, const cha
     if (!log) {
         return;
     }
-    bool is_written = level <= esk_log_get_level(log), is_kept = level <= ESK_LOG_WARN;
+    bool is_written = level <= esk_log_get_level(log) || strcmp(event, "audit") == 0;
+    bool is_kept = level <= ESK_LOG_WARN;
     if (!is_written && !is_kept) {
         return;
     }

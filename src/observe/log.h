@@ -8,7 +8,8 @@
  *    "address":"127.0.0.1:9000"}
  *
  * Values may contain any bytes. They are escaped, so that an entry is always a single line and JSON
- * output is always valid JSON and UTF-8. Invalid UTF-8 becomes U+FFFD in JSON and \xNN in text. */
+ * output is always valid JSON and UTF-8. Invalid UTF-8 becomes U+FFFD in JSON and \xNN in text. The
+ * event "audit" is written at every log level. */
 #ifndef ESK_OBSERVE_LOG_H
 #define ESK_OBSERVE_LOG_H
 

@@ -80,6 +80,11 @@ void esk_scram_from_password(struct esk_platform *platform, struct esk_slice pas
     }
 }
 
+bool esk_scram_may_be_from_password(const struct esk_scram_verifier *verifier) {
+    return !verifier->is_from_client && verifier->iterations == ESK_SCRAM_ITERATIONS_MIN &&
+           verifier->salt_bytes == SALT_BYTES;
+}
+
 bool esk_scram_is_password(enum esk_scram_hash hash, const struct esk_scram_verifier *verifier,
                            struct esk_slice password) {
     struct esk_scram_verifier derived;

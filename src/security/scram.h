@@ -18,6 +18,7 @@ enum esk_scram_hash { ESK_SCRAM_SHA_256, ESK_SCRAM_SHA_512 };
 
 struct esk_scram_verifier {
     uint32_t iterations; /* 0 if the verifier is not set. */
+    bool is_from_client; /* A Kafka client has derived it. It is recorded from ESK_LEVEL_4 on. */
     uint8_t salt_bytes;
     uint8_t salt[ESK_SCRAM_SALT_BYTES_MAX];
     uint8_t stored_key[ESK_SCRAM_DIGEST_BYTES_MAX];
@@ -33,6 +34,10 @@ void esk_scram_from_salted(enum esk_scram_hash hash, struct esk_slice salted, st
  * takes milliseconds, so do not call it on an event loop. */
 void esk_scram_from_password(struct esk_platform *platform, struct esk_slice password,
                              struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES]);
+
+/* Returns whether esk_scram_from_password may have made the verifier. Without `is_from_client`,
+ * only the iterations and the size of the salt can show that it has not. */
+bool esk_scram_may_be_from_password(const struct esk_scram_verifier *verifier);
 
 /* Returns whether the verifier is set and was derived from `password`. This takes milliseconds, so
  * do not call it on an event loop. */

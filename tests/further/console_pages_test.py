@@ -187,7 +187,9 @@ def test_an_acl_is_added_checked_and_removed(broker, client, visit):
     tab.see("ACLs are not enforced")
     tab.click("New ACL")
     tab.submit(permission="deny", pattern_type="prefixed", principal="User:<b>al",
-               resource_name="pay")
+               resource_name="pay*")
+    tab.see("leave out the *")
+    tab.submit(resource_name="pay")
     assert tab.rows("ACLs", 1)[0][:5] == ["User:<b>al", "deny", "read", "topic pay (prefix)", "*"]
     tab.click("Check access")
     tab.submit(user="<b>al", resource_name="payroll")
@@ -196,6 +198,14 @@ def test_an_acl_is_added_checked_and_removed(broker, client, visit):
         tab.click(label)
     tab.see("There are no ACLs yet.")
     assert client.get("/admin/acls").json["acls"] == []
+
+
+def test_a_second_key_with_a_name_shows_a_warning(broker, client, visit):
+    client.post("/admin/keys", {"name": "shop", "acls": [{"action": "read", "topic_prefix": "a"}]})
+    tab = visit(broker, "/keys")
+    tab.click("New key")
+    tab.submit(name="shop", prefix="orders")
+    tab.see("has this name too")
 
 
 def test_a_key_sees_its_part_a_403_never_signs_out_and_a_revocation_does(make_broker, visit):

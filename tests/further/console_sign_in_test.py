@@ -90,6 +90,7 @@ def test_a_foreign_code_is_refused_and_an_id_token_replaces_an_opaque_one(make_b
     tab.see("was not started in this tab")
     sign_in(tab, provider, "bob")
     assert "Keys" not in tab.text
+    assert tab.run("JSON.parse(sessionStorage['esker-credentials']).renewAtMs - Date.now()") < 300e3
     insecure = visit(broker, "/", host=LAN_HOST)
     insecure.click(provider.button)
     insecure.see("over HTTPS")
@@ -116,3 +117,5 @@ def test_a_password_signs_in_until_it_changes_and_is_not_kept(make_broker, visit
     logins.set_password(admin.kafka, "ann", "another")
     tab.load()
     tab.see("sign in again")
+    assert all("X-Requested-With" in each["headers"] for each in tab.requests
+               if each["url"].endswith("/sessions"))

@@ -27,6 +27,7 @@ const provider = new Provider(issuer, {
   pkce: { required: () => true },
   clientBasedCORS: (context, origin) => origin === new URL(address).origin,
   issueRefreshToken: () => true,
+  ttl: { AccessToken: 3600, IdToken: 300 },
   extraTokenClaims: () => ({ groups: ['platform'] }),
   features: {
     resourceIndicators: {

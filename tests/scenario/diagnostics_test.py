@@ -49,8 +49,12 @@ def test_the_level_changes_what_is_logged_until_a_restart(make_broker):
     assert admin.put("/admin/log-level?node=2", {"level": "info"}).status == 404
     assert broker.esk("debug", "log-level", "loud", check=False).returncode == 2
     assert broker.stop() == 0
-    assert ("hidden" in broker.log_text(), "shown" in broker.log_text()) == (False, True)
+    assert [line["target"] for line in broker.events("audit", operation="topic_create")] == [
+        "hidden", "shown"]
+    assert broker.events("stopping"), "an event of the level info"
     assert levels(broker.start(), key) == (0, {1: "info"})
+    assert levels(broker, key, "warn") == (0, {1: "warn"})
+    assert broker.stop() == 0 and not broker.events("stopping")
 
 
 def test_the_bundle_has_settings_and_warnings_but_no_secrets(make_broker, make_cluster, tmp_path):

@@ -111,7 +111,7 @@ def test_either_header_is_taken_and_two_must_agree(guarded):
         answer = client.get("/topics", headers=headers)
         assert answer.status == status, headers
         if status == 401:
-            assert answer.headers["www-authenticate"] == "Bearer" and answer.error
+            assert answer.headers["www-authenticate"].startswith("Bearer ") and answer.error
     assert client.get("/healthz").status == 200
     assert client.get("/readyz", headers={"x-es-key": "wrong"}).status == 200
     # What is no path is told to whoever has a key; pages need none.

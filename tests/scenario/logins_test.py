@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import pathlib
+import secrets
 
 import pytest
 from kafka_access_test import Refused, log_in
@@ -78,7 +79,7 @@ def test_wrong_passwords_throttle_only_their_user_at_their_address(guarded):
 def test_a_throttled_kafka_client_is_disconnected_so_that_it_retries(guarded, mechanism):
     def is_disconnected(_):
         with pytest.raises((Refused, ConnectionError)) as refusal:
-            log_in(guarded.kafka(), "wrong", mechanism, "ann")
+            log_in(guarded.kafka(), secrets.token_hex(), mechanism, "ann")
         return refusal.type is ConnectionError
 
     until(lambda: any(at_once(15, is_disconnected)), "a disconnect")

@@ -34,17 +34,26 @@ static enum esk_err edit_grants(const struct esk_key_edit *edit, struct esk_key_
     return esk_grant_check(&edit->grant, error);
 }
 
-static void set_verifiers(const struct esk_key_edit *edit, struct esk_key_description *key) {
-    if (edit->kind == ESK_KEY_SET_VERIFIER) {
-        key->verifiers[edit->hash] = *edit->verifier;
-    } else {
+static void set_verifiers(const struct esk_key_editing *editing, struct esk_key_description *key) {
+    const struct esk_key_edit *edit = editing->edit;
+    if (edit->kind != ESK_KEY_SET_VERIFIER) {
         memcpy(key->verifiers, edit->verifier, sizeof key->verifiers);
+        return;
     }
+    /* The broker's own verifiers stand for one password, which this edit replaces. */
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES; hash++) {
+        if (esk_scram_may_be_from_password(&key->verifiers[hash])) {
+            key->verifiers[hash].iterations = 0;
+        }
+    }
+    key->verifiers[edit->hash] = *edit->verifier;
+    key->verifiers[edit->hash].is_from_client = esk_broker_has_level(editing->broker, ESK_LEVEL_4);
 }
 
-static enum esk_err edit_description(const struct esk_key_edit *edit,
+static enum esk_err edit_description(const struct esk_key_editing *editing,
                                      struct esk_key_description *key, struct esk_grant *grants,
                                      struct esk_error *error) {
+    const struct esk_key_edit *edit = editing->edit;
     switch (edit->kind) {
     case ESK_KEY_ADD_GRANT:
     case ESK_KEY_REMOVE_GRANT:
@@ -60,7 +69,7 @@ static enum esk_err edit_description(const struct esk_key_edit *edit,
     case ESK_KEY_SET_VERIFIER:
     case ESK_KEY_CREATE_USER:
     case ESK_KEY_SET_PASSWORD:
-        set_verifiers(edit, key);
+        set_verifiers(editing, key);
         break;
     case ESK_KEY_REMOVE_VERIFIER:
         if (key->verifiers[edit->hash].iterations == 0) {
@@ -84,7 +93,7 @@ static enum esk_err decide_new_key(struct esk_key_editing *editing, const struct
     key->owner = key->id;
     /* No known secret has this hash. */
     esk_random_bytes(editing->platform, key->hash, sizeof(key->hash));
-    set_verifiers(edit, key);
+    set_verifiers(editing, key);
     enum esk_err err = esk_id_check(key->name, "name", error);
     if (err == ESK_OK) {
         err = eski_keys_check_room(keys, key, error);
@@ -106,6 +115,8 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
         return decide_new_key(editing, &catalogue->keys, entry, error);
     }
     if (edit->kind == ESK_KEY_CREATE_USER) {
+        key = key != NULL ? key : esk_map_get(&catalogue->keys.by_name, edit->user);
+        editing->existing_id = key->about.id;
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "a user or key with this name exists; set its password instead");
     }
@@ -117,7 +128,7 @@ static enum esk_err decide_edit(struct esk_change *change, const struct esk_cata
     }
     struct esk_grant grants[ESK_KEY_GRANTS_MAX];
     struct esk_key_description edited = key->about;
-    err = edit_description(edit, &edited, grants, error);
+    err = edit_description(editing, &edited, grants, error);
     if (err == ESK_OK && !esk_grants_have_admin(edited.grants, edited.grant_count)) {
         err = eski_keys_check_other_admin(&catalogue->keys, key, esk_wall_ms(editing->platform),
                                           error);
@@ -136,6 +147,8 @@ static void edit_done(struct esk_change *change, enum esk_err err) {
 
 void esk_broker_key_edit(struct esk_broker_shard *shard, struct esk_key_editing *editing) {
     enum esk_key_edit_kind kind = editing->edit->kind;
+    editing->broker = shard->broker;
+    editing->existing_id = editing->key.id = 0;
     editing->platform = shard->broker->options.platform;
     esk_buffer_init(&editing->room);
     editing->change = (struct esk_change){

@@ -11,7 +11,9 @@ enum esk_key_edit_kind {
     ESK_KEY_ADD_GRANT,    /* Succeeds if the key already has the grant. */
     ESK_KEY_REMOVE_GRANT, /* Succeeds if the key does not have the grant. */
     ESK_KEY_SET_QUOTAS,
-    ESK_KEY_SET_VERIFIER, /* Creates the key, without grants or a secret, if it does not exist. */
+    /* Creates the key, without grants or a secret, if it does not exist. Removes the other verifier
+     * if the broker has derived it. */
+    ESK_KEY_SET_VERIFIER,
     ESK_KEY_REMOVE_VERIFIER,
     /* For these two, `verifier` is an array with one verifier for each hash. */
     ESK_KEY_CREATE_USER,  /* Fails with ESK_ERR_CONFLICT if a key has the name. */
@@ -35,8 +37,11 @@ struct esk_key_editing {
     bool spares_admins; /* An edit of an admin key fails with ESK_ERR_FORBIDDEN. */
     enum esk_change_reach reach;
     void (*done)(struct esk_key_editing *editing, enum esk_err err);
-    struct esk_change change;       /* Internal, except that change.error has the error message. */
-    struct esk_key_description key; /* Internal, as are the next two members. */
+    struct esk_change change; /* Internal, except that change.error has the error message. */
+    uint64_t existing_id;     /* Output of ESK_KEY_CREATE_USER: a key that has the name, or 0. */
+    /* Internal, as are the remaining members. key.id is the id of a created key, or 0. */
+    struct esk_key_description key;
+    const struct esk_broker *broker;
     struct esk_platform *platform;
     struct esk_buffer room;
 };

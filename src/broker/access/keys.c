@@ -65,6 +65,13 @@ static enum esk_err create_decide(struct esk_change *change, const struct esk_ca
         }
         description.owner = replaced->about.owner;
     }
+    const struct esk_key *namesake = esk_map_get(&keys->by_name, creation->name);
+    creation->namesake_id = namesake != NULL ? namesake->about.id : 0;
+    creation->takes_name =
+        namesake != NULL && (namesake->shares_name || namesake->about.owner != description.owner);
+    if (namesake != NULL && creation->needs_new_name) {
+        return esk_fail(error, ESK_ERR_CONFLICT, "a key with this name exists");
+    }
     enum esk_err err = eski_keys_check_room(keys, &description, error);
     if (err != ESK_OK) {
         return err;

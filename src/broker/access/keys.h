@@ -7,6 +7,9 @@
 #include "broker/access/caller.h"
 #include "broker/metadata/changes.h"
 
+#define ESK_COLON_IN_NAME_WARNING                                                                  \
+    "HTTP Basic cannot carry a name with a colon; log in there with the key's id"
+
 struct esk_key_creation {
     struct esk_slice name; /* 1 to 200 bytes of UTF-8 without control characters */
     const struct esk_grant *grants;
@@ -15,9 +18,12 @@ struct esk_key_creation {
     uint64_t consume_bytes_per_sec;
     /* The id of a key whose groups and producer ids the new key shares; 0 if none. */
     uint64_t replaces;
-    int64_t expires_ms; /* A time in the future, or 0 for never. */
+    int64_t expires_ms;  /* A time in the future, or 0 for never. */
+    bool needs_new_name; /* Fail with ESK_ERR_CONFLICT if a key has the name. */
     void (*done)(struct esk_key_creation *creation, enum esk_err err);
     /* Outputs: */
+    uint64_t namesake_id; /* An earlier key with the same name; 0 if none. */
+    bool takes_name;      /* Not all such keys are rotations of this key, so ALLOWs match none. */
     uint64_t key_id;
     int64_t created_ms;
     char secret[ESK_SECRET_BYTES]; /* The only copy; the secret cannot be retrieved later. */

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps callers who have not logged in from managing access. Keys and ACLs belong to the whole
- * cluster, so a node or a listener without authentication would otherwise open all the others. */
+/* Keeps callers who have not logged in from administration. Keys, ACLs and settings belong to the
+ * whole cluster, so a node or a listener without authentication would otherwise open all the
+ * others. */
 #include "broker/access/needs.h"
 #include "broker/core/broker_private.h"
 #include "catalogue/node_security.h"
 
 enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
                                   const struct esk_caller *caller, struct esk_error *error) {
+    return need->login ? esk_caller_check_login(shard, caller, error) : ESK_OK;
+}
+
+enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
+                                    const struct esk_caller *caller, struct esk_error *error) {
     const struct esk_broker *broker = shard->broker;
-    if (!need->login) {
-        return ESK_OK;
-    }
     if (broker->options.auth_required) {
         return caller->source != ESK_PRINCIPAL_ANONYMOUS
                    ? ESK_OK

@@ -43,5 +43,8 @@ enum esk_err esk_need_check_cluster(const struct esk_need *need, const struct es
  * login. Call it in the shard's loop. */
 enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
                                   const struct esk_caller *caller, struct esk_error *error);
+/* Works like esk_need_check_login for a request that always needs a login. */
+enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
+                                    const struct esk_caller *caller, struct esk_error *error);
 
 #endif

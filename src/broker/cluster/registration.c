@@ -110,6 +110,13 @@ static bool needs_listeners(const struct eski_registration *registration) {
            esk_broker_has_level(broker, ESK_LEVEL_DEPLOYMENT);
 }
 
+/* Returns the security settings in the form that all nodes can compare. */
+static struct esk_slice security_of(const struct esk_broker *broker) {
+    const char *settings = broker->options.security_settings;
+    return esk_broker_has_level(broker, ESK_LEVEL_4) ? esk_slice_text(settings)
+                                                     : esk_node_security_summary(settings);
+}
+
 /* Returns whether this node's security settings must be written. */
 static bool needs_security(const struct eski_registration *registration) {
     const struct esk_broker *broker = registration->shard0->broker;
@@ -117,7 +124,8 @@ static bool needs_security(const struct eski_registration *registration) {
         esk_nodes_find(&registration->shard0->catalogue.nodes, broker->node);
     const char *settings = broker->options.security_settings;
     return old != NULL && settings != NULL && esk_broker_has_level(broker, ESK_LEVEL_3) &&
-           (old->security == NULL || strcmp(old->security, settings) != 0);
+           (old->security == NULL ||
+            !esk_slice_equal(esk_slice_text(old->security), security_of(broker)));
 }
 
 /* Returns whether this node's version and commit must be written. */
@@ -158,7 +166,7 @@ static enum esk_err decide_maintenance(struct esk_change *change,
             esk_node_listeners_entry(registration->shard0->broker->node, registration->listeners);
     } else if (needs_security(registration)) {
         const struct esk_broker *broker = registration->shard0->broker;
-        *entry = esk_node_security_entry(broker->node, broker->options.security_settings);
+        *entry = esk_node_security_entry(broker->node, security_of(broker));
     } else if (needs_version(registration)) {
         *entry =
             esk_node_version_entry(registration->shard0->broker->node, ESK_VERSION, esk_git_commit);

@@ -3,6 +3,7 @@
  * what they mean in kafka-acls.sh. The broker validates operations, principals and hosts. */
 #include "esk/commands/commands.h"
 #include "esk/output/listing.h"
+#include "model/names.h"
 
 #include <stdlib.h>
 
@@ -221,10 +222,74 @@ static void write_body(const struct esk_arguments *arguments, const char *member
     esk_json_close_object(&expansion.writer);
 }
 
+/* Refuses a name that no topic can have, because its ACL would match nothing. */
+static int check_topic(const char *name, bool is_prefix) {
+    struct esk_error error;
+    const int stem = (int)strcspn(name, "*");
+    if (strchr(name, ',') != NULL) {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--topic '%s': no topic has a comma; repeat --topic for each topic",
+                               name);
+    }
+    if (strcmp(name, "*") == 0) {
+        return !is_prefix ? ESK_EXIT_DONE
+                          : esk_print_error(ESK_EXIT_USAGE,
+                                            "--topic '*': no topic begins with *; for all topics, "
+                                            "leave out --resource-pattern-type");
+    }
+    if (stem > 0 && name[stem] == '*') {
+        return esk_print_error(ESK_EXIT_USAGE,
+                               "--topic '%s': no topic has a *; for a prefix, write --topic '%.*s' "
+                               "--resource-pattern-type prefixed",
+                               name, stem, name);
+    }
+    if ((is_prefix && (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)) ||
+        esk_topic_name_check(esk_slice_text(name), &error) == ESK_OK) {
+        return ESK_EXIT_DONE;
+    }
+    return esk_print_error(ESK_EXIT_USAGE, "--topic '%s': %s; a schema's subject needs --subject",
+                           name, error.text);
+}
+
+/* Other names may contain any character, so a list or a pattern among them gets only a warning. */
+static int check_names(const struct esk_arguments *arguments) {
+    static const char *const others[][2] = {{"group", ","},
+                                            {"transactional-id", ","},
+                                            {"subject", ","},
+                                            {"allow-host", ","},
+                                            {"deny-host", ","},
+                                            {"allow-principal", ",User:"},
+                                            {"deny-principal", ",User:"}};
+    const struct esk_tool_value *topics = esk_arguments_value(arguments, "topic");
+    const bool is_prefix =
+        strcasecmp(esk_arguments_text(arguments, "resource-pattern-type"), "prefixed") == 0;
+    int code = ESK_EXIT_DONE;
+    for (uint32_t i = 0; i < topics->count && code == ESK_EXIT_DONE; i++) {
+        code = check_topic(topics->texts[i], is_prefix);
+    }
+    for (size_t i = 0; i < sizeof others / sizeof *others && code == ESK_EXIT_DONE; i++) {
+        const struct esk_tool_value *names = esk_arguments_value(arguments, others[i][0]);
+        for (uint32_t n = 0; n < names->count; n++) {
+            const char *name = names->texts[n];
+            if (strstr(name, others[i][1]) != NULL ||
+                (strchr(name, '*') != NULL && strcmp(name, "*") != 0 &&
+                 strcmp(name, "User:*") != 0)) {
+                esk_print_error(ESK_EXIT_DONE,
+                                "warning: --%s '%s' is one exact name, not a list or a pattern",
+                                others[i][0], name);
+            }
+        }
+    }
+    return code;
+}
+
 static int change(struct esk_session *session, bool removes) {
     const char *mistake = find_mistake(session->arguments, removes);
     if (mistake != NULL) {
         return esk_print_error(ESK_EXIT_USAGE, "%s", mistake);
+    }
+    if (!removes && check_names(session->arguments) != ESK_EXIT_DONE) {
+        return ESK_EXIT_USAGE;
     }
     struct esk_buffer body = {0};
     struct esk_json_value root;

@@ -45,6 +45,9 @@ esk_command_function esk_api_key_create;
 esk_command_function esk_key_list;
 esk_command_function esk_api_key_revoke;
 esk_command_function esk_key_rescue;
+/* Sends a request that creates a key or a user, and prints the result with its warning. */
+int esk_key_post(struct esk_session *session, const char *path, struct esk_slice body);
+void esk_write_if_not_exists(struct esk_json_writer *writer, const struct esk_arguments *arguments);
 esk_command_function esk_user_create;
 esk_command_function esk_user_password;
 esk_command_function esk_user_list;

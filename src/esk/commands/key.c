@@ -56,6 +56,14 @@ static int write_expiry(struct esk_json_writer *writer, const char *text) {
     return ESK_EXIT_DONE;
 }
 
+void esk_write_if_not_exists(struct esk_json_writer *writer,
+                             const struct esk_arguments *arguments) {
+    if (esk_arguments_given(arguments, "if-not-exists")) {
+        esk_json_write_key(writer, "if_not_exists");
+        esk_json_write_bool(writer, true);
+    }
+}
+
 static int write_body(const struct esk_arguments *arguments, struct esk_buffer *body) {
     const struct esk_tool_value *rules = esk_arguments_value(arguments, "allow");
     struct esk_json_writer writer = esk_json_writer(body);
@@ -81,19 +89,32 @@ static int write_body(const struct esk_arguments *arguments, struct esk_buffer *
         esk_json_write_key(&writer, "replaces");
         esk_json_write_text(&writer, esk_arguments_text(arguments, "replaces"));
     }
+    esk_write_if_not_exists(&writer, arguments);
     esk_json_close_object(&writer);
     return code;
 }
 
-/* Sends a request that creates a key, and prints the key. */
-static int create_key(struct esk_session *session, const char *path, struct esk_slice body) {
+int esk_key_post(struct esk_session *session, const char *path, struct esk_slice body) {
     struct esk_json_value root;
     int code = esk_session_call(session, "POST", path, body, &root);
-    if (code != ESK_EXIT_DONE || session->is_json) {
-        return code == ESK_EXIT_DONE ? esk_session_print_answer(session) : code;
+    if (code != ESK_EXIT_DONE) {
+        return code;
     }
     struct esk_slice id = esk_json_field_text(&root, "key_id");
     struct esk_slice secret = esk_json_field_text(&root, "secret");
+    struct esk_slice warning = esk_json_field_text(&root, "warning");
+    if (warning.size > 0) {
+        esk_print_error(ESK_EXIT_DONE, "warning: %.*s", (int)warning.size,
+                        (const char *)warning.data);
+    }
+    if (session->is_json) {
+        return esk_session_print_answer(session);
+    }
+    if (secret.size == 0) {
+        esk_buffer_format(&session->out, "%s %s\n", session->arguments->arguments[0],
+                          session->client.answer.status == 201 ? "created" : "exists already");
+        return esk_session_flush(session);
+    }
     esk_buffer_append_text(&session->out, "key id  ");
     esk_buffer_append(&session->out, id.data, id.size);
     esk_buffer_append_text(&session->out, "\nsecret  ");
@@ -106,7 +127,7 @@ int esk_api_key_create(struct esk_session *session) {
     struct esk_buffer body = {0};
     int code = write_body(session->arguments, &body);
     if (code == ESK_EXIT_DONE) {
-        code = create_key(session, "/admin/keys", esk_buffer_slice(&body));
+        code = esk_key_post(session, "/admin/keys", esk_buffer_slice(&body));
     }
     esk_buffer_fini(&body);
     return code;
@@ -133,9 +154,13 @@ int esk_key_rescue(struct esk_session *session) {
         return code;
     }
     esk_rescue_prove(&keys.items[0], esk_json_field_text(&root, "challenge"), proof);
-    char *path = esk_path("/admin/rescue?proof=", proof, "");
-    code = create_key(session, path, esk_slice(NULL, 0));
-    free(path);
+    /* Only a node of release 0.4, whose challenges do not expire, needs the proof in the URL. */
+    bool reads_body = esk_json_field_number(&root, "expires_in_ms") != 0;
+    char *text =
+        esk_text_format(reads_body ? "{\"proof\":\"%s\"}" : "/admin/rescue?proof=%s", proof);
+    code = reads_body ? esk_key_post(session, "/admin/rescue", esk_slice_text(text))
+                      : esk_key_post(session, text, esk_slice(NULL, 0));
+    free(text);
     return code;
 }
 

@@ -74,13 +74,13 @@ static int send_password(struct esk_session *session, bool is_new_user) {
         if (is_new_user) {
             esk_json_write_key(&writer, "name");
             esk_json_write_text(&writer, name);
+            esk_write_if_not_exists(&writer, session->arguments);
         }
         esk_json_write_key(&writer, "password");
         esk_json_write_string(&writer, esk_buffer_slice(&password));
         esk_json_close_object(&writer);
         char *path = esk_path("/admin/users/", name, "/password");
-        code = is_new_user ? esk_listing_do(session, "POST", "/admin/users",
-                                            esk_buffer_slice(&body), "%s created", name)
+        code = is_new_user ? esk_key_post(session, "/admin/users", esk_buffer_slice(&body))
                            : esk_listing_do(session, "PUT", path, esk_buffer_slice(&body),
                                             "%s has a new password", name);
         free(path);

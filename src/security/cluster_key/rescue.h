@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The proof with which a holder of the cluster key gets a new admin key. That gives the holder no
  * new power, because the cluster key also admits a node. The proof signs a challenge, so the key is
- * never sent, and a proof works only once and on one node. Any thread may call these functions. */
+ * never sent, and a proof works only once, on one node and for a minute. Any thread may call these
+ * functions. */
 #ifndef ESK_SECURITY_CLUSTER_KEY_RESCUE_H
 #define ESK_SECURITY_CLUSTER_KEY_RESCUE_H
 
@@ -12,15 +13,22 @@
 #define ESK_RESCUE_CHALLENGE_BYTES 17 /* 16 hex digits and a NUL. */
 #define ESK_RESCUE_PROOF_BYTES 65     /* 64 hex digits and a NUL. */
 
+#define ESK_RESCUE_LIFETIME_S 60
+
+/* Each second has its own challenge, so a client that asks for many cannot displace another's. */
 struct esk_rescue {
     const struct esk_cluster_keys *keys; /* Borrowed. */
-    atomic_uint_fast64_t challenge;      /* Must start as a random number. */
+    atomic_uint_fast64_t seed;           /* Must start as a random number. */
 };
 
-void esk_rescue_challenge(const struct esk_rescue *rescue, char text[ESK_RESCUE_CHALLENGE_BYTES]);
+/* `now_s` is monotonic time in seconds. */
+void esk_rescue_challenge(const struct esk_rescue *rescue, uint64_t now_s,
+                          char text[ESK_RESCUE_CHALLENGE_BYTES]);
 void esk_rescue_prove(const struct esk_cluster_key *key, struct esk_slice challenge,
                       char proof[ESK_RESCUE_PROOF_BYTES]);
-/* Returns whether the proof is valid. If so, the random number `next` becomes the challenge. */
-bool esk_rescue_accept(struct esk_rescue *rescue, struct esk_slice proof, uint64_t next);
+/* Returns whether the proof is valid. If so, the random number `next` becomes the seed, which ends
+ * all challenges. */
+bool esk_rescue_accept(struct esk_rescue *rescue, struct esk_slice proof, uint64_t now_s,
+                       uint64_t next);
 
 #endif

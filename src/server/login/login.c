@@ -15,7 +15,7 @@
 struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_oidc *oidc,
                                      const struct esk_log *log) {
     struct esk_logins *logins = esk_alloc_zeroed(1, sizeof *logins);
-    struct eski_digest keys[2];
+    struct eski_digest keys[3];
     esk_random_bytes(platform, keys, sizeof keys);
     esk_random_bytes(platform, logins->session_keys, sizeof logins->session_keys);
     logins->platform = platform;
@@ -23,6 +23,7 @@ struct esk_logins *esk_logins_create(struct esk_platform *platform, struct esk_o
     logins->hasher = esk_worker_create(platform, "passwords", 1);
     eski_digests_init(&logins->passwords, &keys[0]);
     eski_digests_init(&logins->throttle.known, &keys[1]);
+    eski_digests_init(&logins->mistakes, &keys[2]);
     eski_login_audit_init(&logins->audit, log);
     return logins;
 }
@@ -44,6 +45,7 @@ void esk_logins_destroy(struct esk_logins *logins) {
         eski_login_audit_fini(&logins->audit);
         eski_digests_fini(&logins->throttle.known);
         eski_digests_fini(&logins->passwords);
+        eski_digests_fini(&logins->mistakes);
         free(logins);
     }
 }

@@ -15,6 +15,7 @@ struct esk_logins {
     struct esk_oidc *oidc;
     struct esk_executor *hasher;   /* The worker that hashes passwords. */
     struct eski_digests passwords; /* The pairs of verifiers and password that have matched. */
+    struct eski_digests mistakes;  /* The pairs of source and such a pair that have not matched. */
     /* The passwords that wait for the worker, counted by a hash of their source. */
     atomic_uint pending[ESKI_PENDING_SLOTS];
     /* The first key signs session tokens, and each verifies them. An unused key is random. */

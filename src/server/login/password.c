@@ -5,7 +5,10 @@
  *
  * A match is cached together with the verifiers, so it ends when they change. The cache answers a
  * guess as well as the worker does. It is therefore asked only after the throttle, and only when
- * all earlier attempts of the same source have been counted. */
+ * all earlier attempts of the same source have been counted.
+ *
+ * A wrong password is cached too. Its repeats from the same source are no new guesses, so they are
+ * neither hashed nor counted. */
 #include "server/login/login_private.h"
 
 #include "broker/access/keys.h"
@@ -89,12 +92,19 @@ static enum esk_err check(const struct waiting_login *waiting) {
         return eski_login_throttled_error(login);
     }
     const struct eski_digest digest = digest_of(login, waiting->verifiers);
+    const struct eski_digest mistake = eski_digest_of(
+        &logins->mistakes, esk_slice(&waiting->source.digest, sizeof waiting->source.digest),
+        esk_slice(&digest, sizeof digest));
+    if (eski_digests_have(&logins->mistakes, &mistake)) {
+        return refuse(login);
+    }
     bool matches = eski_digests_have(&logins->passwords, &digest);
     for (unsigned hash = 0; hash < ESK_SCRAM_HASHES && !matches; hash++) {
         matches = esk_scram_is_password(hash, &waiting->verifiers[hash], login->secret);
     }
     eski_throttle_record(&logins->throttle, &waiting->source, matches, now_ns);
     if (!matches) {
+        eski_digests_add(&logins->mistakes, &mistake);
         return refuse(login);
     }
     eski_digests_add(&logins->passwords, &digest);

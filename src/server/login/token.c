@@ -3,6 +3,7 @@
 #include "server/login/login_private.h"
 
 #include "base/time_units.h"
+#include "broker/access/keys.h"
 #include "broker/core/shards.h"
 #include "identity/oidc.h"
 
@@ -13,7 +14,7 @@
 struct waiting_login {
     struct esk_login login;
     struct esk_token_check check;
-    uint8_t token[];
+    uint8_t token[]; /* The token, and then the user name that came with it. */
 };
 
 /* A client may not know the prefix of user names, so it can ask for its name with or without it. */
@@ -47,13 +48,24 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
     return err;
 }
 
+/* A password in HTTP Basic may look like a token, so a refused token is tried as a password. */
+static enum esk_err try_as_password(struct esk_login *login, enum esk_err err) {
+    struct esk_key *key;
+    login->has_user = err == ESK_ERR_UNAUTHENTICATED && login->user.size > 0 &&
+                      esk_broker_key_find(login->shard, login->user, &key, NULL) == ESK_OK;
+    return login->has_user ? eski_login_password(login) : err;
+}
+
 static void on_checked(struct esk_token_check *check, enum esk_err err) {
     struct waiting_login *waiting = ESK_CONTAINER(check, struct waiting_login, check);
-    const struct esk_login *login = &waiting->login;
+    struct esk_login *login = &waiting->login;
     if (err == ESK_OK) {
         err = admit(login, &check->jwt);
     }
-    eski_login_complete(login, err);
+    err = try_as_password(login, err);
+    if (err != ESK_ERR_AGAIN) {
+        eski_login_complete(login, err);
+    }
     esk_jwt_fini(&check->jwt);
     esk_secret_wipe(waiting->token, check->token.size);
     free(waiting);
@@ -66,9 +78,15 @@ enum esk_err eski_login_token(const struct esk_login *login) {
         esk_jwt_fini(&jwt);
         return err;
     }
-    struct waiting_login *waiting = esk_alloc_zeroed(1, sizeof *waiting + login->secret.size);
+    struct waiting_login *waiting =
+        esk_alloc_zeroed(1, sizeof *waiting + login->secret.size + login->user.size);
     memcpy(waiting->token, login->secret.data, login->secret.size);
     waiting->login = *login;
+    if (login->user.size > 0) {
+        waiting->login.user.data =
+            memcpy(waiting->token + login->secret.size, login->user.data, login->user.size);
+    }
+    waiting->login.secret.data = waiting->token;
     waiting->login.error = &waiting->check.error;
     waiting->check.token = esk_slice(waiting->token, login->secret.size);
     waiting->check.loop = esk_broker_shard_loop(login->shard);

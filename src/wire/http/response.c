@@ -77,6 +77,15 @@ static uint8_t *put_cors(uint8_t *at, const struct esk_http_response *response) 
                    "Last-Event-ID\r\nAccess-Control-Max-Age: 600");
 }
 
+/* Basic comes first, because some clients read only the first challenge. */
+static uint8_t *put_challenges(uint8_t *at, const struct esk_http_response *response) {
+    if (response->offers_basic) {
+        at = put(at, "\r\nWWW-Authenticate: Basic realm=\"Esker\", charset=\"UTF-8\"");
+    }
+    at = put(at, "\r\nWWW-Authenticate: Bearer realm=\"Esker\"");
+    return response->is_token_invalid ? put(at, ", error=\"invalid_token\"") : at;
+}
+
 static uint8_t *put_number(uint8_t *at, uint64_t value) {
     uint8_t digits[20];
     size_t count = 0;
@@ -129,7 +138,7 @@ size_t esk_http_response_head(const struct esk_http_response *response,
         at = put(at, "\r\nCache-Control: no-store");
     }
     if (response->asks_for_key) {
-        at = put(at, "\r\nWWW-Authenticate: Bearer");
+        at = put_challenges(at, response);
     }
     if (response->varies) {
         at = put(at, "\r\nVary: Origin");

@@ -51,7 +51,7 @@ static void cors_headers_are_written(void **state) {
     assert_true(esk_slice_equal(
         esk_slice(head, size),
         esk_slice_text("HTTP/1.1 401 Unauthorized\r\nContent-Type: text/plain\r\n"
-                       "Content-Length: 0\r\nWWW-Authenticate: Bearer\r\n"
+                       "Content-Length: 0\r\nWWW-Authenticate: Bearer realm=\"Esker\"\r\n"
                        "Vary: Origin\r\nAccess-Control-Allow-Origin: https://ui.example\r\n"
                        "Access-Control-Expose-Headers: Retry-After\r\n\r\n")));
     struct esk_http_response preflight = {

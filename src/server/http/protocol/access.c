@@ -4,6 +4,7 @@
  * the connection. */
 #include "server/http/protocol/access_private.h"
 
+#include "model/names.h"
 #include "server/connection/client_certificate.h"
 #include "server/http/protocol/browser_guard_private.h"
 #include "server/login/login.h"
@@ -29,30 +30,54 @@ void eski_refuse(struct esk_request *request, enum esk_err err) {
 
 /* --- Authenticating and authorizing --- */
 
+/* Returns Basic credentials as UTF-8. Some clients, such as Python's requests, send ISO-8859-1. */
+static struct esk_slice as_utf8(struct esk_slice text, struct esk_arena *arena) {
+    uint8_t *out = esk_utf8_valid(text) ? NULL : esk_arena_alloc(arena, 2 * text.size);
+    size_t size = 0;
+    for (size_t i = 0; out != NULL && i < text.size; i++) {
+        uint8_t byte = text.data[i];
+        if (byte >= 0x80) {
+            out[size++] = (uint8_t)(0xc0 | byte >> 6);
+            byte &= 0xbf;
+        }
+        out[size++] = byte;
+    }
+    return out != NULL ? esk_slice(out, size) : text;
+}
+
 /* Reads Basic authentication (RFC 7617), which most schema registry clients use, into the login.
- * The password may also be a key's secret or a token, with any user name. */
-static void read_basic(struct esk_request *request, const struct esk_http_head *head,
-                       struct esk_login *login) {
+ * The password may also be a key's secret or a token, with any user name. An empty name with an
+ * empty password counts as no credentials. */
+static enum esk_err read_basic(struct esk_request *request, const struct esk_http_head *head,
+                               struct esk_login *login) {
     static const char scheme[] = "Basic ";
     const struct esk_slice value = esk_http_header_find(head, "authorization");
     size_t start = sizeof scheme - 1, size = 0;
     if (value.size <= start || strncasecmp((const char *)value.data, scheme, start) != 0) {
-        return;
+        return ESK_OK;
     }
     while (start < value.size && value.data[start] == ' ') {
         start++;
     }
-    uint8_t *text = esk_arena_alloc(&request->arena, value.size);
+    uint8_t *bytes = esk_arena_alloc(&request->arena, value.size);
     bool is_decoded =
-        text != NULL &&
-        esk_base64_decode(esk_slice(value.data + start, value.size - start), text, &size);
-    const uint8_t *colon = is_decoded ? memchr(text, ':', size) : NULL;
-    if (colon != NULL && colon + 1 < text + size) {
-        login->mechanism = "Basic";
-        login->secret = esk_slice(colon + 1, (size_t)(text + size - colon) - 1);
-        login->has_user = !esk_logins_is_token(login->logins, login->secret);
-        login->user = esk_slice(text, login->has_user ? (size_t)(colon - text) : 0);
+        bytes != NULL &&
+        esk_base64_decode(esk_slice(value.data + start, value.size - start), bytes, &size);
+    const struct esk_slice text =
+        is_decoded ? as_utf8(esk_slice(bytes, size), &request->arena) : esk_slice("", 0);
+    const uint8_t *colon = memchr(text.data, ':', text.size);
+    if (colon != NULL && text.size == 1) {
+        return ESK_OK;
     }
+    if (colon == NULL || colon + 1 == text.data + text.size) {
+        return esk_fail(&request->error, ESK_ERR_UNAUTHENTICATED,
+                        "Authorization: Basic must have USER:PASSWORD in base64, with a password");
+    }
+    login->mechanism = "Basic";
+    login->user = esk_slice(text.data, (size_t)(colon - text.data));
+    login->secret = esk_slice(colon + 1, text.size - login->user.size - 1);
+    login->has_user = !esk_logins_is_token(login->logins, login->secret);
+    return ESK_OK;
 }
 
 static bool is_probe(const struct esk_route *route) {
@@ -111,10 +136,24 @@ static enum esk_err log_in(struct esk_request *request, const struct esk_http_he
                               .error = &request->error,
                               .done = on_logged_in,
                               .context = request};
-    if (secret.size == 0 && esk_broker_auth_required(request->broker) && accepts_basic(request)) {
-        read_basic(request, head, &login);
+    enum esk_err err = ESK_OK;
+    request->response.is_token_invalid = secret.size > 0;
+    /* A password is never ignored in favour of a certificate or of User:ANONYMOUS. */
+    if (secret.size == 0 && esk_broker_auth_required(request->broker) &&
+        (accepts_basic(request) || esk_login_needs_no_secret(request->connection))) {
+        /* The console sends this header, so that the browser does not ask for a password. */
+        request->response.offers_basic =
+            accepts_basic(request) && esk_http_header_find(head, "x-requested-with").data == NULL;
+        err = read_basic(request, head, &login);
     }
-    enum esk_err err = esk_login_start(&login);
+    /* A browser that has been given a password sends it for the pages of other sites too. */
+    if (err == ESK_OK && secret.size == 0 && login.secret.size > 0) {
+        err = eski_guard_check_origin(request, head);
+    }
+    if (err != ESK_OK) {
+        return err;
+    }
+    err = esk_login_start(&login);
     if (err && login.secret.size == 0 && !esk_login_has_certificate(request->connection)) {
         return esk_fail(&request->error, err,
                         "a key is required: Authorization: Bearer KEY, or X-Es-Key: KEY");
@@ -127,8 +166,9 @@ bool eski_access_authenticate(struct esk_request *request, const struct esk_http
     enum esk_err err = ESK_OK;
     if (esk_broker_auth_required(request->broker)) {
         err = esk_http_token_find(head, &token, &request->error);
-    } else if (request->route && request->shard->http->needs[request->route->operation]->login) {
-        (void)esk_http_token_find(head, &token, &request->error); /* For esk_need_check_login. */
+    } else if (request->route && (request->route->is_audited || eski_access_needs_login(request))) {
+        /* A key counts as a login, and names the caller in the audit trail. */
+        (void)esk_http_token_find(head, &token, &request->error);
     }
     if (err == ESK_OK) {
         err = log_in(request, head, token);

@@ -32,4 +32,7 @@ void eski_options_answer(struct esk_request *request);
  * (authorize.c). */
 enum esk_err eski_access_authorize_run(struct esk_request *request, struct esk_error *error);
 
+/* Returns whether the request's route needs a login while any node requires authentication. */
+bool eski_access_needs_login(const struct esk_request *request);
+
 #endif

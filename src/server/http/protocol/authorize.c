@@ -16,6 +16,20 @@ static bool names_one_of(const struct esk_route *route, const char *collection) 
            strcmp(route->segments[0], collection) == 0;
 }
 
+bool eski_access_needs_login(const struct esk_request *request) {
+    const struct esk_route *route = request->route;
+    const char *first = route->segments[0];
+    return need_of(request)->login ||
+           (route->method != ESK_HTTP_GET && route->access != ESK_ACCESS_NONE && first != NULL &&
+            (strcmp(first, "admin") == 0 || strcmp(first, "cluster") == 0));
+}
+
+static enum esk_err check_login(const struct esk_request *request, struct esk_error *error) {
+    return eski_access_needs_login(request)
+               ? esk_caller_check_login(request->broker, &request->caller, error)
+               : ESK_OK;
+}
+
 static enum esk_err check_admin_route(const struct esk_request *request, struct esk_error *error) {
     const struct esk_need *need = need_of(request);
     const struct esk_caller *caller = &request->caller;
@@ -80,8 +94,7 @@ bool eski_access_authorize(struct esk_request *request) {
     const struct esk_route *route = request->route;
     esk_caller_set_address(&request->caller, esk_connection_peer(request->connection).bytes);
     request->acl_version = esk_caller_acl_version(&request->caller);
-    if (esk_need_check_login(need_of(request), request->broker, &request->caller,
-                             &request->error)) {
+    if (check_login(request, &request->error) != ESK_OK) {
         eski_refuse(request, ESK_ERR_FORBIDDEN);
         return false;
     }
@@ -127,8 +140,7 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
 
 enum esk_err eski_access_authorize_run(struct esk_request *request, struct esk_error *error) {
     enum esk_err err = esk_request_authorize_again(request, error);
-    err = err ? err
-              : esk_need_check_login(need_of(request), request->broker, &request->caller, error);
+    err = err ? err : check_login(request, error);
     return err ? err : check_group(request, error);
 }
 

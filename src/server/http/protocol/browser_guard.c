@@ -177,8 +177,8 @@ enum esk_err eski_guard_check_origin(struct esk_request *request,
         return ESK_OK;
     }
     return esk_fail(&request->error, ESK_ERR_FORBIDDEN,
-                    "a page of another site may not use the browser's client certificate; add its "
-                    "origin to --cors-origin");
+                    "a page of another site may not use the browser's client certificate or "
+                    "password; add its origin to --cors-origin");
 }
 
 bool eski_guard_admits(struct esk_request *request, const struct esk_http_head *head) {

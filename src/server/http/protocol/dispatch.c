@@ -15,6 +15,7 @@
 #include <inttypes.h>
 
 #define PARSER_BYTES_KEPT ((size_t)1024 * 1024)
+#define PUBLIC_BODY_BYTES_MAX 4096
 #define PARSER_FACTOR 14 /* A dedicated parser's memory for each byte of the document. */
 
 /* --- Routing and access checks, once the head has arrived --- */
@@ -150,6 +151,7 @@ void eski_request_route_after_login(struct esk_request *request) {
 
 static void run(struct esk_request *request, enum esk_err err, const struct esk_error *error) {
     struct esk_error refusal;
+    eski_request_note(request);
     /* The key may have been revoked during parsing, or the ACLs may have changed. */
     if ((err == ESK_OK || esk_caller_is_revoked(&request->caller)) &&
         eski_access_authorize_run(request, &refusal) != ESK_OK) {
@@ -292,7 +294,15 @@ void eski_request_dispatch(struct esk_request *request, struct esk_slice body) {
     if (inject_failure(request)) {
         return;
     }
-    if (!route->has_body) {
+    /* The body of a route without a login is optional, and must be cheap to parse. */
+    bool is_public = route->has_body && route->access == ESK_ACCESS_NONE;
+    if (is_public && (request->coding || body.size > PUBLIC_BODY_BYTES_MAX)) {
+        esk_respond_error_text(request, ESK_ERR_TOO_LARGE,
+                               "this route takes an uncompressed body of at most %d bytes",
+                               PUBLIC_BODY_BYTES_MAX);
+        return;
+    }
+    if (!route->has_body || (is_public && body.size == 0)) {
         if (route->concurrency == 0 || acquire_permit(request)) {
             run_without_body(request);
         }

@@ -3,6 +3,9 @@
  * request keeps the first chunk of its arena. */
 #include "server/http/protocol/reservation_private.h"
 
+#include "platform/fair_queue.h"
+#include "server/connection/description.h"
+
 #include <stdlib.h>
 
 #define POOL_MAX 256
@@ -91,8 +94,13 @@ const struct esk_http_options *esk_request_options(const struct esk_request *req
     return &request->shard->http->options;
 }
 
+void eski_request_note(const struct esk_request *request) {
+    enum esk_operation operation = request->route ? request->route->operation : ESK_OPERATION_NONE;
+    esk_connection_note_request(request->connection, esk_operation_names[operation]);
+}
+
 void esk_request_to_helper(struct esk_request *request, struct esk_mail *mail) {
-    esk_post(request->shard->http->helper, mail);
+    esk_fair_queue_post(request->shard->http->turns, esk_caller_client_id(&request->caller), mail);
 }
 
 void esk_request_call_create(struct esk_request *request, size_t size) {

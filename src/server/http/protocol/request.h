@@ -175,7 +175,7 @@ enum esk_err esk_request_authorize_again(struct esk_request *request, struct esk
 void esk_request_watch_key(struct esk_request *request);
 /* Returns the HTTP server's options. */
 const struct esk_http_options *esk_request_options(const struct esk_request *request);
-/* Runs the mail on the HTTP server's helper thread. */
+/* Runs the mail on the HTTP server's helper thread, where the callers take turns. */
 void esk_request_to_helper(struct esk_request *request, struct esk_mail *mail);
 /* Appends the metrics of the HTTP server, of the other protocol servers and of client telemetry. */
 void esk_request_write_metrics(struct esk_request *request, struct esk_buffer *text);

@@ -57,6 +57,7 @@ static void on_orphaned(struct esk_mail *mail) {
 
 static void answer(struct esk_request *request, int status, esk_request_fill fill) {
     ESK_ASSERT(request->state != ESK_REQUEST_ANSWERING);
+    eski_request_note(request);
     request->state = ESK_REQUEST_ANSWERING;
     request->response.status = status;
     eski_audit(request); /* The connection may close before the response is sent. */
@@ -211,7 +212,7 @@ static void send_head(struct esk_request *request, bool is_whole, size_t size) {
         request->keep_alive = false;
     }
     response->date = date_now(request->shard);
-    response->no_store = is_uncacheable(request);
+    response->no_store |= is_uncacheable(request);
     response->closes = !request->keep_alive;
     response->keeps_alive = request->keep_alive && request->is_http_1_0;
     uint8_t *head = esk_connection_reserve(request->connection, ESK_HTTP_RESPONSE_HEAD_BYTES_MAX);
@@ -260,6 +261,7 @@ static bool ends_in_line_feed(const struct esk_request *request) {
 
 bool eski_answer_continue(struct esk_request *request) {
     struct esk_error error;
+    eski_request_note(request);
     if (is_cut_off(request, &error)) {
         if (!request->is_head_sent) {
             esk_respond_error(request, error.code, &error);

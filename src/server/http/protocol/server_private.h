@@ -57,6 +57,7 @@ struct esk_http {
     struct esk_http_options options;
     struct esk_protocol_server protocol;
     struct esk_executor *helper;
+    struct esk_fair_queue *turns; /* Leads to `helper`. */
     struct eski_http_shard *shards;
     struct esk_http_origin *cors_origins; /* options.cors_origins, parsed. */
 };
@@ -104,5 +105,8 @@ bool eski_answer_continue(struct esk_request *request);
 bool eski_path_is_registry(struct esk_slice path);
 /* Sets the request's is_registry_client and is_from_broker. */
 void eski_registry_identify_client(struct esk_request *request, const struct esk_http_head *head);
+
+/* Attributes the running callback to the request, in case it holds up the loop. */
+void eski_request_note(const struct esk_request *request);
 
 #endif

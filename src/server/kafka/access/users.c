@@ -123,6 +123,9 @@ static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
         }
         *queued->entry_result.code = code;
         *queued->entry_result.message = esk_kafka_format(edits->call, "%s", text);
+    } else if (editing->key.id != 0 &&
+               memchr(queued->edit.user.data, ':', queued->edit.user.size) != NULL) {
+        *queued->entry_result.message = esk_slice_text(ESK_COLON_IN_NAME_WARNING);
     }
     if (!queued->edit.is_dry_run) {
         esk_kafka_audit(edits->call, queued->edit.user, err);

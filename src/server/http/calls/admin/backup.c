@@ -87,6 +87,7 @@ enum esk_err eski_backup_read(struct esk_request *request, const struct esk_json
 }
 
 void eski_backup_run(struct esk_request *request) {
+    request->response.no_store = true;
     struct backup_call *call = esk_request_call(request, sizeof *call);
     struct esk_error error;
     enum esk_err err = esk_broker_backup_create(request->broker, call->is_partial, on_read, request,

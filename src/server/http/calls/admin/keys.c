@@ -43,6 +43,18 @@ static enum esk_err read_replaces(const struct esk_json_value *body, uint64_t *r
     return err;
 }
 
+enum esk_err eski_read_if_not_exists(const struct esk_json_value *body, bool *is_set,
+                                     struct esk_error *error) {
+    struct esk_json_value value;
+    if (!esk_json_find(body, "if_not_exists", &value)) {
+        return ESK_OK;
+    }
+    *is_set = value.type == ESK_JSON_BOOL && value.boolean;
+    return value.type == ESK_JSON_BOOL
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_INVALID, "if_not_exists must be true or false");
+}
+
 static enum esk_err read_acl(struct esk_request *request, const struct esk_json_value *object,
                              uint32_t index, struct esk_grant *grant, struct esk_error *error) {
     struct esk_json_value action;
@@ -104,8 +116,8 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
     struct esk_key_creation *creation = &call->creation;
     struct esk_json_value value;
     static const char *const known[] = {
-        "name",       "acls", "produce_bytes_per_sec", "consume_bytes_per_sec", "replaces",
-        "expires_ms", NULL};
+        "name",     "acls",       "produce_bytes_per_sec", "consume_bytes_per_sec",
+        "replaces", "expires_ms", "if_not_exists",         NULL};
     enum esk_err err = esk_body_object(body, error);
     if (err == ESK_OK) {
         err = esk_body_check("", body, known, error);
@@ -134,6 +146,7 @@ enum esk_err eski_key_create_read(struct esk_request *request, const struct esk_
     if (err == ESK_OK) {
         err = read_replaces(body, &creation->replaces, error);
     }
+    err = err ? err : eski_read_if_not_exists(body, &creation->needs_new_name, error);
     uint64_t expires_ms = 0;
     err = err ? err : read_limit(body, "expires_ms", &expires_ms, error);
     creation->expires_ms = (int64_t)expires_ms;
@@ -194,12 +207,61 @@ static void wipe(struct esk_request *request) {
     }
 }
 
+void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
+    request->skips_audit = true;
+    struct esk_json_writer writer = esk_respond_begin(request);
+    esk_json_open_object(&writer);
+    write_id(&writer, "key_id", key_id);
+    esk_json_write_key(&writer, "name");
+    esk_json_write_string(&writer, request->target);
+    esk_json_close_object(&writer);
+    esk_respond(request, 200);
+}
+
+void eski_warn_of_login_name(struct esk_request *request, struct esk_slice name) {
+    if (memchr(name.data, ':', name.size) != NULL) {
+        esk_request_warn(request, ESK_COLON_IN_NAME_WARNING);
+    }
+}
+
+void eski_write_warning(struct esk_json_writer *writer, const struct esk_request *request) {
+    if (request->response.warning != NULL) {
+        eski_write_text(writer, "warning", request->response.warning);
+    }
+}
+
+/* A name cannot stay with the first key, because an ACL that is added later may be meant for
+ * either key. */
+static void warn_of_namesake(struct esk_request *request, const struct esk_key_creation *creation) {
+    char other[ESK_KEY_ID_BYTES], own[ESK_KEY_ID_BYTES];
+    esk_key_id_format(creation->namesake_id, other);
+    esk_key_id_format(creation->key_id, own);
+    if (creation->takes_name) {
+        esk_request_warn(request,
+                         "the key %s has this name too, so ACLs that allow the name and SCRAM or "
+                         "password logins with it now work for neither key; revoke %s to undo "
+                         "this, and rotate a key by replacing it",
+                         other, own);
+    } else if (creation->namesake_id != 0) {
+        esk_request_warn(request,
+                         "SCRAM and password logins need a key's id until only one key has this "
+                         "name; the other key is %s",
+                         other);
+    }
+}
+
 static void created(struct esk_key_creation *creation, enum esk_err err) {
     struct esk_request *request = ESK_CONTAINER(creation, struct create_call, creation)->request;
+    if (err == ESK_ERR_CONFLICT && creation->needs_new_name && creation->namesake_id != 0) {
+        eski_respond_existing(request, creation->namesake_id);
+        return;
+    }
     if (err) {
         esk_respond_error(request, err, &creation->error);
         return;
     }
+    warn_of_namesake(request, creation);
+    eski_warn_of_login_name(request, creation->name);
     const struct esk_key_description key = {
         .id = creation->key_id,
         .replaces = creation->replaces,
@@ -217,10 +279,12 @@ static void created(struct esk_key_creation *creation, enum esk_err err) {
         request->target = esk_slice_text(id);
     }
     request->clean = wipe;
+    request->response.no_store = true;
     struct esk_json_writer writer = esk_respond_begin(request);
     write_key(&writer, &key);
     esk_json_write_key(&writer, "secret");
     esk_json_write_text(&writer, creation->secret);
+    eski_write_warning(&writer, request);
     esk_json_close_object(&writer);
     esk_respond(request, 201);
 }

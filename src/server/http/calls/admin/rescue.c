@@ -2,6 +2,7 @@
 /* The routes that give a new admin key to a holder of the cluster key. They need no login. */
 #include "server/http/calls/calls_private.h"
 
+#include "base/time_units.h"
 #include "security/cluster_key/rescue.h"
 
 struct rescue_call {
@@ -22,14 +23,19 @@ static struct esk_rescue *find_or_refuse(struct esk_request *request) {
     return rescue;
 }
 
+static uint64_t now_s(const struct esk_request *request) {
+    return esk_monotonic_ns(esk_request_options(request)->platform) / ESK_NS_PER_S;
+}
+
 void eski_rescue_challenge_run(struct esk_request *request) {
     const struct esk_rescue *rescue = find_or_refuse(request);
     char challenge[ESK_RESCUE_CHALLENGE_BYTES];
     if (rescue != NULL) {
-        esk_rescue_challenge(rescue, challenge);
+        esk_rescue_challenge(rescue, now_s(request), challenge);
         struct esk_json_writer writer = esk_respond_begin(request);
         esk_json_open_object(&writer);
         eski_write_text(&writer, "challenge", challenge);
+        eski_write_number(&writer, "expires_in_ms", (ESK_RESCUE_LIFETIME_S - 1) * UINT64_C(1000));
         esk_json_close_object(&writer);
         esk_respond(request, 200);
     }
@@ -38,9 +44,14 @@ void eski_rescue_challenge_run(struct esk_request *request) {
 enum esk_err eski_rescue_read(struct esk_request *request, const struct esk_json_value *body,
                               struct esk_error *error) {
     struct rescue_call *call = esk_request_call(request, sizeof *call);
-    (void)body;
+    struct esk_json_value value;
     call->proof = (struct esk_query_parameter){.name = "proof", .is_text = true};
-    return esk_query_read(request, &call->proof, 1, error);
+    enum esk_err err = esk_query_read(request, &call->proof, 1, error);
+    if (err != ESK_OK || body == NULL || !esk_json_find(body, "proof", &value)) {
+        return err;
+    }
+    err = esk_body_text("proof", &value, &call->proof.text, error);
+    return err ? err : esk_request_keep(request, &call->proof.text, error);
 }
 
 static void on_created(struct esk_key_creation *creation, enum esk_err err) {
@@ -61,6 +72,7 @@ static void on_created(struct esk_key_creation *creation, enum esk_err err) {
     eski_write_text(&writer, "secret", creation->secret);
     esk_json_close_object(&writer);
     esk_secret_wipe(creation->secret, sizeof creation->secret);
+    request->response.no_store = true;
     esk_respond(request, 201);
 }
 
@@ -72,10 +84,11 @@ void eski_rescue_run(struct esk_request *request) {
         return;
     }
     esk_random_bytes(esk_request_options(request)->platform, &next, sizeof next);
-    if (!esk_rescue_accept(rescue, call->proof.text, next)) {
-        esk_respond_error_text(request, ESK_ERR_FORBIDDEN,
-                               "the proof does not match this node's cluster key and challenge; "
-                               "check the key, and connect to the node directly");
+    if (!esk_rescue_accept(rescue, call->proof.text, now_s(request), next)) {
+        esk_respond_error_text(
+            request, ESK_ERR_FORBIDDEN,
+            "the proof does not match this node's cluster key and a challenge of the last minute; "
+            "check the key, and connect to the node directly");
         return;
     }
     call->everything = (struct esk_grant){ESK_ACTION_ADMIN, esk_slice_text("*")};

@@ -19,6 +19,7 @@ static enum esk_err read_path_user(struct esk_request *request, struct esk_error
 struct password_call {
     struct esk_request *request;
     struct esk_slice password;
+    bool accepts_existing;
     struct esk_scram_verifier verifiers[ESK_SCRAM_HASHES];
     struct esk_key_edit edit;
     struct esk_key_editing editing;
@@ -54,10 +55,12 @@ static enum esk_err read_password(struct esk_request *request, const struct esk_
 
 enum esk_err eski_user_create_read(struct esk_request *request, const struct esk_json_value *body,
                                    struct esk_error *error) {
-    static const char *const known[] = {"name", "password", NULL};
+    static const char *const known[] = {"name", "password", "if_not_exists", NULL};
+    struct password_call *call = esk_request_call(request, sizeof *call);
     uint64_t id;
     enum esk_err err = read_password(request, body, known, error);
     err = err ? err : read_text(request, body, "name", &request->target, error);
+    err = err ? err : eski_read_if_not_exists(body, &call->accepts_existing, error);
     if (err == ESK_OK &&
         (esk_key_id_parse(request->target, &id) ||
          esk_slice_equal(request->target, esk_slice_text("*")) ||
@@ -76,13 +79,23 @@ enum esk_err eski_password_put_read(struct esk_request *request, const struct es
 }
 
 static void on_edited(struct esk_key_editing *editing, enum esk_err err) {
-    struct esk_request *request = ESK_CONTAINER(editing, struct password_call, editing)->request;
+    const struct password_call *call = ESK_CONTAINER(editing, struct password_call, editing);
+    struct esk_request *request = call->request;
+    if (err == ESK_ERR_CONFLICT && call->accepts_existing && editing->existing_id != 0) {
+        eski_respond_existing(request, editing->existing_id);
+        return;
+    }
     if (err != ESK_OK || editing->edit->kind != ESK_KEY_CREATE_USER) {
         eski_respond_to_change(request, &editing->change, err);
         return;
     }
     struct esk_json_writer writer = esk_respond_begin(request);
+    char id[ESK_KEY_ID_BYTES];
+    esk_key_id_format(editing->key.id, id);
+    eski_warn_of_login_name(request, request->target);
     esk_json_open_object(&writer);
+    eski_write_text(&writer, "key_id", id);
+    eski_write_warning(&writer, request);
     esk_json_close_object(&writer);
     esk_respond(request, 201);
 }
