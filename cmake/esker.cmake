@@ -49,7 +49,7 @@ endif()
 # esk_generate(tools/generator.py "definitions/input ..." "folder/output ...")
 # runs the generator with --out DIR INPUTS; outputs are paths below DIR, which is on the include
 # path. A .c output of a folder of src/ becomes a source of that folder's library. Every library and
-# program waits for all generators.
+# program waits for all generators. Further arguments are files that the generator also reads.
 add_custom_target(esk_generated)
 add_dependencies(esk_flags esk_generated)
 function(esk_generate script inputs outputs)
@@ -58,7 +58,8 @@ function(esk_generate script inputs outputs)
     add_custom_command(OUTPUT ${files}
         COMMAND Python3::Interpreter -B ${CMAKE_SOURCE_DIR}/${script} --out ${ESK_GENERATED}
             ${inputs}
-        DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${CMAKE_SOURCE_DIR}/VERSION ${inputs} VERBATIM)
+        DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${CMAKE_SOURCE_DIR}/VERSION ${inputs} ${ARGN}
+        VERBATIM)
     string(SHA1 hash "${script} ${outputs}")
     string(SUBSTRING ${hash} 0 12 hash)
     add_custom_target(generate_${hash} DEPENDS ${files})
