@@ -233,6 +233,13 @@ groups:
       severity: warning
     annotations:
       summary: "The limit request_memory refuses work. Raise --memory, or send fewer large requests at a time."
+  - alert: EskerLimitFetchMemory
+    expr: "increase(esker_limit_refusals_total{limit='fetch_memory'}[10m]) > 0"
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The limit fetch_memory refuses work. Look for consumers on slow links and lower their fetch.max.bytes, or raise --memory."
   - alert: EskerLimitKeyQuota
     expr: "increase(esker_limit_refusals_total{limit='key_quota'}[10m]) > 0"
     for: 1m
@@ -281,7 +288,7 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The limit transactional_id_memory is over 75 % used, or refuses work. Reuse transactional ids, or raise --memory up to 1GiB. From 75 % on, the broker removes ids that have been idle for an hour."
+      summary: "The limit transactional_id_memory is over 75 % used, or refuses work. Reuse transactional ids, or raise --memory up to 1GiB. From 75 % on, the broker removes ids that have run at most one transaction and have been idle for an hour."
   - alert: EskerLimitGroupMemory
     expr: "increase(esker_limit_refusals_total{limit='group_memory'}[10m]) > 0 or esker_limit_used{limit='group_memory'} / (esker_limit_max{limit='group_memory'} > 0) > 0.8"
     for: 1m

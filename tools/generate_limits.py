@@ -62,6 +62,10 @@ even after you lower `--memory`; it only refuses to add more. In a cluster, give
 `--memory`, because the leader of the [catalogue](glossary.md) applies its own partition limit to
 every node.
 
+The limits for groups, members and share sessions refuse only new ones. Those that exist can grow,
+for example when a topic gets more partitions, until usage approaches twice the maximum. The growth
+of the largest is refused first.
+
 A maximum that is given as a plain number is built into the broker. Any other maximum depends on
 the option or the resource that the table names. Some limits apply to each [shard](glossary.md)
 separately, and the metric then shows the fullest shard. In the column *at the limit*, a number is

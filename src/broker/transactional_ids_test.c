@@ -69,6 +69,49 @@ static void an_idle_id_has_no_driver_and_expires_after_a_week(void **state) {
     assert_int_equal(init_id(scene, 6, 1), 0);
 }
 
+static void run_empty_transaction(struct scene *scene, const char *id) {
+    struct esk_producer_id_and_epoch producer = {-1, -1};
+    static const enum esk_transaction_action actions[] = {
+        ESK_TRANSACTION_INIT, ESK_TRANSACTION_ADD_PARTITIONS, ESK_TRANSACTION_COMMIT};
+    uint64_t group_id = ESK_FIRST_OFFSET_GROUP;
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+        struct esk_transaction_request request = {
+            .rpc.done = note_outcome,
+            .id = esk_slice_text(id),
+            .command = {.action = actions[i],
+                        .producer = producer,
+                        .timeout_ms = 1000,
+                        .groups = &group_id,
+                        .group_count = actions[i] == ESK_TRANSACTION_ADD_PARTITIONS},
+        };
+        outcome = ESK_ERR_AGAIN;
+        esk_broker_transact(shard(scene, 0), &request);
+        run_all(scene->world);
+        assert_int_equal(outcome, ESK_OK);
+        producer = request.producer;
+    }
+}
+
+static void an_id_in_repeated_use_stays_while_the_memory_is_crowded(void **state) {
+    struct scene *scene = *state;
+    run_empty_transaction(scene, "9001");
+    run_empty_transaction(scene, "9002");
+    run_empty_transaction(scene, "9002");
+    for (unsigned i = 0; i < 850; i++) {
+        (void)init_id(scene, i, ESK_TRANSACTIONAL_ID_BYTES_MAX);
+    }
+    for (unsigned hour = 0; hour < 2; hour++) { /* Other ids stay in use, and keep it crowded. */
+        for (unsigned minute = 0; minute < 60; minute++) {
+            advance(scene->world, ESK_NS_PER_HOUR / 60);
+            for (unsigned i = minute % 30; i < 850; i += 30) {
+                (void)init_id(scene, i, ESK_TRANSACTIONAL_ID_BYTES_MAX);
+            }
+        }
+    }
+    assert_int_equal(init_id(scene, 9001, 1), 0);
+    assert_int_equal(init_id(scene, 9002, 1), 2);
+}
+
 static void ids_expire_after_an_hour_while_their_memory_is_crowded(void **state) {
     struct scene *scene = *state;
     for (unsigned i = 0; i < 850; i++) { /* The ids take 85 % of 1 MiB. */
@@ -83,6 +126,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_idle_id_has_no_driver_and_expires_after_a_week, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(an_id_in_repeated_use_stays_while_the_memory_is_crowded,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(ids_expire_after_an_hour_while_their_memory_is_crowded,
                                         setup, teardown),
     };

@@ -25,6 +25,15 @@ void esk_limits_set_log(const struct esk_log *log);
 /* Counts one refusal. Logs a warning at most once in ten seconds for each limit. */
 void esk_limit_refuse(enum esk_limit limit);
 
+/* Returns how much of a budget a holder may have that was admitted earlier, such as a running
+ * group. `own` is its part of usage.used. New work is refused at usage.max, but admitted work may
+ * grow into a reserve of the same size. A holder always leaves half of its own size free there, so
+ * a large one cannot stop the small ones. */
+static inline uint64_t esk_limit_holder_max(struct esk_limit_usage usage, uint64_t own) {
+    uint64_t others = usage.used > own ? usage.used - own : 0;
+    return others / 2 < usage.max ? (usage.max - others / 2) / 3 * 4 : 0;
+}
+
 /* Publishes the current usage of a limit that a scrape cannot measure by itself. */
 void esk_limit_set(enum esk_limit limit, uint64_t used, uint64_t max);
 /* Publishes a momentary usage. A scrape shows the highest one since the previous scrape. */

@@ -179,8 +179,7 @@ def test_full_group_memory_refuses_what_is_new_and_lets_commits_move(make_broker
     used, maximum, refusals = usage(client, "group_memory")
     assert used == pytest.approx(maximum, rel=0.01) and (maximum, refusals) == (4 << 20, 1)
     broker.wait_for_event("limit-reached", limit="group_memory")
-    assert kafka_commit(kafka, "old", range(100), "") == Errors.INVALID_COMMIT_OFFSET_SIZE
-    assert kafka_commit(kafka, "old", [0], "m" * 4096) == Errors.INVALID_COMMIT_OFFSET_SIZE
+    assert kafka_commit(kafka, "newer", range(100), "") == Errors.INVALID_COMMIT_OFFSET_SIZE
     assert client.post("/groups/joined/join", {"topics": ["t"]}).status == 503
 
     assert kafka_commit(kafka, "old", [0], "a timestamp") == Errors.NONE

@@ -5,6 +5,7 @@
 #include "broker/consume/fetch_private.h"
 
 #include "base/time_units.h"
+#include "broker/core/fetch_memory.h"
 #include "model/limits.h"
 #include "storage/segment/loan.h"
 
@@ -13,8 +14,6 @@
 /* A shard fetch may read at least this many bytes, unless the whole fetch's limit is lower. This is
  * clients' usual limit for one partition. */
 #define SHARD_FETCH_BYTES_MIN ESK_MIB
-/* The byte limit of a fetch while request memory is short. */
-#define SCARCE_BYTES_MAX (32 * ESK_KIB)
 /* The longest that a fetch waits for records while request memory is short, because waiting fetches
  * hold memory. */
 #define SCARCE_WAIT_MS_MAX 500
@@ -40,12 +39,20 @@ void esk_fetch_item_release(struct esk_fetch_item *item) {
  * only the first batch of the whole fetch may be oversized. */
 static void apply_limits(struct esk_fetch *fetch) {
     uint64_t bytes = 0;
+    bool has_more = false;
     for (struct esk_fetch_item *item = fetch->items; item < fetch->items + fetch->count; item++) {
         if (item->err != ESK_OK || (bytes > 0 && (item->bytes > item->bytes_max ||
                                                   bytes + item->bytes > fetch->bytes_max))) {
+            has_more |= item->err == ESK_OK && item->bytes > 0;
             esk_fetch_item_release(item);
         }
         bytes += item->bytes;
+        has_more |=
+            item->err == ESK_OK &&
+            item->offset < (fetch->ends_at_stable ? item->stable_offset : item->high_watermark);
+    }
+    if (fetch->is_shrunk && has_more && bytes > fetch->bytes_max / 2) {
+        esk_limit_refuse(ESK_LIMIT_FETCH_MEMORY);
     }
 }
 
@@ -131,8 +138,13 @@ void esk_broker_fetch(struct esk_broker_shard *shard, struct esk_fetch *fetch) {
     fetch->home = shard;
     fetch->shard_fetches = esk_alloc_zeroed(broker->shard_count, sizeof *fetch->shard_fetches);
     fetch->bytes_max = at_most(broker->options.fetch_bytes_max, fetch->bytes_max);
+    uint64_t allowance = esk_fetch_memory_allowance(shard);
+    fetch->is_shrunk = allowance < fetch->bytes_max;
+    fetch->bytes_max = at_most(allowance, fetch->bytes_max);
+    /* A response cannot grow to a minimum above its limit. */
+    fetch->bytes_min =
+        fetch->is_shrunk ? at_most(allowance / 2, fetch->bytes_min) : fetch->bytes_min;
     if (atomic_load(&shard->memory_used) > broker->memory_share / 2) {
-        fetch->bytes_max = at_most(SCARCE_BYTES_MAX, fetch->bytes_max);
         fetch->wait_ms = at_most(SCARCE_WAIT_MS_MAX, fetch->wait_ms);
     }
     fetch->is_ending = fetch->wait_ms == 0 || fetch->bytes_min == 0 || fetch->count == 0;

@@ -62,6 +62,7 @@ struct esk_fetch {
     struct eski_shard_fetch *shard_fetches; /* Indexed by shard. */
     uint32_t mails_out;
     bool is_ending;
+    bool is_shrunk; /* bytes_max was lowered for lack of memory. */
     struct esk_timer timer;
     atomic_uint_fast64_t found_bytes;
 };

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "model/limits.h"
+#include "observe/limits.h"
 
 #include <stdlib.h>
 
@@ -118,6 +119,7 @@ void esk_broker_inflate(struct esk_broker_shard *shard, struct esk_consume *cons
     job->consume = consume;
     eski_operation_begin(shard);
     if (atomic_load(&shard->memory_used) > shard->broker->memory_share) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         consume->retry_after_s = 1;
         job->err = esk_fail(&consume->error, ESK_ERR_UNAVAILABLE,
                             "the broker's memory for requests is in use; try again");

@@ -127,6 +127,7 @@ struct esk_broker {
     uint64_t memory_share;          /* Each shard's budget of request memory, in bytes. */
     atomic_uint_fast64_t active_ns; /* When any shard last persisted an entry. */
     atomic_uint_fast64_t spare_key_map_bytes; /* See struct esk_shard_options. */
+    atomic_uint_fast64_t fetch_bytes;         /* The memory of unread fetch responses. */
     atomic_uint feature_level; /* The highest feature level that may be used. It never decreases. */
     /* The catalogue's clock minus the monotonic clock. Shard 0 writes it. */
     atomic_int_fast64_t catalogue_clock_ms;

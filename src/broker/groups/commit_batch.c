@@ -20,7 +20,8 @@
 /* An item that passed validation, with its topic's id. */
 struct change {
     uint64_t topic;
-    const struct esk_commit_item *item;
+    struct esk_commit_item *item;
+    bool needs_memory;
 };
 
 /* The state that a batch is validated against, and the changes that the batch would make. */
@@ -122,7 +123,7 @@ static enum esk_err check_rule(const struct plan *plan) {
 
 /* --- Validating the batch's individual commits --- */
 
-static enum esk_err plan_item(struct plan *plan, const struct esk_commit_item *item,
+static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
                               struct esk_error *error) {
     const struct esk_topic *topic = eski_serving_topic(plan->shard, item->topic);
     if (topic == NULL) {
@@ -152,10 +153,26 @@ static enum esk_err plan_item(struct plan *plan, const struct esk_commit_item *i
     bool always_fits = commit_of_item(plan, item).offset == ESK_NO_COMMIT ||
                        (old != NULL && item->metadata.size <= SHORT_METADATA_BYTES);
     plan->bytes += bytes;
-    plan->added_bytes += bytes > old_bytes && !always_fits ? bytes - old_bytes : 0;
-    esk_buffer_append(&plan->changes, &(struct change){topic->first_group, item},
-                      sizeof(struct change));
+    const struct change change = {topic->first_group, item, bytes > old_bytes && !always_fits};
+    plan->added_bytes += change.needs_memory ? bytes - old_bytes : 0;
+    esk_buffer_append(&plan->changes, &change, sizeof change);
     return ESK_OK;
+}
+
+/* Refuses the changes that need memory, so that they do not hold up the group's other commits.
+ * Returns whether any changes remain. */
+static bool keep_changes_that_fit(struct plan *plan) {
+    struct change *changes = (void *)plan->changes.data;
+    size_t kept = 0;
+    for (size_t i = 0; i < plan->changes.size / sizeof(*changes); i++) {
+        if (changes[i].needs_memory) {
+            changes[i].item->err = ESK_ERR_LIMIT;
+        } else {
+            changes[kept++] = changes[i];
+        }
+    }
+    plan->changes.size = kept * sizeof(*changes);
+    return kept > 0;
 }
 
 static enum esk_err plan_items(struct plan *plan) {
@@ -180,8 +197,10 @@ static enum esk_err plan_items(struct plan *plan) {
                 "the request commits too many offsets at once; split it into smaller requests");
         }
     }
-    if ((plan->added_bytes > 0 && !eski_groups_have_room(plan->shard, plan->added_bytes)) ||
-        (batch->serial > 0 && !eski_staged_commits_have_room(plan->shard, plan->bytes))) {
+    bool fits = plan->added_bytes == 0 ||
+                eski_group_has_room(plan->shard, plan->state, plan->added_bytes) ||
+                (!is_all_or_none && batch->serial == 0 && keep_changes_that_fit(plan));
+    if (!fits || (batch->serial > 0 && !eski_staged_commits_have_room(plan->shard, plan->bytes))) {
         return esk_fail(error, ESK_ERR_LIMIT, ESKI_GROUP_MEMORY_FULL);
     }
     return ESK_OK;

@@ -59,7 +59,8 @@ struct esk_commit_batch {
 
 /* Commits the batch, which is durable when `done` reports success. Fails with ESK_ERR_TOO_LARGE if
  * the batch does not fit into an entry. Fails with ESK_ERR_LIMIT if there is no memory for new
- * commits; existing commits can then still be updated. */
+ * commits. Existing commits can then still be updated; if a Kafka batch outside a transaction has
+ * both kinds, only the new items get that error. */
 void esk_broker_commit_batch(struct esk_broker_shard *shard, struct esk_commit_batch *batch);
 /* Returns whether the cluster's feature level allows negative offsets to be stored. Until it does,
  * committing a negative offset removes the commit. */

@@ -7,6 +7,7 @@
 #include "broker/groups/membership_private.h"
 #include "observe/limits.h"
 
+struct esk_consumer_group_state;
 struct eski_consumer_group;
 struct eski_group_coordinator;
 
@@ -14,8 +15,12 @@ struct eski_group_coordinator;
 size_t eski_consumer_group_memory_max(const struct esk_broker *broker); /* In bytes, per shard. */
 struct esk_limit_usage eski_consumer_group_memory(const struct esk_broker_shard *shard);
 struct esk_limit_usage eski_assignment_memory(const struct esk_broker_shard *shard);
-/* Returns whether the memory for this shard's groups and committed offsets may grow by `bytes`. */
+struct esk_limit_usage eski_member_state_memory(const struct esk_broker_shard *shard);
+/* Returns whether the memory for this shard's groups has room for a new group with `bytes`. */
 bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes);
+/* Returns whether a group may grow by `bytes`. `state` is NULL for a new group. */
+bool eski_group_has_room(const struct esk_broker_shard *shard,
+                         const struct esk_consumer_group_state *state, size_t bytes);
 /* Returns whether open transactions may stage `bytes` more of new values for existing commits. */
 bool eski_staged_commits_have_room(const struct esk_broker_shard *shard, size_t bytes);
 /* Returns whether the shard's memory budget allows a server-assigned group another member. */

@@ -56,10 +56,31 @@ bool eski_groups_have_room(const struct esk_broker_shard *shard, size_t bytes) {
     return check_fits(ESK_LIMIT_GROUP_MEMORY, usage.used + bytes, usage.max);
 }
 
+static size_t rows_bytes(const struct esk_commits *rows) {
+    return rows->count * sizeof(*rows->items) + rows->metadata_bytes;
+}
+
+bool eski_group_has_room(const struct esk_broker_shard *shard,
+                         const struct esk_consumer_group_state *state, size_t bytes) {
+    if (state == NULL) {
+        return eski_groups_have_room(shard, bytes);
+    }
+    size_t own = rows_bytes(&state->commits) + rows_bytes(&state->windows) +
+                 rows_bytes(&state->window_indexes);
+    return check_fits(ESK_LIMIT_GROUP_MEMORY, own + bytes,
+                      esk_limit_holder_max(eski_consumer_group_memory(shard), own));
+}
+
 bool eski_staged_commits_have_room(const struct esk_broker_shard *shard, size_t bytes) {
-    size_t staged = count_bytes(shard).staged;
-    return staged == 0 || check_fits(ESK_LIMIT_GROUP_MEMORY, staged + bytes,
-                                     eski_consumer_group_memory_max(shard->broker));
+    const struct esk_limit_usage usage = {count_bytes(shard).staged,
+                                          eski_consumer_group_memory_max(shard->broker)};
+    return usage.used == 0 ||
+           check_fits(ESK_LIMIT_GROUP_MEMORY, bytes, esk_limit_holder_max(usage, 0));
+}
+
+struct esk_limit_usage eski_member_state_memory(const struct esk_broker_shard *shard) {
+    return (struct esk_limit_usage){count_bytes(shard).member_states,
+                                    eski_consumer_group_memory_max(shard->broker) / 2};
 }
 
 bool eski_assignments_have_room(const struct esk_broker_shard *shard) {

@@ -231,17 +231,17 @@ static void copy_state(struct rebalance *rebalance) {
     }
 }
 
-/* Returns the limit for this group's member states. A shard has the same budget for member states
- * as for classic members. */
-static size_t member_state_bytes_max(const struct rebalance *rebalance) {
-    const struct esk_broker_shard *shard = rebalance->group->coordinator->shard;
-    size_t most =
-        shard->coordinator->classic_host.bytes_max + esk_member_states_bytes(&rebalance->old);
-    for (uint32_t i = 0; i < shard->broker->options.offset_partitions; i++) {
-        size_t used = shard->offsets[i] == NULL ? 0 : shard->offsets[i]->member_state_bytes;
-        most -= used < most ? used : most;
-    }
-    return most < ESK_MEMBER_STATES_BYTES_MAX ? most : ESK_MEMBER_STATES_BYTES_MAX;
+static size_t within_entry(uint64_t bytes) {
+    return bytes < ESK_MEMBER_STATES_BYTES_MAX ? bytes : ESK_MEMBER_STATES_BYTES_MAX;
+}
+
+static void limit_member_states(struct rebalance *rebalance) {
+    const struct esk_limit_usage usage =
+        eski_member_state_memory(rebalance->group->coordinator->shard);
+    size_t own = esk_member_states_bytes(&rebalance->old);
+    rebalance->round.bytes_max =
+        within_entry(usage.max + own > usage.used ? usage.max + own - usage.used : 0);
+    rebalance->round.grown_bytes_max = within_entry(esk_limit_holder_max(usage, own));
 }
 
 static void prepare_round(struct rebalance *rebalance) {
@@ -260,7 +260,7 @@ static void prepare_round(struct rebalance *rebalance) {
         esk_topic_directory_retain(eski_topic_directory_current(group->coordinator));
     round->have_topics_changed = round->directory->fingerprint != group->topics_fingerprint;
     round->now_ms = esk_coordinator_term_time_ms(group->coordinator->shard, group->partition);
-    round->bytes_max = member_state_bytes_max(rebalance);
+    limit_member_states(rebalance);
     round->standby_count =
         (uint32_t)eski_consumer_group_setting(group, ESK_GROUP_STREAMS_NUM_STANDBY_REPLICAS);
     round->initial_delay_ms =

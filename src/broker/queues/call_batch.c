@@ -162,7 +162,7 @@ static void acquire_records(struct call_batch *call_batch, struct esk_queue_call
     struct esk_queue_acquisition acquisition = acquisition_of(call_batch, call);
     struct esk_queue_limits rules = call_batch->rules;
     struct esk_buffer ranges = {0};
-    bool has_room = eski_groups_have_room(call_batch->shard, 0);
+    bool has_room = eski_group_has_room(call_batch->shard, call_batch->state, 0);
     rules.pending_max = has_room ? rules.pending_max : 1;
     rules.delayed_max = has_room ? rules.delayed_max : 0;
     for (size_t i = 0, taken = 0; i < call->item_count; i++) {

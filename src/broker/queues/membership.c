@@ -37,8 +37,10 @@ static enum esk_err store_member(struct eski_queue *queue, const struct esk_queu
         return esk_fail(error, ESK_ERR_GROUP_FULL, "a group has at most %d members",
                         ESK_GROUP_MEMBERS_MAX);
     }
-    if ((known == NULL || bytes > esk_queue_member_bytes(known)) &&
-        budget->bytes + bytes > budget->bytes_max) {
+    const struct esk_limit_usage usage = {budget->bytes, budget->bytes_max};
+    size_t own = known == NULL ? 0 : esk_queue_member_bytes(known);
+    if (known == NULL ? usage.used + bytes > usage.max
+                      : bytes > own && bytes > esk_limit_holder_max(usage, own)) {
         esk_limit_refuse(ESK_LIMIT_MEMBER_MEMORY);
         return esk_fail(error, ESK_ERR_UNAVAILABLE,
                         "the memory for group members is full; raise --memory");

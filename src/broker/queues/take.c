@@ -11,6 +11,7 @@
 #include "base/time_units.h"
 #include "broker/consume/fetch.h"
 #include "broker/core/broker_private.h"
+#include "broker/core/fetch_memory.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/offsets/queries.h"
 #include "model/limits.h"
@@ -36,6 +37,9 @@ struct take_job {
     struct esk_broker_shard *shard;
     struct esk_queue_take *take;
     uint64_t deadline_ns;
+    uint64_t record_bytes; /* The charge to the memory for fetch responses. */
+    bool is_shrunk;        /* The limit shrunk_by has lowered the take's bytes_max. */
+    enum esk_limit shrunk_by;
     uint64_t counted_bytes;
     bool is_expedited;
     bool is_watching;
@@ -58,7 +62,10 @@ static void *allocate_items(struct take_job *job, size_t size) {
 
 static void count_memory(struct take_job *job, uint64_t record_bytes) {
     esk_broker_memory_release(job->shard, job->counted_bytes);
-    job->counted_bytes = job->take->count * ITEM_BYTES + record_bytes;
+    esk_fetch_memory_release(job->shard, job->record_bytes);
+    job->record_bytes = record_bytes;
+    job->counted_bytes = job->take->count * ITEM_BYTES +
+                         (esk_fetch_memory_count(job->shard, record_bytes) ? 0 : record_bytes);
     esk_broker_memory_count(job->shard, job->counted_bytes);
 }
 
@@ -72,6 +79,7 @@ static void end_take(struct take_job *job, enum esk_err err) {
         take->request.error = job->call.rpc.error;
     }
     esk_broker_memory_release(job->shard, job->counted_bytes);
+    esk_fetch_memory_release(job->shard, job->record_bytes);
     eski_operation_end(job->shard);
     esk_arena_fini(&job->arena);
     free(job);
@@ -178,6 +186,9 @@ static void on_corrected(struct esk_rpc *rpc, enum esk_err err) {
 static void on_delivered(struct eski_delivery *delivery) {
     struct take_job *job = ESK_CONTAINER(delivery, struct take_job, delivery);
     count_memory(job, job->take->records.size);
+    if (job->is_shrunk && job->take->records.size > job->take->bytes_max / 2) {
+        esk_limit_refuse(job->shrunk_by);
+    }
     if (delivery->has_corrections) {
         job->call.action = ESK_QUEUE_CORRECT;
         job->call.rpc.done = on_corrected;
@@ -199,8 +210,12 @@ static void on_acquired(struct esk_rpc *rpc, enum esk_err err) {
             take->items[i].err = eski_explain(job->call.items[i].err, &take->request.error);
         }
     }
-    if (is_memory_short(job->shard) && take->bytes_max > SCARCE_BYTES_MAX) {
-        take->bytes_max = SCARCE_BYTES_MAX;
+    bool is_short = is_memory_short(job->shard);
+    uint64_t allowance = is_short ? SCARCE_BYTES_MAX : esk_fetch_memory_allowance(job->shard);
+    if (allowance < take->bytes_max) {
+        take->bytes_max = allowance;
+        job->is_shrunk = true;
+        job->shrunk_by = is_short ? ESK_LIMIT_REQUEST_MEMORY : ESK_LIMIT_FETCH_MEMORY;
     }
     count_memory(job, take->bytes_max);
     job->delivery = (struct eski_delivery){job->shard,           take,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The usage of those limits that a scrape can read from the broker's state. The others are
  * published by the code that enforces them (observe/limits.h). */
+#include "broker/core/fetch_memory.h"
 #include "broker/groups/coordinator_private.h"
 #include "broker/report/scrape_private.h"
 #include "broker/topics/topics.h"
@@ -66,6 +67,7 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
     const struct esk_shard_metrics *log = esk_shard_metrics(shard->log);
     if (shard->index == 0) {
         measure_catalogue(shard, usage);
+        usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
     }
     esk_limit_keep_fullest(&usage[ESK_LIMIT_REQUEST_MEMORY], atomic_load(&shard->memory_used),
                            shard->broker->memory_share);

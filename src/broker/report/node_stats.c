@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 static uint64_t memory_used(const struct esk_broker *broker) {
-    uint64_t used = 0;
+    uint64_t used = atomic_load_explicit(&broker->fetch_bytes, memory_order_relaxed);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         const struct esk_shard_metrics *log = esk_shard_metrics(broker->shards[i].log);
         used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);

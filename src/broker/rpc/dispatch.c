@@ -4,6 +4,7 @@
 #include "broker/core/coordinator_term.h"
 #include "broker/metadata/replica_set.h"
 #include "broker/rpc/rpc_private.h"
+#include "observe/limits.h"
 #include "partition/replicas.h"
 #include "partition/salvage.h"
 
@@ -213,6 +214,7 @@ void eski_rpc_inbound_receive(struct esk_broker_shard *shard, uint64_t channel, 
         reply(shard, key, ESK_ERR_NOT_LEADER, "", NULL);
     } else if (rpcs->inbound_bytes > shard->broker->memory_share &&
                rpcs->inbound_bytes > INBOUND_BYTES_MIN) {
+        esk_limit_refuse(ESK_LIMIT_REQUEST_MEMORY);
         reply(shard, key, ESK_ERR_UNAVAILABLE, "the leader is short of memory for requests", NULL);
     } else {
         admit_inbound(shard, key, rpcs->kinds[number], request);

@@ -320,6 +320,7 @@ static void retire_idle_driver(struct eski_transaction_driver *driver,
                                const struct esk_transaction *state) {
     struct esk_transaction stored;
     ESK_ASSERT(find_stored_state(driver, &stored));
+    enum eski_id_expiry expiry = eski_id_expiry_of(driver->shard, driver->partition, state);
     if (stored.phase != state->phase) {
         uint64_t due_ns = end_of_span_ns(driver, state->changed_ms, PAUSE_MS);
         if (due_ns > esk_loop_now_ns(driver->shard->loop)) {
@@ -327,7 +328,10 @@ static void retire_idle_driver(struct eski_transaction_driver *driver,
         } else {
             store_state(driver, state, ESKI_OUTCOMES);
         }
-    } else if (state->changed_ms <= eski_id_expiry_cutoff_ms(driver->shard, driver->partition)) {
+    } else if (expiry != ESKI_ID_KEPT) {
+        if (expiry == ESKI_ID_EVICTED) {
+            esk_limit_refuse(ESK_LIMIT_TRANSACTIONAL_ID_MEMORY);
+        }
         store_state(driver, NULL, ESKI_OUTCOMES);
     } else {
         destroy_driver(driver);

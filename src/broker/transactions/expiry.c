@@ -16,8 +16,8 @@
 #define MEMORY_BYTES_MAX (256u << 20)
 /* An idle id expires after this long; Kafka's transactional.id.expiration.ms, a week. */
 #define EXPIRY_MS 604800000
-/* An idle id expires after only this long once CROWDED_PERCENT of the memory budget is used. Some
- * frameworks take a new id for each transaction. */
+/* Some frameworks take a new id for each transaction. Once CROWDED_PERCENT of the memory budget is
+ * used, an idle id with at most one transaction expires after only this long. */
 #define CROWDED_EXPIRY_MS 3600000
 #define CROWDED_PERCENT 75
 #define SCAN_INTERVAL_MS 600000
@@ -39,27 +39,29 @@ struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shar
     return usage;
 }
 
-int64_t eski_id_expiry_cutoff_ms(const struct esk_broker_shard *shard, uint32_t partition) {
+enum eski_id_expiry eski_id_expiry_of(const struct esk_broker_shard *shard, uint32_t partition,
+                                      const struct esk_transaction *state) {
+    int64_t idle_ms = esk_coordinator_term_time_ms(shard, partition) - state->changed_ms;
+    if (idle_ms >= EXPIRY_MS) {
+        return ESKI_ID_EXPIRED;
+    }
+    if (idle_ms < CROWDED_EXPIRY_MS || state->serial > 1) {
+        return ESKI_ID_KEPT;
+    }
     struct esk_limit_usage usage = eski_transactional_id_memory(shard);
-    bool is_crowded = 100 * usage.used >= CROWDED_PERCENT * usage.max;
-    return esk_coordinator_term_time_ms(shard, partition) -
-           (is_crowded ? CROWDED_EXPIRY_MS : EXPIRY_MS);
+    return 100 * usage.used >= CROWDED_PERCENT * usage.max ? ESKI_ID_EVICTED : ESKI_ID_KEPT;
 }
-
-struct expiry_step {
-    struct eski_transaction_coordinator *transaction_coordinator;
-    int64_t cutoff_ms;
-};
 
 /* Creates a driver for an expired id. The driver runs later from its timer, because the table must
  * not change during the scan. */
 static void expire_if_due(void *context, struct esk_slice id, const struct esk_transaction *state) {
-    const struct expiry_step *step = context;
-    struct esk_broker_shard *shard = step->transaction_coordinator->shard;
-    if (state->changed_ms <= step->cutoff_ms &&
-        esk_map_get(&step->transaction_coordinator->by_id, id) == NULL) {
-        struct eski_transaction_driver *driver = eski_transaction_driver_obtain(
-            shard, step->transaction_coordinator->expiry_partition, id);
+    struct eski_transaction_coordinator *transaction_coordinator = context;
+    struct esk_broker_shard *shard = transaction_coordinator->shard;
+    uint32_t partition = transaction_coordinator->expiry_partition;
+    if (eski_id_expiry_of(shard, partition, state) != ESKI_ID_KEPT &&
+        esk_map_get(&transaction_coordinator->by_id, id) == NULL) {
+        struct eski_transaction_driver *driver =
+            eski_transaction_driver_obtain(shard, partition, id);
         esk_timer_start(shard->loop, &driver->timer, esk_loop_now_ns(shard->loop));
     }
 }
@@ -78,11 +80,9 @@ static void run_expiry_step(struct esk_timer *timer) {
     uint32_t partition = transaction_coordinator->expiry_partition;
     size_t count = 0;
     if (esk_coordinator_term_is_active(shard, partition)) {
-        struct expiry_step step = {transaction_coordinator,
-                                   eski_id_expiry_cutoff_ms(shard, partition)};
-        count = esk_transaction_table_scan_idle(&shard->offsets[partition]->transactions,
-                                                &transaction_coordinator->expiry_cursor,
-                                                IDS_PER_STEP, expire_if_due, &step);
+        count = esk_transaction_table_scan_idle(
+            &shard->offsets[partition]->transactions, &transaction_coordinator->expiry_cursor,
+            IDS_PER_STEP, expire_if_due, transaction_coordinator);
     }
     bool is_scan_over = false;
     if (count < IDS_PER_STEP) {

@@ -78,9 +78,10 @@ bool eski_transaction_driver_state(const struct eski_transaction_driver *driver,
 
 /* Starts the periodic scan for expired ids; later calls do nothing. */
 void eski_id_expiry_start(struct esk_broker_shard *shard);
-/* Returns the expiry cutoff by the offset partition's clock. An idle id has expired if it last
- * changed at or before this time. */
-int64_t eski_id_expiry_cutoff_ms(const struct esk_broker_shard *shard, uint32_t partition);
+enum eski_id_expiry { ESKI_ID_KEPT, ESKI_ID_EXPIRED, ESKI_ID_EVICTED /* early, for memory */ };
+/* Returns what is to become of an idle id, by the offset partition's clock. */
+enum eski_id_expiry eski_id_expiry_of(const struct esk_broker_shard *shard, uint32_t partition,
+                                      const struct esk_transaction *state);
 /* Returns the memory use and budget in bytes, summed over the shard's offset partitions. */
 struct esk_limit_usage eski_transactional_id_memory(const struct esk_broker_shard *shard);
 

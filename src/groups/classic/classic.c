@@ -119,8 +119,9 @@ static enum esk_err take_join(struct esk_classic *group, struct esk_classic_call
         return ESK_ERR_GROUP_FULL;
     }
     struct esk_block *bytes = eski_classic_pack(&about);
-    enum esk_err err = eski_classic_check_room(
-        group, old == NULL ? 0 : eski_classic_cost(old->bytes), eski_classic_cost(bytes));
+    enum esk_err err =
+        eski_classic_check_room(group, old == NULL ? 0 : eski_classic_cost(old->bytes),
+                                eski_classic_cost(bytes), old == NULL);
     if (err != ESK_OK) {
         esk_block_release(bytes);
         return err;
@@ -239,7 +240,7 @@ static enum esk_err take_assignments(struct esk_classic *group, struct esk_class
     ESK_CLASSIC_EACH(member, group) {
         before += member->about.assignment.size;
     }
-    enum esk_err err = eski_classic_check_room(group, before, after);
+    enum esk_err err = eski_classic_check_room(group, before, after, false);
     if (err == ESK_OK) {
         ESK_CLASSIC_EACH(member, group) {
             const struct esk_slice *bytes = esk_map_get(&given, member->about.id);

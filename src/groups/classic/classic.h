@@ -102,7 +102,7 @@ struct esk_classic_host {
     void (*answer)(struct esk_classic_call *call, enum esk_err err);
     /* An empty group's first rebalance waits this long after each new member for more to join. */
     uint64_t initial_delay_ms;
-    /* The memory used by all members. A call that would exceed bytes_max gets
+    /* The memory used by all members. A new member that would exceed bytes_max gets
      * ESK_ERR_UNAVAILABLE. */
     size_t bytes;
     size_t bytes_max;

@@ -13,8 +13,9 @@ struct esk_block *eski_classic_pack(const struct esk_classic_member_metadata *ab
 size_t eski_classic_cost(const struct esk_block *bytes);
 /* Checks whether memory use may grow from `before` to `after` bytes. Returns ESK_ERR_GROUP_FULL at
  * the group's limit, and ESK_ERR_UNAVAILABLE at the limit that all groups of the coordinator
- * share. */
-enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t before, size_t after);
+ * share. Existing members may exceed that limit (esk_limit_holder_max). */
+enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t before, size_t after,
+                                     bool is_new_member);
 /* Replaces the member's metadata with `bytes`, and takes ownership of the block. If `member` is
  * NULL, creates a pending member. Returns the member. */
 struct esk_classic_member *eski_classic_put(struct esk_classic *group,

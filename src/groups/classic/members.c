@@ -22,7 +22,8 @@ size_t eski_classic_cost(const struct esk_block *bytes) {
     return sizeof(struct esk_classic) + sizeof(struct esk_classic_member) + bytes->size;
 }
 
-enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t before, size_t after) {
+enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t before, size_t after,
+                                     bool is_new_member) {
     if (after <= before) {
         return ESK_OK;
     }
@@ -30,7 +31,10 @@ enum esk_err eski_classic_check_room(const struct esk_classic *group, size_t bef
         esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
         return ESK_ERR_GROUP_FULL;
     }
-    if (group->host->bytes + (after - before) > group->host->bytes_max) {
+    const struct esk_limit_usage usage = {group->host->bytes, group->host->bytes_max};
+    if (usage.used + (after - before) > usage.max &&
+        (is_new_member ||
+         group->bytes + (after - before) > esk_limit_holder_max(usage, group->bytes))) {
         esk_limit_refuse(ESK_LIMIT_MEMBER_MEMORY);
         return ESK_ERR_UNAVAILABLE;
     }

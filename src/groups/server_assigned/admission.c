@@ -194,9 +194,12 @@ static enum esk_err add_joining_member(struct eski_round_context *work,
         call->group_protocol != ESK_GROUP_PROTOCOL_CLASSIC) {
         return ESK_ERR_INSTANCE_IN_USE;
     }
-    if (work->must_not_grow || (*draft == NULL && work->member_count >= ESK_GROUP_MEMBERS_MAX)) {
-        esk_limit_refuse(work->must_not_grow ? ESK_LIMIT_ASSIGNMENT_MEMORY
-                                             : ESK_LIMIT_GROUP_MEMBERS);
+    if (work->must_not_grow || (*draft == NULL && work->refuses_new_members)) {
+        work->has_refused = true;
+        return ESK_ERR_GROUP_FULL;
+    }
+    if (*draft == NULL && work->member_count >= ESK_GROUP_MEMBERS_MAX) {
+        esk_limit_refuse(ESK_LIMIT_GROUP_MEMBERS);
         return ESK_ERR_GROUP_FULL;
     }
     if (work->member_count == 0) {

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs the stages of a rebalance round and encodes its entry. Whether the group would become too
- * large is known only at the end. In that case the round is repeated with all growth rejected, so
+ * large is known only at the end. In that case the round is repeated without new members, under the
+ * higher limit for existing ones. If that fails too, it is repeated with all growth rejected, so
  * that leaves and session expirations always succeed. */
 #include "groups/server_assigned/rebalance_round_private.h"
 
 #include "base/assert.h"
 #include "groups/offsets/offsets.h"
+#include "observe/limits.h"
 
 static void draft_members(struct eski_round_context *work) {
     const struct esk_rebalance_round *round = work->round;
@@ -29,7 +31,7 @@ static void draft_members(struct eski_round_context *work) {
         }
         draft->assigned_before = draft->member_state.assigned;
     }
-    if (!work->must_not_grow) {
+    if (!work->refuses_new_members) {
         eski_convert_classic_members(work);
     }
 }
@@ -82,7 +84,8 @@ static struct esk_group_edit admit_edit(struct eski_round_context *work,
         (draft == NULL || draft->member_state.group_protocol != ESK_GROUP_PROTOCOL_HTTP)) {
         edit.member_id = 0; /* An HTTP request cannot act for a Kafka member. */
     }
-    if (edit.join && work->must_not_grow) {
+    if (edit.join && (work->must_not_grow || (work->refuses_new_members && edit.member_id == 0))) {
+        work->has_refused = true;
         edit.err = ESK_ERR_GROUP_FULL;
     } else if (edit.join && work->member_count == 0) {
         work->group_metadata = (struct esk_group_metadata){0};
@@ -164,8 +167,8 @@ static bool write_entry(struct eski_round_context *work) {
     }
     bool has_changed = pack_member_states(work);
     size_t bytes = esk_member_states_bytes(&work->target);
-    if (!work->must_not_grow && bytes > round->bytes_max &&
-        bytes > esk_member_states_bytes(round->old)) {
+    size_t bytes_max = work->refuses_new_members ? round->grown_bytes_max : round->bytes_max;
+    if (!work->must_not_grow && bytes > bytes_max && bytes > esk_member_states_bytes(round->old)) {
         return false;
     }
     if (classic_metadata.size > 0) {
@@ -212,9 +215,18 @@ static bool run_stages(struct eski_round_context *work) {
     return true;
 }
 
-static bool try_round(struct esk_rebalance_round *round, bool must_not_grow) {
-    struct eski_round_context work = {.round = round, .must_not_grow = must_not_grow};
+enum growth { ANY_GROWTH, EXISTING_MEMBERS_GROW, NO_GROWTH };
+
+static bool try_round(struct esk_rebalance_round *round, enum growth growth) {
+    struct eski_round_context work = {.round = round,
+                                      .refuses_new_members = growth != ANY_GROWTH,
+                                      .must_not_grow = growth == NO_GROWTH};
     bool fits = run_stages(&work);
+    if (fits && (work.has_refused || work.must_not_grow)) {
+        size_t bytes_max = work.must_not_grow ? round->grown_bytes_max : round->bytes_max;
+        esk_limit_refuse(bytes_max < ESK_MEMBER_STATES_BYTES_MAX ? ESK_LIMIT_ASSIGNMENT_MEMORY
+                                                                 : ESK_LIMIT_GROUP_MEMBERS);
+    }
     if (round->payload != NULL) {
         round->made = work.target;
     } else {
@@ -234,8 +246,8 @@ void esk_rebalance_round_run(struct esk_rebalance_round *round) {
             round->payload =
                 esk_offsets_assign_payload(round->group, round->generation + 1, &round->made);
         }
-    } else if (!try_round(round, false)) {
-        round->hit_size_limit = try_round(round, true);
+    } else if (!try_round(round, ANY_GROWTH) && !try_round(round, EXISTING_MEMBERS_GROW)) {
+        round->hit_size_limit = try_round(round, NO_GROWTH);
         ESK_ASSERT(round->hit_size_limit);
     }
 }

@@ -86,9 +86,9 @@ struct esk_rebalance_round {
     const struct esk_topic_directory *directory;
     bool have_topics_changed; /* Topics have changed since the last round, or may have. */
     int64_t now_ms;
-    /* The most bytes that all member states may take. Joins and subscription changes that exceed
-     * this are rejected. */
-    size_t bytes_max;
+    /* The most bytes that all member states may take with a new member, and the most that they may
+     * take when existing members grow. */
+    size_t bytes_max, grown_bytes_max;
     uint32_t standby_count;
     int64_t initial_delay_ms;
     /* Outputs, which the caller owns. They are NULL and empty if nothing changed. */

@@ -34,6 +34,8 @@ struct eski_round_context {
     struct esk_rebalance_round *round;
     /* The first attempt made the group too large, so this attempt rejects all growth. */
     bool must_not_grow;
+    bool refuses_new_members;
+    bool has_refused; /* A member was refused because of these two flags. */
     struct esk_arena arena;
     struct esk_group_metadata group_metadata;
     /* Has capacity for every member that may join in this round. */

@@ -342,6 +342,7 @@ static void take_step(struct model *model) {
                                                 .directory = model->directory,
                                                 .have_topics_changed = draw(model, 4) == 0,
                                                 .bytes_max = ESK_MEMBER_STATES_BYTES_MAX,
+                                                .grown_bytes_max = ESK_MEMBER_STATES_BYTES_MAX,
                                                 .standby_count = 1};
     for (unsigned t = 0; t < TOPICS; t++) {
         model->partitions[t] += model->round.have_topics_changed &&

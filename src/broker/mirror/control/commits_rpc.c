@@ -144,7 +144,7 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
     if (state != NULL && state->is_queue) {
         group->outcome = count > 0 ? ESK_COPIED_GROUP_IS_QUEUE : ESK_COPIED_GROUP_EQUAL;
     } else if (comparison->added_bytes > bytes_before &&
-               !eski_groups_have_room(rpc->server, comparison->added_bytes)) {
+               !eski_group_has_room(rpc->server, state, comparison->added_bytes)) {
         group->outcome = ESK_COPIED_GROUP_NO_ROOM;
     } else if (comparison->changes.size > 0) {
         write_changes(comparison, group);

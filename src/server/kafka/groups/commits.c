@@ -77,6 +77,8 @@ static void fill_codes(const struct commit_call *own, int16_t group_code) {
             *code = group_code;
         } else if (err == ESK_ERR_TOO_LARGE) {
             *code = ESK_KAFKA_ERR_OFFSET_METADATA_TOO_LARGE;
+        } else if (err == ESK_ERR_LIMIT) {
+            *code = ESK_KAFKA_ERR_INVALID_COMMIT_OFFSET_SIZE;
         }
     }
 }

@@ -134,6 +134,8 @@ int32_t esk_kafka_throttle(struct esk_kafka_call *call, enum esk_quota quota, ui
 void esk_kafka_overlap(struct esk_kafka_call *call);
 /* Charges memory that the call holds to the request memory budget, until the call ends. */
 void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes);
+/* Works like esk_kafka_charge for fetched records, which have a budget of their own. */
+void esk_kafka_charge_records(struct esk_kafka_call *call, uint64_t bytes);
 
 /* Runs `work` on a helper thread, then `back` in the connection's loop. */
 void esk_kafka_defer(struct esk_kafka_call *call, void (*work)(struct esk_kafka_call *call),

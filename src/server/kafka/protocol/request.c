@@ -4,6 +4,7 @@
 #include "server/kafka/protocol/server_private.h"
 
 #include "base/assert.h"
+#include "broker/core/fetch_memory.h"
 #include "platform/fair_queue.h"
 
 #include <stdarg.h>
@@ -62,6 +63,7 @@ void eski_kafka_request_destroy(struct eski_kafka_request *request) {
     struct eski_kafka_shard *shard = client->shard;
     esk_list_remove(&request->link);
     esk_broker_memory_release(shard->broker, request->charged_bytes);
+    esk_fetch_memory_release(shard->broker, request->record_bytes);
     esk_timer_stop(shard->loop, &request->reservation_timer);
     esk_broker_memory_unreserve(shard->broker, &request->reservation);
     if (shard->pool_count < POOL_MAX) {
@@ -115,6 +117,13 @@ struct esk_slice esk_kafka_format(struct esk_kafka_call *call, const char *forma
 void esk_kafka_charge(struct esk_kafka_call *call, uint64_t bytes) {
     esk_broker_memory_count(call->broker, bytes);
     eski_kafka_request_of(call)->charged_bytes += bytes;
+}
+
+void esk_kafka_charge_records(struct esk_kafka_call *call, uint64_t bytes) {
+    eski_kafka_request_of(call)->record_bytes += bytes;
+    if (!esk_fetch_memory_count(call->broker, bytes)) {
+        esk_kafka_charge(call, bytes);
+    }
 }
 
 static void on_permit_granted(struct esk_mail *mail) {

@@ -43,6 +43,7 @@ struct eski_kafka_request {
     uint32_t frame_bytes;    /* The length from the frame's size prefix. */
     struct esk_buffer frame; /* The bytes received so far. */
     uint64_t charged_bytes;
+    uint64_t record_bytes;        /* The charge to the memory for fetch responses. */
     uint64_t arena_charged_bytes; /* The part of charged_bytes that covers the arena. */
     /* Reserves the rest of the frame when memory is short. */
     struct esk_memory_reservation reservation;

@@ -69,7 +69,9 @@ static bool change_partitions(struct eski_share_sessions *table, struct share_se
                               const struct esk_share_step *step) {
     struct esk_map *topic_partitions = &session->topic_partitions;
     const size_t size = sizeof(struct esk_share_partition);
-    table->topic_partition_count -= topic_partitions->count;
+    const struct esk_limit_usage usage = {table->topic_partition_count, PARTITIONS_MAX};
+    size_t before = topic_partitions->count;
+    table->topic_partition_count -= before;
     for (size_t i = 0; i < step->added.count; i++) {
         esk_map_put(topic_partitions, esk_slice(&step->added.items[i], size), session);
     }
@@ -77,8 +79,11 @@ static bool change_partitions(struct eski_share_sessions *table, struct share_se
         esk_map_remove(topic_partitions, esk_slice(&step->forgotten.items[i], size));
     }
     table->topic_partition_count += topic_partitions->count;
-    return topic_partitions->count <= SESSION_PARTITIONS_MAX &&
-           table->topic_partition_count <= PARTITIONS_MAX;
+    size_t after = topic_partitions->count;
+    return after <= SESSION_PARTITIONS_MAX &&
+           (step->epoch == ESK_SHARE_OPENS
+                ? table->topic_partition_count <= PARTITIONS_MAX
+                : after <= before || after <= esk_limit_holder_max(usage, before));
 }
 
 static struct esk_share_partitions list_partitions(const struct share_session *session,

@@ -230,7 +230,7 @@ static void answer_fetch(struct esk_kafka_call *call) {
     }
     rotate_entries(fetch);
     response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, sent_bytes);
-    esk_kafka_charge(call, held_bytes);
+    esk_kafka_charge_records(call, held_bytes);
     esk_kafka_send_records(call, &response, send_item);
     for (size_t i = 0; i < fetch->list.count; i++) {
         esk_fetch_item_release(&fetch->broker_fetch.items[i]);

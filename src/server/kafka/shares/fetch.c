@@ -93,7 +93,7 @@ static void answer_share_fetch(struct share_fetch *fetch) {
     fetch->take.records = (struct esk_buffer){0};
     esk_queue_take_fini(&fetch->take);
     response.throttle_time_ms = esk_kafka_throttle(call, ESK_QUOTA_CONSUME, records.size);
-    esk_kafka_charge(call, records.size);
+    esk_kafka_charge_records(call, records.size);
     esk_kafka_answer(call, &response);
     esk_buffer_fini(&records);
 }

@@ -3,6 +3,7 @@
 #include "server/http/calls/admin/keys_private.h"
 
 #include "identity/user_groups.h"
+#include "observe/limits.h"
 #include "wire/http/target.h"
 
 #include <inttypes.h>
@@ -97,6 +98,7 @@ static enum esk_err read_acls(struct esk_request *request, const struct esk_json
     struct esk_json_value element;
     while (esk_json_next_element(&iterator, &element)) {
         if (creation->grant_count == ESK_KEY_GRANTS_MAX) {
+            esk_limit_refuse(ESK_LIMIT_GRANTS_PER_KEY);
             return esk_fail(error, ESK_ERR_INVALID, "acls must have 1 to %d rules",
                             ESK_KEY_GRANTS_MAX);
         }
