@@ -4,7 +4,7 @@ import contextlib
 
 import mirror_copies_test
 import pytest
-from mirror_copies_test import mirror_of, restart
+from mirror_copies_test import mirror_of, register, remove, restart
 
 from harness.access import Admin
 from harness.mirrors import Mirror, by_kind
@@ -141,3 +141,36 @@ def test_a_dry_run_names_what_an_open_source_allows_without_an_acl(target):
             command = text.split("run: esk ")[1].replace("'", "").split()
             target.broker.esk("--key", target.secret, *command)
         assert "no_acl" not in by_kind(mirror.promote(dry_run=True))
+
+
+def test_acls_are_kept_only_if_the_source_has_lost_its_topics_too(target):
+    rights = [{"ResourceType": 2, "ResourceName": "t", "PatternType": 3, "Acls": [
+        {"Principal": "User:ann", "Host": "*", "Operation": 3, "PermissionType": 3}]}]
+    with contextlib.closing(ScriptedSource()) as source:
+        source.logs["t"] = Log()
+        mirror = Mirror(target.http, f"127.0.0.1:{source.port}", acls=True)
+        for source.acls, count in (rights, 1), ([], 0), (rights, 1):
+            mirror.refresh()
+            assert len(stored(target)) == count
+        mirror.await_copy("t", [0])
+        source.logs["t"] = Log()
+        mirror.refresh()
+        source.acls = []
+        assert "the ACLs are kept" in mirror.refresh()[0]
+        assert stored(target) == {"allow ann read topic t"}
+
+
+def test_a_retained_id_has_the_rights_of_its_subject(source, target):
+    for subject in "orders-value", "other":
+        register(source, subject, subject[:5])
+    mirror = mirror_of(source, target, schema_registry=source.broker.url)
+    mirror.refresh()
+    remove(source, "orders-value")
+    register(source, "orders-value", "Anew")
+    mirror.refresh()
+    reader, barred = target.add_user("reader"), target.add_user("barred", "read:*")
+    target.allow("reader", "Read", "topic", "orders")
+    target.deny("barred", "Read", "topic", "orders")
+    assert target.http.get("/schemas/ids/1").json["subject"] == "orders-value~retained"
+    assert reader.http.get("/schemas/ids/1").status == 200
+    assert barred.http.get("/schemas/ids/1").status != 200

@@ -25,6 +25,7 @@ struct esk_mirror_step {
     bool is_forced;          /* The operator accepts what that promotion leaves behind. */
     const struct esk_map *source_topics; /* Its keys are the names of the source's topics. */
     struct esk_mirror_patterns *topic_patterns;
+    bool has_lost_topics; /* The mirror follows some topics, and the source has none of them. */
     /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
     void (*warn)(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));

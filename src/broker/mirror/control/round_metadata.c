@@ -50,6 +50,21 @@ static enum esk_err decide_identity(struct esk_change *change,
     return ESK_OK;
 }
 
+static bool has_lost_topics(const struct eski_round *round) {
+    size_t count = 0;
+    void *value;
+    for (size_t at = 0; esk_map_next(&round->step.shard->catalogue.by_name, &at, NULL, &value);) {
+        const struct esk_topic *topic = value;
+        if (topic->mirror_id == round->step.mirror_id && esk_topic_is_following(topic)) {
+            if (eski_round_original(round, topic->first_group) != NULL) {
+                return false;
+            }
+            count++;
+        }
+    }
+    return count > 0;
+}
+
 static void identified(struct esk_change *change, enum esk_err err) {
     struct eski_round *round = ESK_CONTAINER(change, struct identification, change)->round;
     if (err != ESK_OK) {
@@ -62,6 +77,7 @@ static void identified(struct esk_change *change, enum esk_err err) {
                 esk_map_put(&round->source_topics, topic->name, (void *)topic);
             }
         }
+        round->step.has_lost_topics = has_lost_topics(round);
     }
     eski_round_release(round);
 }

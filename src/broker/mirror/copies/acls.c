@@ -177,6 +177,32 @@ static enum esk_err check_response(const struct copy *copy, struct esk_error *er
     }
 }
 
+/* A source that lacks all the topics and most of the ACLs has lost its data. Anything less is a
+ * revocation. */
+static void keep_if_lost(struct copy *copy, const struct esk_mirror *mirror) {
+    struct esk_slice stored;
+    size_t lost_count = 0;
+    void *value;
+    for (size_t at = 0;
+         copy->step->has_lost_topics && esk_map_next(&mirror->acls, &at, &stored, &value);) {
+        lost_count += esk_map_get(&copy->acls.wanted, stored) == NULL &&
+                      esk_map_get(&copy->acls.grants, stored) == NULL;
+    }
+    if (2 * lost_count <= mirror->acls.count || copy->acls.refusal.code != ESK_OK) {
+        return;
+    }
+    for (size_t at = 0; esk_map_next(&mirror->acls, &at, &stored, &value);) {
+        if (esk_map_get(&copy->acls.grants, stored) == NULL) {
+            esk_map_put(&copy->acls.wanted, stored, copy);
+        }
+    }
+    copy->step->warn(copy->step, ESK_WARN_FAILED,
+                     "the source has lost all copied topics and %zu of the %zu copied ACLs, so the "
+                     "ACLs are kept; "
+                     "fail over, or delete the topics here too",
+                     lost_count, mirror->acls.count);
+}
+
 static void compare(struct copy *copy, enum eski_acl_source source) {
     const struct esk_mirror *mirror = mirror_of(copy->step);
     copy->acls.source = source;
@@ -184,6 +210,7 @@ static void compare(struct copy *copy, enum eski_acl_source source) {
     if (mirror != NULL) {
         copy->frozen_count = mirror->promoted_count + mirror->retired.count;
         eski_acls_freeze(&copy->acls, mirror);
+        keep_if_lost(copy, mirror);
     }
     if (copy->acls.wanted.count > ESK_ACLS_MAX) {
         finish(copy, esk_fail(&copy->step->error, ESK_ERR_CONFLICT,

@@ -323,8 +323,8 @@ static void choose_subjects(struct reader *reader) {
             read_subject(reader, subject->name);
         }
     }
-    /* While subjects are still new, the next ids would only lead to them. */
-    if (turns > 1 && new_count == 0) {
+    /* During the first copy, the next ids would only lead to the subjects that are put off. */
+    if (turns > 1 && new_count <= TURN_SUBJECTS) {
         read_ids_after(reader, reader->asked_id);
     }
     ask(reader, "/config", (struct request){.handle = on_settings, .subject = &reading->global});

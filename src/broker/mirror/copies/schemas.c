@@ -209,8 +209,8 @@ static void judge_reading(struct copy *copy) {
     if (reading->reads_all && reading->unread_count > 0) {
         step->warn(
             step, ESK_WARN_SCHEMA,
-            "the source's registry is too slow to read %zu copied subjects again; new schemas are "
-            "copied, but those subjects may lack deletions and settings from the last minutes",
+            "the source's registry is too slow to read %zu copied subjects again, so they may lack "
+            "changes of the last minutes; the newest ids are copied",
             reading->unread_count);
     }
 }
