@@ -63,13 +63,13 @@ class Node:
 class KafkaCluster(contextlib.ExitStack):
     """`java` is the command that runs a class of Kafka's jars."""
 
-    def start(self, java, folder, size):
+    def start(self, java, folder, size, more_properties=()):
         self.authority = Authority(folder / "tls")
         self.keystore = keystore(self.authority.server(), PASSWORD)
         self.nodes = [Node(java, folder / f"node-{n + 1}.properties", self) for n in range(size)]
         for number, node in enumerate(self.nodes, start=1):
-            node.path.write_text("".join(f"{name}={value}\n"
-                                         for name, value in self.properties(number, node).items()))
+            properties = self.properties(number, node) | dict(more_properties)
+            node.path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
             if number == 1:
                 subprocess.run([*java, "kafka.tools.StorageTool", "format", "-c", node.path,
                                 "-t", CLUSTER_ID], check=True)
