@@ -3,6 +3,7 @@
 
 import dataclasses
 
+from harness import damage
 from harness.recovery import GAP, recover
 from harness.waiting import attempts, until
 from log_model import upkeep
@@ -12,22 +13,24 @@ MIRROR = "/admin/mirrors/standby"
 
 
 def adopt_ends(run, has_gap):
-    """A recovery aborts the open transactions, and chooses where each log continues."""
+    """A recovery aborts the open transactions, and chooses where each log continues. Both the
+    partition and the coordinator may write a marker, and the coordinator does so before it admits
+    the next producer."""
+    run.restart_clients()
     for log in run.logs:
-        for part in log.transactions:
-            if part.commits is None:
-                part.commits, part.marker_offset = False, log.end
-                log.end += 1
+        still_open = [part for part in log.transactions if part.commits is None]
+        for part in still_open:
+            part.commits, part.marker_offset = False, log.end
+            log.end += 1
         for _ in attempts(f"the end of the transactions in {log}"):
             start, stable, end = run.site.bounds(log)
             if stable == end:
                 break
         run.note(f"{log} continues at {end}")
         assert start == log.start
-        assert end >= log.end + GAP if has_gap else end == log.end
+        assert end >= log.end + GAP if has_gap else 0 <= end - log.end <= len(still_open)
         log.end = end
         run.wrote(log)
-    run.restart_clients()
 
 
 def continue_on(run, folder, has_gap):
@@ -59,6 +62,23 @@ def found_new_cluster(run, _log):
     recover(run.make_broker, "--new-cluster-from", broker.data_dir, *no_gap)
     continue_on(run, broker.data_dir, not no_gap)
     run.paths["new_clusters"] += 1
+
+
+def accept_loss(run, log):
+    """A single broker loses a partition's snapshots, and rebuilds their state from the records."""
+    if run.site.is_cluster:
+        return
+    drop_mirror(run)
+    [broker], no_gap = run.site.brokers, draw_gap(run)
+    folder = run.site.folder(broker, log)
+    run.idempotent.write(log)
+    run.site.stop(broker)
+    for path in folder.glob("*.snapshot"):
+        damage.flip(path, path.stat().st_size - 1)
+    broker.start("--accept-data-loss", *no_gap).wait_for_event("ready")
+    if broker.events("replica-damaged"):  # A slow stop may have left no snapshot.
+        adopt_ends(run, not no_gap)
+        run.paths["accepted_losses"] += 1
 
 
 def restore_tier(run, log):
@@ -143,4 +163,4 @@ def switch_to_mirror(run, log):
 
 
 SUCCESSORS = {restore_backup: 0.5, found_new_cluster: 0.5, restore_tier: 0.5, check_mirror: 1,
-              switch_to_mirror: 0.3}
+              switch_to_mirror: 0.3, accept_loss: 0.5}

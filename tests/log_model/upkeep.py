@@ -37,8 +37,7 @@ def configure(site, log, **settings):
 def run_pass(run, kind):
     for log in run.logs if kind == "compaction" else ():
         log.allow_compaction()
-    for broker in run.site.running:
-        run.site.call("POST", f"/admin/run-{kind}", broker=broker)
+    run.site.call("POST", f"/admin/run-{kind}")
 
 
 def idle(run, log):
