@@ -62,6 +62,7 @@ static void finish_browse(struct job *job, enum esk_err err) {
     }
     if (err == ESK_OK) {
         browse->scanned = job->unread_at_first - browse->remaining;
+        browse->position = eski_partition_cursor_position(&job->cursors[0]);
         list_unavailable(job);
         browse->next.size = 0;
         eski_browse_cursor_write(job->query_hash, job->cursors, job->cursor_count, &browse->next);
@@ -196,6 +197,7 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
         job->browse->prepare(job->browse, consume);
     }
     job->work_bytes += READ_WORK_BYTES + bytes;
+    job->browse->scanned_bytes += bytes;
     job->mail.run = filter_and_emit;
     esk_post(job->home->broker->helpers, &job->mail);
 }
@@ -203,7 +205,12 @@ static void consumed(struct esk_consume *consume, enum esk_err err) {
 static void merge(struct job *job) {
     job->heap = esk_alloc(job->cursor_count * sizeof(struct eski_partition_cursor *));
     for (uint32_t i = 0; i < job->cursor_count; i++) {
-        uint64_t unread = eski_partition_cursor_unread(&job->cursors[i]);
+        struct eski_partition_cursor *cursor = &job->cursors[i];
+        uint64_t until = job->browse->has_until ? job->browse->until_offset : UINT64_MAX;
+        if (until < cursor->high) {
+            cursor->high = until > cursor->low ? until : cursor->low;
+        }
+        uint64_t unread = eski_partition_cursor_unread(cursor);
         if (unread > 0) {
             job->unread_at_first += unread;
             job->heap[job->heap_count++] = &job->cursors[i];
@@ -225,8 +232,7 @@ static uint64_t first_span(const struct job *job, const struct esk_partition_sta
         esk_offset_distance(&stats->gaps, stats->start_offset, stats->high_watermark);
     uint64_t fitting = ESK_BROWSE_PART_BYTES / 2 / (stats->size_bytes / (offsets + 1) + 1);
     uint64_t share = browse->records_max / job->cursor_count;
-    bool is_search = browse->key.data != NULL || browse->contains.size > 0 || browse->is_selective;
-    uint64_t span = is_search || fitting < share ? fitting : share;
+    uint64_t span = browse->is_selective || fitting < share ? fitting : share;
     return span > 0 ? span : 1;
 }
 
@@ -407,6 +413,7 @@ void esk_broker_browse(struct esk_broker_shard *shard, struct esk_browse *browse
         .topic = browse->topic, .shows_uncommitted = browse->shows_uncommitted, .done = consumed};
     job->size_at_first = browse->records.size;
     browse->record_count = 0;
+    browse->scanned_bytes = 0;
     browse->retry_after_s = 0;
     eski_operation_begin(shard);
     esk_broker_collect_topic_stats(shard, &job->topic_stats);

@@ -31,20 +31,20 @@ struct esk_browse {
      * partition's end means the end. */
     int64_t offset;
     int64_t timestamp_ms;
+    /* If has_until is set, only the offsets below until_offset are scanned. */
+    bool has_until;
+    uint64_t until_offset;
     /* `next` from an earlier call with the same query; empty to start a new scan. */
     struct esk_slice cursor;
-    /* Matches only this key, and scans its partition first; NULL data matches any key. */
+    /* The partition of this key is scanned first, unless its data is NULL. */
     struct esk_slice key;
-    /* Matches only records with these bytes in the key, the value or a header; empty matches
-     * all. */
-    struct esk_slice contains;
-    /* These two are NULL, or else let the protocol server search in decoded records. `prepare` sees
-     * each read, decompressed, in the loop. `accepts` then decides on a helper thread, and adds its
-     * work to *work_bytes. has_raw_match is true if `key` and `contains` match the stored bytes. */
+    /* NULL, or else sees each read, decompressed, in the loop and before `accepts`. */
     void (*prepare)(struct esk_browse *browse, const struct esk_consume *consume);
+    /* NULL, or else decides on each record, on a helper thread. It adds the work beyond one pass
+     * over the record to *work_bytes. */
     bool (*accepts)(const struct esk_browse *browse, const struct esk_record *record,
-                    bool has_raw_match, uint64_t *work_bytes);
-    bool is_selective;    /* `accepts` has a filter of its own. */
+                    uint64_t *work_bytes);
+    bool is_selective;    /* `accepts` may refuse records. */
     uint32_t records_max; /* The most records to return; at least 1. */
     /* Reserves memory for rendering a read of `read_bytes`; called in the loop. If it returns
      * false, the browse succeeds with the records found so far, possibly without progress. NULL if
@@ -64,7 +64,9 @@ struct esk_browse {
     struct esk_buffer next;
     struct esk_buffer unavailable; /* Overwritten with the skipped partitions, as uint32_t. */
     uint32_t record_count;
-    uint64_t scanned;   /* The number of offsets that this call covered. */
+    uint64_t scanned; /* The number of offsets that this call covered. */
+    uint64_t scanned_bytes;
+    uint64_t position;  /* The offset at which the first scanned partition continues. */
     uint64_t remaining; /* The number of offsets left to scan; 0 if the scan is complete. */
     struct esk_error error;
     uint32_t retry_after_s; /* Set with ESK_ERR_THROTTLED. */

@@ -87,28 +87,13 @@ bool eski_partition_cursor_precedes(const struct eski_partition_cursor *one,
 
 /* --- Testing whether a record matches the browse's filter --- */
 
-static bool holds(struct esk_slice bytes, struct esk_slice part) {
-    return bytes.size >= part.size && memmem(bytes.data, bytes.size, part.data, part.size) != NULL;
-}
-
-static bool record_holds(struct esk_record record, struct esk_slice part) {
-    bool is_found = holds(record.key, part) || holds(record.value, part);
-    for (struct esk_record_header header; !is_found && esk_record_header_next(&record, &header);) {
-        is_found = holds(header.name, part) || holds(header.value, part);
-    }
-    return is_found;
-}
-
 static bool is_wanted(const struct esk_browse *browse, const struct esk_record *record,
                       int64_t time_ms, uint64_t *work_bytes) {
     if (browse->timestamp_ms >= 0 &&
         (browse->newest_first ? time_ms > browse->timestamp_ms : time_ms < browse->timestamp_ms)) {
         return false;
     }
-    bool is_match =
-        (!browse->key.data || (record->key.data && esk_slice_equal(record->key, browse->key))) &&
-        (browse->contains.size == 0 || record_holds(*record, browse->contains));
-    return browse->accepts ? browse->accepts(browse, record, is_match, work_bytes) : is_match;
+    return browse->accepts == NULL || browse->accepts(browse, record, work_bytes);
 }
 
 /* --- Planning a read of the partition, and filtering its records --- */

@@ -74,10 +74,12 @@ struct esk_group_seek {
     const uint32_t *partitions; /* The partitions of `topic`; an empty list selects all. */
     size_t partition_count;
     bool is_dry_run;
+    bool may_create; /* With a topic or with moves, a group that does not exist is created. */
     void (*done)(struct esk_group_seek *seek, enum esk_err err);
     /* Outputs: */
     struct esk_commit_item *moves; /* Each has topic, partition, previous and offset set. */
     size_t move_count;
+    bool is_created; /* The group did not exist. */
     struct esk_arena arena;
     struct esk_error error;
 };

@@ -24,9 +24,22 @@ static void finish_seek(struct seek_job *job, enum esk_err err) {
     seek->done(seek, err);
 }
 
+static void move(struct seek_job *job);
+
 static void moved(struct esk_group_request *request, enum esk_err err) {
     struct seek_job *job = ESK_CONTAINER(request, struct seek_job, batch.request);
-    job->seek->error = request->error;
+    struct esk_group_seek *seek = job->seek;
+    bool creates = err == ESK_ERR_NOT_FOUND && seek->may_create && !seek->is_created;
+    for (size_t i = 0; i < seek->move_count; i++) {
+        creates =
+            creates && seek->moves[i].previous == ESK_NO_COMMIT && seek->moves[i].err == ESK_OK;
+    }
+    if (creates && seek->move_count > 0) {
+        seek->is_created = true;
+        move(job);
+        return;
+    }
+    seek->error = request->error;
     finish_seek(job, err);
 }
 
@@ -35,9 +48,11 @@ static void move(struct seek_job *job) {
     for (size_t i = 0; i < seek->move_count; i++) {
         seek->moves[i].leader_epoch = -1;
     }
+    /* An admin prepares a new group for the application that will own it. */
+    uint64_t owner = seek->is_created && job->access.admin ? 0 : job->access.owner;
     job->batch = (struct esk_commit_batch){
-        .request = {seek->group, job->access.owner, job->access.admin, .done = moved},
-        .rule = ESK_COMMIT_SEEK,
+        .request = {seek->group, owner, job->access.admin, .done = moved},
+        .rule = seek->is_created ? ESK_COMMIT_PLAIN : ESK_COMMIT_SEEK,
         .retention_ms = ESK_COMMIT_KEPT,
         .is_dry_run = seek->is_dry_run,
         .items = seek->moves,
@@ -108,6 +123,7 @@ static void described(struct esk_group_request *request, enum esk_err err) {
     struct esk_group_seek *seek = job->seek;
     const struct esk_group_view *view = &job->description.view;
     seek->error = request->error;
+    err = err == ESK_ERR_NOT_FOUND && seek->may_create && seek->topic.size > 0 ? ESK_OK : err;
     for (uint32_t t = 0; t < view->topic_count; t++) {
         const struct esk_slice topic = esk_slice_text(view->topics[t]);
         if (esk_caller_may(seek->caller, ESK_ACTION_READ, topic)) {

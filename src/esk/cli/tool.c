@@ -26,6 +26,7 @@ static esk_command_function *const functions[ESK_TOOL_COMMAND_COUNT] = {
     [ESK_TOOL_TOPIC_TRIM] = esk_topic_trim,
     [ESK_TOOL_PRODUCE] = esk_produce,
     [ESK_TOOL_CONSUME] = esk_consume,
+    [ESK_TOOL_SEARCH] = esk_search,
     [ESK_TOOL_GROUP_OFFSETS] = esk_group_offsets,
     [ESK_TOOL_GROUP_COMMIT] = esk_group_commit,
     [ESK_TOOL_TOPIC_TAIL] = esk_topic_tail,

@@ -186,12 +186,21 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     }
 }
 
+/* The commands that change the cluster wait with the same code, but have no --count. */
+static bool has_enough_nodes(const struct esk_arguments *arguments,
+                             const struct esk_json_value *root) {
+    struct esk_json_value nodes;
+    return arguments->command != &esk_tool_commands[ESK_TOOL_CLUSTER_NODES] ||
+           (esk_json_find(root, "nodes", &nodes) &&
+            esk_json_count(&nodes) >= esk_arguments_number(arguments, "count"));
+}
+
 int esk_cluster_nodes(struct esk_session *session) {
     struct esk_json_value root;
     int code = esk_session_get(session, "/cluster", &root);
     uint64_t polls = 0;
     while (code == ESK_EXIT_DONE && esk_arguments_given(session->arguments, "wait") &&
-           !is_stable(&root)) {
+           !(is_stable(&root) && has_enough_nodes(session->arguments, &root))) {
         if (++polls % POLLS_PER_NOTE == 0) {
             print_pending(&root);
         }

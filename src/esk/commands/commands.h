@@ -14,6 +14,7 @@ esk_command_function esk_topic_delete;
 esk_command_function esk_topic_trim;
 esk_command_function esk_produce;
 esk_command_function esk_consume;
+esk_command_function esk_search;
 esk_command_function esk_group_offsets;
 esk_command_function esk_group_commit;
 esk_command_function esk_topic_tail;

@@ -128,13 +128,21 @@ static int write_target(struct esk_json_writer *writer, const char *place) {
     return ESK_EXIT_DONE;
 }
 
-static int write_request(const struct esk_arguments *arguments, bool is_dry_run,
+static void write_create(struct esk_json_writer *writer, bool creates) {
+    if (creates) {
+        esk_json_write_key(writer, "create");
+        esk_json_write_bool(writer, true);
+    }
+}
+
+static int write_request(const struct esk_arguments *arguments, bool is_dry_run, bool creates,
                          struct esk_buffer *body) {
     const struct esk_tool_value *partitions = esk_arguments_value(arguments, "partition");
     struct esk_json_writer writer = esk_json_writer(body);
     esk_json_open_object(&writer);
     esk_json_write_key(&writer, "dry_run");
     esk_json_write_bool(&writer, is_dry_run);
+    write_create(&writer, creates);
     if (esk_arguments_given(arguments, "topic")) {
         esk_json_write_key(&writer, "topic");
         esk_json_write_text(&writer, esk_arguments_text(arguments, "topic"));
@@ -174,13 +182,17 @@ static int confirm_moves(struct esk_session *session, const char *path,
         return esk_print_error(ESK_EXIT_FAILED, "%s has no commits: name a topic with --topic",
                                group);
     }
+    bool creates = field(preview, "created").type == ESK_JSON_BOOL;
     esk_listing_table(&session->out, preview, "moves", columns);
     if (esk_arguments_given(session->arguments, "dry-run")) {
-        esk_buffer_format(&session->out, "dry run: %s was not moved\n", group);
+        esk_buffer_format(&session->out, "dry run: %s was not %s\n", group,
+                          creates ? "created" : "moved");
         return esk_session_flush(session);
     }
     int code = esk_session_flush(session);
-    code = code != ESK_EXIT_DONE ? code : esk_confirm(session, "Move the group?");
+    code = code != ESK_EXIT_DONE
+               ? code
+               : esk_confirm(session, creates ? "Create the group?" : "Move the group?");
     if (code != ESK_EXIT_DONE) {
         return code;
     }
@@ -188,10 +200,12 @@ static int confirm_moves(struct esk_session *session, const char *path,
     esk_buffer_init(&body);
     struct esk_json_writer writer = esk_json_writer(&body);
     esk_json_open_object(&writer);
+    write_create(&writer, creates);
     esk_json_write_key(&writer, "moves");
     esk_json_copy(&writer, &moves, ESK_JSON_AS_READ);
     esk_json_close_object(&writer);
-    code = esk_listing_do(session, "POST", path, esk_buffer_slice(&body), "%s moved", group);
+    code = esk_listing_do(session, "POST", path, esk_buffer_slice(&body), "%s %s", group,
+                          creates ? "did not exist, and was created" : "moved");
     esk_buffer_fini(&body);
     return code;
 }
@@ -204,23 +218,46 @@ static bool lacks_group(const struct esk_http_answer *answer) {
            memmem(answer->body.data, answer->body.size, words, strlen(words)) != NULL;
 }
 
-int esk_group_seek(struct esk_session *session) {
-    char *path = esk_path("/groups/", session->arguments->arguments[0], "/seek");
-    bool previews = !session->is_json || esk_arguments_given(session->arguments, "dry-run");
-    struct esk_json_value root;
-    struct esk_buffer body;
-    esk_buffer_init(&body);
-    int code = write_request(session->arguments, previews, &body);
-    if (code == ESK_EXIT_DONE) {
-        code = esk_session_call(session, "POST", path, esk_buffer_slice(&body), &root);
+/* A time in milliseconds is a valid offset, which would skip the whole backlog. */
+static void warn_of_clamping(const char *place, const struct esk_json_value *root) {
+    struct esk_json_iterator each = esk_json_field_elements(root, "moves");
+    uint64_t offset = 0, count = 0;
+    (void)esk_number_read(place, ESK_TOOL_INTEGER, &offset);
+    for (struct esk_json_value move; esk_json_next_element(&each, &move);) {
+        count += esk_json_field_number(&move, "to") < offset;
     }
+    if (count > 0) {
+        (void)esk_print_error(0,
+                              "offset %s is beyond the end of %" PRIu64
+                              " partition%s, where the group skips all records; for a time in "
+                              "milliseconds, write @%s",
+                              place, count, count == 1 ? "" : "s", place);
+    }
+}
+
+int esk_group_seek(struct esk_session *session) {
+    const struct esk_arguments *arguments = session->arguments;
+    const struct esk_http_answer *answer = &session->client.answer;
+    char *path = esk_path("/groups/", arguments->arguments[0], "/seek");
+    bool previews = !session->is_json || esk_arguments_given(arguments, "dry-run");
+    struct esk_json_value root;
+    struct esk_buffer body = {0};
+    int code = ESK_EXIT_DONE;
+    /* Only a missing group makes esk send `create`, which earlier releases refuse. */
+    for (int creates = 0; creates <= esk_arguments_given(arguments, "topic") &&
+                          code == ESK_EXIT_DONE && (!creates || lacks_group(answer));
+         creates++) {
+        body.size = 0;
+        code = write_request(arguments, previews, creates, &body);
+        code = code ? code : esk_session_exchange(session, "POST", path, esk_buffer_slice(&body));
+    }
+    code = code == ESK_EXIT_DONE ? esk_session_read(session, answer, &root) : code;
     if (code == ESK_EXIT_DONE) {
+        warn_of_clamping(arguments->arguments[1], &root);
         code = session->is_json ? esk_session_print_answer(session)
                                 : confirm_moves(session, path, &root);
-    } else if (lacks_group(&session->client.answer)) {
-        (void)esk_print_error(
-            code, "to create the group, commit an offset: esk group commit %s TOPIC 0 0",
-            session->arguments->arguments[0]);
+    } else if (lacks_group(answer)) {
+        (void)esk_print_error(code, "to create the group, name a topic with --topic");
     }
     esk_buffer_fini(&body);
     free(path);

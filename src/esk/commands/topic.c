@@ -154,6 +154,26 @@ int esk_topic_describe(struct esk_session *session) {
     return esk_warn_of_partitions(&root) ? ESK_EXIT_FAILED : code;
 }
 
+static int reset_settings(struct esk_session *session, const char *config_path) {
+    const struct esk_tool_value *names = esk_arguments_value(session->arguments, "reset");
+    enum esk_setting_id id;
+    int code = ESK_EXIT_DONE;
+    for (uint32_t i = 0; i < names->count; i++) {
+        if (!esk_topic_settings_find(esk_slice_text(names->texts[i]), &id)) {
+            return esk_print_error(ESK_EXIT_USAGE, "--reset '%s': there is no such setting",
+                                   names->texts[i]);
+        }
+    }
+    for (uint32_t i = 0; i < names->count && code == ESK_EXIT_DONE; i++) {
+        struct esk_json_value root;
+        (void)esk_topic_settings_find(esk_slice_text(names->texts[i]), &id);
+        char *path = esk_text_format("%s/%s", config_path, esk_topic_settings[id].name);
+        code = esk_session_call(session, "DELETE", path, esk_slice(NULL, 0), &root);
+        free(path);
+    }
+    return code;
+}
+
 int esk_topic_config_command(struct esk_session *session) {
     const struct esk_arguments *arguments = session->arguments;
     struct esk_error error;
@@ -167,9 +187,12 @@ int esk_topic_config_command(struct esk_session *session) {
     }
     char *path = esk_path("/topics/", arguments->arguments[0], "/config");
     struct esk_json_value root;
-    int code = arguments->count > 1
+    int code = reset_settings(session, path);
+    if (code == ESK_EXIT_DONE) {
+        code = arguments->count > 1
                    ? esk_session_call(session, "PUT", path, esk_buffer_slice(&body), &root)
                    : esk_session_get(session, path, &root);
+    }
     free(path);
     esk_buffer_fini(&body);
     if (code != ESK_EXIT_DONE || session->is_json) {

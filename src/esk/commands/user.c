@@ -7,6 +7,7 @@
 #include "esk/output/listing.h"
 #include "model/names.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <termios.h>
@@ -60,6 +61,10 @@ static int read_password(const char *path, struct esk_buffer *password) {
     if (memchr(password->data, '\n', password->size) != NULL ||
         !esk_utf8_valid(esk_buffer_slice(password))) {
         return esk_print_error(ESK_EXIT_FAILED, "the password must be one line of UTF-8 text");
+    }
+    if (isspace(password->data[0]) || isspace(password->data[password->size - 1])) {
+        (void)esk_print_error(0, "the password begins or ends with white space, which a login must "
+                                 "include; remove it if it is a mistake");
     }
     return ESK_EXIT_DONE;
 }

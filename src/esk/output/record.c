@@ -7,6 +7,8 @@
 
 /* --- Parsing a record from JSON --- */
 
+#include <stdlib.h>
+
 struct reader {
     bool is_base64;
     struct esk_arena *arena;
@@ -50,6 +52,69 @@ static enum esk_err add_header(const struct reader *reader, struct esk_slice nam
     return read_bytes(reader, "a header", value, &header->value);
 }
 
+static bool is_word(const struct esk_json_value *value, const char *word) {
+    return value->type == ESK_JSON_STRING && esk_slice_equal(value->string, esk_slice_text(word));
+}
+
+/* Applies a member such as "value_encoding" to the reader, if the object has it. */
+static enum esk_err read_encoding(const struct esk_json_value *object, const char *name,
+                                  struct reader *reader) {
+    struct esk_json_value value;
+    if (!esk_json_find(object, name, &value)) {
+        return ESK_OK;
+    }
+    reader->is_base64 = is_word(&value, "base64");
+    if (is_word(&value, "schema")) {
+        return esk_fail(reader->error, ESK_ERR_INVALID,
+                        "%s is schema, so the record's bytes are unknown; copy records with esk "
+                        "consume --json --encoding base64",
+                        name);
+    }
+    return reader->is_base64 || is_word(&value, "utf8")
+               ? ESK_OK
+               : esk_fail(reader->error, ESK_ERR_INVALID, "%s must be utf8 or base64", name);
+}
+
+/* Orders headers by name, and otherwise keeps their order. */
+static int compare_places(const void *one, const void *other) {
+    const struct esk_record_header *a = *(const struct esk_record_header *const *)one;
+    const struct esk_record_header *b = *(const struct esk_record_header *const *)other;
+    int order = esk_slice_compare(a->name, b->name);
+    return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* Reads the headers that a search returns, each with its own encodings. */
+static enum esk_err read_header_list(const struct reader *reader, struct esk_json_value headers,
+                                     struct esk_tool_record *record) {
+    size_t count = esk_json_count(&headers);
+    struct esk_record_header *found =
+        esk_arena_alloc_array(reader->arena, count + 1, sizeof *found);
+    const struct esk_record_header **places =
+        esk_arena_alloc_array(reader->arena, count + 1, sizeof(void *));
+    struct esk_json_iterator each = esk_json_each(&headers);
+    struct esk_json_value header;
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; err == ESK_OK && i < count && esk_json_next_element(&each, &header); i++) {
+        struct reader names = *reader, values = *reader;
+        err = read_encoding(&header, "name_encoding", &names);
+        err = err ? err : read_encoding(&header, "value_encoding", &values);
+        err = err ? err
+                  : read_bytes(&names, "a header", field_or_null(&header, "name"), &found[i].name);
+        err =
+            err ? err
+                : read_bytes(&values, "a header", field_or_null(&header, "value"), &found[i].value);
+        places[i] = &found[i];
+    }
+    if (err == ESK_OK) {
+        qsort(places, count, sizeof(void *), compare_places);
+        record->headers = esk_arena_alloc_array(reader->arena, count + 1, sizeof *found);
+        for (; record->header_count < count; record->header_count++) {
+            record->headers[record->header_count] = *places[record->header_count];
+        }
+    }
+    return err;
+}
+
 static enum esk_err read_headers(const struct reader *reader, struct esk_json_value headers,
                                  struct esk_tool_record *record) {
     if (headers.type != ESK_JSON_OBJECT) {
@@ -81,29 +146,6 @@ static enum esk_err read_headers(const struct reader *reader, struct esk_json_va
     return err;
 }
 
-static bool is_word(const struct esk_json_value *value, const char *word) {
-    return value->type == ESK_JSON_STRING && esk_slice_equal(value->string, esk_slice_text(word));
-}
-
-/* Applies a member such as "value_encoding" to the reader, if the object has it. */
-static enum esk_err read_encoding(const struct esk_json_value *object, const char *name,
-                                  struct reader *reader) {
-    struct esk_json_value value;
-    if (!esk_json_find(object, name, &value)) {
-        return ESK_OK;
-    }
-    reader->is_base64 = is_word(&value, "base64");
-    if (is_word(&value, "schema")) {
-        return esk_fail(reader->error, ESK_ERR_INVALID,
-                        "%s is schema, so the record's bytes are unknown; copy records with esk "
-                        "consume --json --encoding base64",
-                        name);
-    }
-    return reader->is_base64 || is_word(&value, "utf8")
-               ? ESK_OK
-               : esk_fail(reader->error, ESK_ERR_INVALID, "%s must be utf8 or base64", name);
-}
-
 /* Reads everything but the key and the value. */
 static enum esk_err read_rest(const struct reader *reader, const struct esk_json_value *object,
                               struct esk_tool_record *record) {
@@ -111,7 +153,10 @@ static enum esk_err read_rest(const struct reader *reader, const struct esk_json
     enum esk_err err = read_number(object, "partition", &record->partition, error);
     err = err ? err : read_number(object, "offset", &record->offset, error);
     err = err ? err : read_number(object, "timestamp_ms", &record->timestamp_ms, error);
-    return err ? err : read_headers(reader, field_or_null(object, "headers"), record);
+    struct esk_json_value headers = field_or_null(object, "headers");
+    bool is_list = headers.type == ESK_JSON_ARRAY &&
+                   field_or_null(object, "header_count").type == ESK_JSON_INT64;
+    return err ? err : (is_list ? read_header_list : read_headers)(reader, headers, record);
 }
 
 enum esk_err esk_tool_record_read(const struct esk_json_value *object, bool is_base64,

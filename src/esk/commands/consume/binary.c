@@ -104,6 +104,11 @@ int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor 
     if (result != ESK_CLIENT_OK) {
         return esk_binary_print_error(consumer->session, &error);
     }
+    bool has_moved = batch.count > 0 || batch.next_offset != cursor->offset;
+    if (consumer->is_following && has_moved &&
+        eski_consume_check_topic(consumer, cursor) != ESK_EXIT_DONE) {
+        return ESK_EXIT_FAILED;
+    }
     cursor->end = batch.high_watermark;
     return eski_consume_finish(consumer, cursor, print_batch(consumer, cursor, &batch));
 }

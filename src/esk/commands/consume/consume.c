@@ -20,6 +20,7 @@
 char *eski_consume_path(const struct eski_consume_state *consumer, const struct eski_cursor *cursor,
                         uint32_t wait_ms) {
     uint64_t most = consumer->left < ANSWER_RECORDS_MAX ? consumer->left : ANSWER_RECORDS_MAX;
+    most = most < cursor->until - cursor->offset ? most : cursor->until - cursor->offset;
     char query[192];
     snprintf(query, sizeof(query),
              "/consume?partition=%" PRIu32 "&offset=%" PRIu64 "&max_records=%" PRIu64
@@ -40,6 +41,9 @@ int eski_consume_print(struct eski_consume_state *consumer, struct eski_cursor *
     }
     if (offset < cursor->offset) {
         eski_consume_advance(consumer, cursor, offset, false);
+    }
+    if (offset >= cursor->until) {
+        return ESK_EXIT_DONE;
     }
     esk_printer_put(&consumer->printer, record);
     int code = eski_consume_deliver(consumer, cursor);
@@ -70,6 +74,12 @@ static int print_records(struct eski_consume_state *consumer, struct eski_cursor
         struct esk_slice source = decodes ? esk_json_source_next(&sources) : esk_slice(NULL, 0);
         struct esk_tool_record record;
         int code = esk_printer_read(&consumer->printer, &element, source, &record);
+        if (code == ESK_EXIT_DONE && consumer->printer.form == ESK_PRINT_TEXT && !decodes &&
+            !esk_tool_record_is_text(&record)) { /* Only a search returns such a record. */
+            cursor->offset = (uint64_t)record.offset;
+            eski_consume_stop(consumer, cursor);
+            return ESK_EXIT_DONE;
+        }
         code = code == ESK_EXIT_DONE ? eski_consume_print(consumer, cursor, &record) : code;
         if (code != ESK_EXIT_DONE) {
             return code;
@@ -119,6 +129,38 @@ void eski_consume_stop(struct eski_consume_state *consumer, struct eski_cursor *
         cursor->partition, cursor->offset);
 }
 
+static int check_topic_id(struct eski_consume_state *consumer, const struct esk_json_value *root) {
+    uint64_t topic_id = esk_json_field_number(root, "topic_id"); /* 0 from an older broker. */
+    consumer->topic_id = consumer->topic_id != 0 ? consumer->topic_id : topic_id;
+    if (topic_id != 0 && topic_id != consumer->topic_id) {
+        return esk_print_error(ESK_EXIT_FAILED,
+                               "the topic %s was deleted meanwhile; run the command again to read "
+                               "the new topic of that name",
+                               consumer->topic);
+    }
+    return ESK_EXIT_DONE;
+}
+
+int eski_consume_check_topic(struct eski_consume_state *consumer,
+                             const struct eski_cursor *cursor) {
+    struct esk_session *session = consumer->session;
+    struct esk_json_value root;
+    struct esk_error error;
+    bool was_sent;
+    char *query =
+        esk_text_format("/consume?partition=%" PRIu32 "&offset=%" PRId64 "&with_topic_id=1",
+                        cursor->partition, INT64_MAX);
+    char *path = esk_path("/topics/", consumer->topic, query);
+    enum esk_err err = esk_session_try(session, "GET", path, esk_slice(NULL, 0), &was_sent, &error);
+    free(path);
+    free(query);
+    err = err ? err
+              : esk_json_document_parse(session->document,
+                                        esk_buffer_slice(&session->client.answer.body), &root,
+                                        &error);
+    return err == ESK_OK ? check_topic_id(consumer, &root) : ESK_EXIT_DONE;
+}
+
 int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *cursor,
                       const struct esk_http_answer *answer) {
     struct esk_json_value root;
@@ -130,17 +172,18 @@ int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *c
     if (code != ESK_EXIT_DONE) {
         return code;
     }
-    uint64_t topic_id = esk_json_field_number(&root, "topic_id"); /* 0 from an older broker. */
-    consumer->topic_id = consumer->topic_id != 0 ? consumer->topic_id : topic_id;
-    if (topic_id != 0 && topic_id != consumer->topic_id) {
-        return esk_print_error(ESK_EXIT_FAILED,
-                               "the topic %s was deleted meanwhile; run the command again to read "
-                               "the new topic of that name",
-                               consumer->topic);
+    if ((code = check_topic_id(consumer, &root)) != ESK_EXIT_DONE) {
+        return code;
     }
     cursor->end = esk_json_field_number(&root, "high_watermark");
     return eski_consume_finish(
         consumer, cursor, print_records(consumer, cursor, &root, esk_buffer_slice(&answer->body)));
+}
+
+int eski_consume_take_records(struct eski_consume_state *consumer, struct eski_cursor *cursor,
+                              const struct esk_json_value *root) {
+    struct esk_slice body = esk_buffer_slice(&consumer->session->client.answer.body);
+    return eski_consume_finish(consumer, cursor, print_records(consumer, cursor, root, body));
 }
 
 int eski_consume_finish(struct eski_consume_state *consumer, struct eski_cursor *cursor, int code) {
@@ -175,7 +218,8 @@ static int read_next(struct eski_consume_state *consumer, struct eski_cursor *cu
  * reported. */
 static int read_partition(struct eski_consume_state *consumer, struct eski_cursor *cursor) {
     uint64_t end = UINT64_MAX;
-    while (consumer->left && cursor->offset < end && !cursor->is_stopped) {
+    while (consumer->left && cursor->offset < end && cursor->offset < cursor->until &&
+           !cursor->is_stopped) {
         uint64_t before = cursor->offset;
         int code = read_next(consumer, cursor);
         if (code != ESK_EXIT_DONE) {
@@ -191,15 +235,18 @@ static int read_partition(struct eski_consume_state *consumer, struct eski_curso
     return ESK_EXIT_DONE;
 }
 
-/* Warns about the partitions where reading stopped at an open transaction. */
-static void warn_of_transactions(struct eski_consume_state *consumer) {
+void eski_consume_warn_of_transactions(struct eski_consume_state *consumer) {
     struct esk_blocked_partition *rows = (void *)consumer->blocked.data;
     size_t kept = 0;
+    /* A search knows only the high watermark. */
+    bool is_search = consumer->session->arguments->command == &esk_tool_commands[ESK_TOOL_SEARCH] &&
+                     *esk_isolation_query(consumer->session) == '\0';
     for (size_t i = 0; i < consumer->blocked.size / sizeof *rows; i++) {
         for (size_t r = 0; r < consumer->cursor_count; r++) {
             const struct eski_cursor *cursor = &consumer->cursors[r];
-            if (cursor->partition == rows[i].partition && cursor->end == rows[i].stable_offset &&
-                cursor->offset >= cursor->end) {
+            if (cursor->partition == rows[i].partition && cursor->offset >= rows[i].stable_offset &&
+                cursor->until > rows[i].stable_offset &&
+                (is_search || cursor->end == rows[i].stable_offset)) {
                 rows[kept++] = rows[i];
                 break;
             }
@@ -219,7 +266,7 @@ int eski_consume_read(struct eski_consume_state *consumer) {
         code = read_partition(consumer, &consumer->cursors[i]);
     }
     if (code == ESK_EXIT_DONE && consumer->left > 0) {
-        warn_of_transactions(consumer);
+        eski_consume_warn_of_transactions(consumer);
     }
     return code;
 }
@@ -249,6 +296,10 @@ int esk_consume(struct esk_session *session) {
     }
     if (esk_arguments_number(arguments, "binary") && esk_arguments_number(arguments, "decode")) {
         return esk_print_error(ESK_EXIT_USAGE, "--decode cannot be used with --binary");
+    }
+    if (esk_arguments_given(arguments, "until") &&
+        (esk_arguments_given(arguments, "follow") || esk_arguments_given(arguments, "group"))) {
+        return esk_print_error(ESK_EXIT_USAGE, "--until cannot be used with --follow or --group");
     }
     code = eski_consume_init(&consumer, session, esk_arguments_text(arguments, "group"));
     /* Show progress only if stdout is a file, because a pipe's output could end up on the same

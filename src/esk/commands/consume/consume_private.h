@@ -17,6 +17,8 @@ struct eski_cursor {
     uint32_t partition;
     uint64_t offset; /* The next offset to read. */
     uint64_t end;    /* The high watermark in the last response. */
+    uint64_t start;  /* The log start offset when the command began. */
+    uint64_t until;  /* Reading stops before this offset; UINT64_MAX without --until. */
     uint64_t committed;
     struct esk_offset_gaps gaps;
     bool is_stopped; /* The next record cannot be printed, so reading has stopped. */
@@ -29,6 +31,7 @@ struct eski_consume_state {
     uint64_t topic_id;          /* 0 until a response names it. */
     const char *group;          /* NULL if offsets are not committed. */
     struct eski_member *member; /* NULL unless consuming as a group member. */
+    bool is_following;
     bool is_outdated; /* The group has rebalanced, so other members may own the partitions. */
     bool has_stopped; /* At least one cursor was stopped, or a partition was left out. */
     struct esk_printer printer;
@@ -73,6 +76,11 @@ char *eski_consume_path(const struct eski_consume_state *consumer, const struct 
  * not UTF-8 stops the cursor with an error message. */
 int eski_consume_take(struct eski_consume_state *consumer, struct eski_cursor *cursor,
                       const struct esk_http_answer *answer);
+/* Works like eski_consume_take for the session's last response, which is parsed already. */
+int eski_consume_take_records(struct eski_consume_state *consumer, struct eski_cursor *cursor,
+                              const struct esk_json_value *root);
+/* Warns about the partitions where reading stopped at an open transaction. */
+void eski_consume_warn_of_transactions(struct eski_consume_state *consumer);
 /* Commits the cursor's offset if there is a group and the offset has changed. */
 int eski_consume_commit(struct eski_consume_state *consumer, struct eski_cursor *cursor);
 /* Moves the cursor to a response's next offset. If the cursor was beyond the partition's end, it
@@ -91,6 +99,9 @@ void eski_consume_deliver_end(struct eski_consume_state *consumer);
 int eski_consume_finish(struct eski_consume_state *consumer, struct eski_cursor *cursor, int code);
 /* Stops a cursor whose next record is not UTF-8, and prints an error. */
 void eski_consume_stop(struct eski_consume_state *consumer, struct eski_cursor *cursor);
+/* Fails if the topic is not the one that it was at the first call. ES01 does not tell, so this asks
+ * over HTTP, and succeeds if there is no response. */
+int eski_consume_check_topic(struct eski_consume_state *consumer, const struct eski_cursor *cursor);
 /* Fetches from the cursor over ES01, and handles the records as eski_consume_take does. */
 int eski_consume_binary(struct eski_consume_state *consumer, struct eski_cursor *cursor);
 /* Follows all partitions until --max is reached or all cursors stop. */

@@ -223,7 +223,10 @@ static bool is_any_left(const struct eski_consume_state *consumer) {
 
 int eski_consume_follow(struct eski_consume_state *consumer) {
     struct follow_state state = {.consumer = consumer};
-    int code = ESK_EXIT_DONE;
+    int code = consumer->binary && consumer->cursor_count > 0
+                   ? eski_consume_check_topic(consumer, &consumer->cursors[0])
+                   : ESK_EXIT_DONE;
+    consumer->is_following = true;
     state.followers = esk_alloc(CONNECTIONS_MAX * sizeof(*state.followers));
     reset_followers(&state, consumer->cursor_count);
     while (code == ESK_EXIT_DONE && is_any_left(consumer)) {

@@ -31,8 +31,9 @@ static size_t take_assignment(struct eski_consume_state *consumer,
         }
         bool is_kept =
             old < consumer->cursor_count && consumer->cursors[old].partition == partition;
-        cursors[count++] =
-            is_kept ? consumer->cursors[old] : (struct eski_cursor){.partition = partition};
+        cursors[count++] = is_kept
+                               ? consumer->cursors[old]
+                               : (struct eski_cursor){.partition = partition, .until = UINT64_MAX};
         gained += !is_kept;
     }
     free(consumer->cursors);

@@ -54,6 +54,7 @@ static int find_one_by_one(struct eski_consume_state *consumer,
         cursor->partition = (uint32_t)number;
         code = find_by_time(consumer, INT64_MAX, cursor);
         cursor->offset = 0;
+        cursor->until = UINT64_MAX;
     }
     return code;
 }
@@ -67,9 +68,11 @@ static int find_partitions(struct eski_consume_state *consumer,
     struct esk_json_value partitions;
     struct esk_json_value partition;
     /* A command that keeps running would never read a partition that it left out. */
+    const struct esk_tool_command *command = session->arguments->command;
     bool is_partial = asked->count == 0 && !consumer->group &&
-                      session->arguments->command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
-                      !esk_arguments_number(session->arguments, "follow");
+                      (command == &esk_tool_commands[ESK_TOOL_SEARCH] ||
+                       (command == &esk_tool_commands[ESK_TOOL_CONSUME] &&
+                        !esk_arguments_number(session->arguments, "follow")));
     char *path = esk_path("/topics/", consumer->topic, is_partial ? "?partial=true" : "");
     int code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0));
     free(path);
@@ -93,6 +96,8 @@ static int find_partitions(struct eski_consume_state *consumer,
         consumer->cursors[consumer->cursor_count++] = (struct eski_cursor){
             .partition = (uint32_t)esk_json_field_number(&partition, "partition"),
             .end = esk_json_field_number(&partition, "high_watermark"),
+            .start = esk_json_field_number(&partition, "start_offset"),
+            .until = UINT64_MAX,
             .gaps = esk_gaps_read(&partition),
         };
     }
@@ -165,7 +170,7 @@ bool eski_consume_add_new_partitions(struct eski_consume_state *consumer) {
     }
     consumer->cursors = esk_realloc(consumer->cursors, count * sizeof(*consumer->cursors));
     for (size_t i = consumer->cursor_count; i < count; i++) {
-        consumer->cursors[i] = (struct eski_cursor){.partition = (uint32_t)i};
+        consumer->cursors[i] = (struct eski_cursor){.partition = (uint32_t)i, .until = UINT64_MAX};
     }
     consumer->cursor_count = count;
     return true;
@@ -208,33 +213,49 @@ static bool read_start(const char *text, struct start *start) {
            start->number <= INT64_MAX;
 }
 
+static int read_place(const struct esk_arguments *arguments, const char *option,
+                      struct start *place) {
+    const char *text = esk_arguments_text(arguments, option);
+    return read_start(text, place)
+               ? ESK_EXIT_DONE
+               : esk_print_error(ESK_EXIT_USAGE,
+                                 "--%s '%s': expected a number, start or end; -5 for the last "
+                                 "five; or a time, as @2026-12-24T08:00 or @-1h%s",
+                                 option, text, esk_timestamp_hint(text));
+}
+
+static int move_to(const struct eski_consume_state *consumer, struct start place,
+                   struct eski_cursor *cursor) {
+    if (place.kind == AT_TIME) {
+        return find_by_time(consumer, place.number, cursor);
+    }
+    cursor->offset = place.kind == AT_OFFSET ? place.number
+                     : place.number < cursor->end
+                         ? esk_offset_before(&cursor->gaps, cursor->end, place.number)
+                         : 0;
+    return ESK_EXIT_DONE;
+}
+
 static int find_starts(struct eski_consume_state *consumer) {
     const struct esk_arguments *arguments = consumer->session->arguments;
-    const char *offset = esk_arguments_text(arguments, "offset");
-    struct start start;
+    bool has_until = arguments->command != &esk_tool_commands[ESK_TOOL_TOPIC_TAIL] &&
+                     esk_arguments_given(arguments, "until");
+    struct start start = {0}, until = {0};
     if (consumer->group && esk_arguments_given(arguments, "offset")) {
         return esk_print_error(ESK_EXIT_USAGE, "--offset and --group cannot be used together");
     }
-    if (!read_start(offset, &start)) {
-        return esk_print_error(ESK_EXIT_USAGE,
-                               "--offset '%s': expected a number, start or end; -5 for the last "
-                               "five; or a time, as @2026-12-24T08:00 or @-1h%s",
-                               offset, esk_timestamp_hint(offset));
-    }
     const struct esk_tool_value *asked = esk_arguments_value(arguments, "partition");
-    int code = find_partitions(consumer, asked);
-    if (code == ESK_EXIT_DONE) {
-        code = choose_partitions(consumer, asked);
-    }
+    int code = read_place(arguments, "offset", &start);
+    code = code == ESK_EXIT_DONE && has_until ? read_place(arguments, "until", &until) : code;
+    code = code == ESK_EXIT_DONE ? find_partitions(consumer, asked) : code;
+    code = code == ESK_EXIT_DONE ? choose_partitions(consumer, asked) : code;
     for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count; i++) {
         struct eski_cursor *cursor = &consumer->cursors[i];
-        if (start.kind == AT_TIME) {
-            code = find_by_time(consumer, start.number, cursor);
-        } else if (start.kind == AT_OFFSET) {
-            cursor->offset = start.number;
-        } else if (start.number < cursor->end) {
-            cursor->offset = esk_offset_before(&cursor->gaps, cursor->end, start.number);
+        if (has_until) {
+            code = move_to(consumer, until, cursor);
+            cursor->until = cursor->offset;
         }
+        code = code == ESK_EXIT_DONE ? move_to(consumer, start, cursor) : code;
     }
     return code;
 }

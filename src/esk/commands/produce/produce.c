@@ -24,6 +24,7 @@ struct command {
     const char *record_key;
     const char *key_field;
     bool takes_records;
+    bool keeps_partitions;
     bool is_undecided; /* The first non-blank line will decide takes_records. */
     int64_t partition; /* -1 without --partition */
     uint64_t empty;    /* The blank lines that were skipped. */
@@ -158,6 +159,9 @@ static int take_line(struct eski_produce_state *producer, struct esk_slice line)
             record.partition = command->partition;
             record.offset = -1;
         }
+        if (command->keeps_partitions && record.partition >= 0) {
+            record.offset = -1; /* Such a record names the partition that it is for. */
+        }
         return eski_produce_add(producer, &record);
     }
     struct eski_input_line place = {esk_lines_name(&producer->lines), producer->lines.number};
@@ -219,6 +223,13 @@ static int check_options(const struct esk_arguments *arguments) {
         return esk_print_error(
             ESK_EXIT_USAGE, "--expected-offset needs --partition, and cannot be used with --batch");
     }
+    if (esk_arguments_given(arguments, "keep-partitions") &&
+        (esk_arguments_given(arguments, "partition") ||
+         !(esk_arguments_given(arguments, "records") || esk_arguments_given(arguments, "json")))) {
+        return esk_print_error(
+            ESK_EXIT_USAGE,
+            "--keep-partitions needs --records, and cannot be used with --partition");
+    }
     if (separator && !*separator) {
         return esk_print_error(ESK_EXIT_USAGE, "--key-separator must not be empty");
     }
@@ -276,6 +287,7 @@ int esk_produce(struct esk_session *session) {
         .record_key = esk_arguments_text(arguments, "record-key"),
         .key_field = esk_arguments_text(arguments, "key-field"),
         .takes_records = esk_arguments_given(arguments, "records"),
+        .keeps_partitions = esk_arguments_given(arguments, "keep-partitions"),
         .partition = partition->count ? (int64_t)partition->number : -1,
     };
     command.takes_plain_lines = !keeps_bytes && !command.separator && !command.record_key &&

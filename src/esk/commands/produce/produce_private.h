@@ -30,6 +30,7 @@ struct eski_topic_route {
     enum esk_partitioner partitioner;
     uint64_t seen_ms;
     uint32_t round_robin; /* The counter that spreads records without a key. */
+    bool has_moved_key;   /* A copied record with a key got another partition than it had. */
     bool is_fixed;        /* The route is never refreshed. */
 };
 

@@ -56,8 +56,17 @@ static int64_t partition_of(struct eski_topic_route *route, const struct esk_too
         return record->partition;
     }
     if (record->key.data) {
-        return esk_partition_for_key(route->partitioner, record->key,
-                                     (int32_t)route->partition_count);
+        int64_t partition =
+            esk_partition_for_key(route->partitioner, record->key, (int32_t)route->partition_count);
+        if (record->partition >= 0 && record->partition != partition && !route->has_moved_key) {
+            route->has_moved_key = true;
+            (void)esk_print_error(0,
+                                  "a key moves from partition %" PRId64 " to %" PRId64
+                                  ", because this topic has another partitioner or number of "
+                                  "partitions; --keep-partitions keeps each record's partition",
+                                  record->partition, partition);
+        }
+        return partition;
     }
     return (record->partition >= 0 ? record->partition : route->round_robin++) %
            route->partition_count;

@@ -196,7 +196,7 @@ static bool read_number(struct esk_slice text, int64_t *number) {
 
 enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct esk_slice value,
                                 struct esk_error *error) {
-    if (parameter->is_given) {
+    if (parameter->is_given && !parameter->may_repeat) {
         return esk_fail(error, ESK_ERR_INVALID, "%s is given twice", parameter->name);
     }
     parameter->is_given = true;
@@ -209,6 +209,17 @@ enum esk_err esk_parameter_read(struct esk_query_parameter *parameter, struct es
         return out_of_range(parameter->name, parameter->low, parameter->high, error);
     }
     return ESK_OK;
+}
+
+bool esk_query_next_of(struct esk_request *request, struct esk_slice *query, const char *name,
+                       struct esk_slice *value) {
+    for (struct esk_slice found; esk_http_query_next(query, &found, value);) {
+        if (esk_http_query_decode(found, &request->arena, &found) &&
+            esk_slice_equal(found, esk_slice_text(name))) {
+            return esk_http_query_decode(*value, &request->arena, value);
+        }
+    }
+    return false;
 }
 
 enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parameter *parameters,

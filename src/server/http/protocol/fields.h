@@ -32,6 +32,7 @@ void esk_request_warn(struct esk_request *request, const char *format, ...)
 struct esk_query_parameter {
     const char *name;
     bool is_text;
+    bool may_repeat;   /* The handler reads the values with esk_query_next_of. */
     int64_t low, high; /* The inclusive range of a number. */
     bool is_given;
     int64_t number;
@@ -39,6 +40,9 @@ struct esk_query_parameter {
 };
 enum esk_err esk_query_read(struct esk_request *request, struct esk_query_parameter *parameters,
                             size_t count, struct esk_error *error);
+/* Takes the next value of a parameter from *query, which esk_query_read has accepted. */
+bool esk_query_next_of(struct esk_request *request, struct esk_slice *query, const char *name,
+                       struct esk_slice *value);
 /* Interprets the `isolation` parameter: read_committed (the default) or read_uncommitted. */
 enum esk_err esk_isolation_read(const struct esk_query_parameter *given, bool *shows_uncommitted,
                                 struct esk_error *error);

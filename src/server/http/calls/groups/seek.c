@@ -133,7 +133,8 @@ static enum esk_err read_target(struct seek_call *call, const struct esk_json_va
         return esk_fail(error, ESK_ERR_INVALID, "to must be start, end, time or offset");
     }
     call->seek.target = (enum esk_seek_target)(target - targets);
-    const char *const known[] = {"to", "topic", "partitions", "dry_run", target->field, NULL};
+    const char *const known[] = {"to",     "topic",       "partitions", "dry_run",
+                                 "create", target->field, NULL};
     enum esk_err err = esk_body_check("", body, known, error);
     if (err == ESK_OK && target->field != NULL) {
         err = read_number(body, target->field, INT64_MAX, &call->seek.value, error);
@@ -150,7 +151,7 @@ static enum esk_err read_target(struct seek_call *call, const struct esk_json_va
 
 enum esk_err eski_group_seek_read(struct esk_request *request, const struct esk_json_value *body,
                                   struct esk_error *error) {
-    static const char *const known[] = {"moves", "dry_run", NULL};
+    static const char *const known[] = {"moves", "dry_run", "create", NULL};
     struct seek_call *call = esk_request_call(request, sizeof *call);
     struct esk_json_value value;
     enum esk_err err = esk_request_group(request, error);
@@ -158,11 +159,14 @@ enum esk_err eski_group_seek_read(struct esk_request *request, const struct esk_
     if (err) {
         return err;
     }
-    if (esk_json_find(body, "dry_run", &value)) {
-        if (value.type != ESK_JSON_BOOL) {
-            return esk_fail(error, ESK_ERR_INVALID, "dry_run must be true or false");
+    bool *const switches[] = {&call->seek.is_dry_run, &call->seek.may_create};
+    for (size_t i = 0; i < 2; i++) {
+        if (esk_json_find(body, known[i + 1], &value)) {
+            if (value.type != ESK_JSON_BOOL) {
+                return esk_fail(error, ESK_ERR_INVALID, "%s must be true or false", known[i + 1]);
+            }
+            *switches[i] = value.boolean;
         }
-        call->seek.is_dry_run = value.boolean;
     }
     if (!esk_json_find(body, "moves", &value)) {
         return read_target(call, body, error);
@@ -204,6 +208,10 @@ static bool fill_moves(struct esk_request *request, struct esk_buffer *out) {
         esk_json_write_string(&writer, call->seek.group);
         esk_json_write_key(&writer, "dry_run");
         esk_json_write_bool(&writer, call->seek.is_dry_run);
+        if (call->seek.is_created) {
+            esk_json_write_key(&writer, "created");
+            esk_json_write_bool(&writer, true);
+        }
         esk_json_write_key(&writer, "moves");
         esk_json_open_array(&writer);
     }

@@ -9,6 +9,8 @@
 #include "server/http/calls/calls_private.h"
 #include "server/http/calls/records/decoding_private.h"
 
+#define ESKI_CONDITIONS_MAX 16
+
 struct eski_record_view {
     struct esk_browse browse;
     uint64_t preview_bytes; /* The most bytes shown of the key, of the value and of the headers. */
@@ -17,8 +19,10 @@ struct eski_record_view {
     bool checks;            /* Say why a key or value does not fit the topic's schema. */
     bool is_compacted;      /* With `checks`: an empty value is a tombstone. */
     struct esk_schema_validator *validator; /* With `checks`; NULL if the topic has no schema. */
-    struct esk_field_filter where;          /* Applies if browse.is_selective is set. */
-    struct esk_shown_text key, contains;
+    struct eski_condition *conditions;      /* In the request's arena. */
+    size_t condition_count;
+    bool ignores_case;
+    struct esk_buffer plain_text; /* A part of a record without escapes, or in small letters. */
     struct eski_decoder decoder;
     uint64_t counted_steps; /* The decoder's work that the browse has been told about. */
     /* For a view that renders in the loop: its output, and the parts that are not decoded yet. */
@@ -40,10 +44,10 @@ void eski_record_view_refuse(struct esk_request *request, const struct eski_reco
 void eski_record_view_clear(struct eski_record_view *view);
 void eski_record_view_fini(struct eski_record_view *view);
 
-/* view_search.c: sets up the browse for decode=schema, check=schema and `where`. */
+/* view_search.c: sets up the browse for decode=schema, check=schema and the query's conditions. */
 enum esk_err eski_record_view_search(struct esk_request *request, struct eski_record_view *view,
-                                     const struct esk_query_parameter *where,
                                      struct esk_error *error);
+void eski_record_view_clear_search(struct eski_record_view *view);
 /* view_check.c: takes the topic's current schemas for check=schema. Call it in the loop. */
 void eski_record_view_prepare_check(struct eski_record_view *view);
 /* Writes NAME_violation if the key or value does not fit. Call it on a helper thread. */

@@ -21,6 +21,9 @@ enum {
     KEY,
     CONTAINS,
     WHERE,
+    HEADER,
+    IGNORE_CASE,
+    UNTIL,
     CHECK,
     MAX_RECORDS,
     PREVIEW,
@@ -69,9 +72,12 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [TIMESTAMP] = {.name = "timestamp_ms", .high = INT64_MAX - 1, .number = -1},
         [ORDER] = {.name = "order", .is_text = true},
         [PARTIAL] = {.name = "partial", .is_text = true},
-        [KEY] = {.name = "key", .is_text = true},
-        [CONTAINS] = {.name = "contains", .is_text = true},
-        [WHERE] = {.name = "where", .is_text = true},
+        [KEY] = {.name = "key", .is_text = true, .may_repeat = true},
+        [CONTAINS] = {.name = "contains", .is_text = true, .may_repeat = true},
+        [WHERE] = {.name = "where", .is_text = true, .may_repeat = true},
+        [HEADER] = {.name = "header", .is_text = true, .may_repeat = true},
+        [IGNORE_CASE] = {.name = "ignore_case", .is_text = true},
+        [UNTIL] = {.name = "until_offset", .high = INT64_MAX},
         [CHECK] = {.name = "check", .is_text = true},
         [MAX_RECORDS] = {.name = "max_records",
                          .low = 1,
@@ -88,23 +94,14 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
         [NEXT] = {.name = "next", .is_text = true},
     };
     enum esk_err err = esk_request_topic(request, error);
-    if (err == ESK_OK) {
-        err = esk_query_read(request, given, COUNT, error);
-    }
-    if (err == ESK_OK) {
-        err = read_choice(&given[ORDER], "oldest", "newest", &browse->newest_first, error);
-    }
-    if (err == ESK_OK) {
-        err = read_encoding(&given[ENCODING], "utf8", view, error);
-    }
-    if (err == ESK_OK) {
-        err = read_encoding(&given[DECODE], "auto", view, error);
-    }
+    err = err ? err : esk_query_read(request, given, COUNT, error);
+    err = err ? err : read_choice(&given[ORDER], "oldest", "newest", &browse->newest_first, error);
+    err = err ? err : read_encoding(&given[ENCODING], "utf8", view, error);
+    err = err ? err : read_encoding(&given[DECODE], "auto", view, error);
     err = err ? err : eski_decoder_read_unions(&view->decoder, &given[UNIONS], error);
-    if (err == ESK_OK) {
-        err = esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
-    }
+    err = err ? err : esk_isolation_read(&given[ISOLATION], &browse->shows_uncommitted, error);
     err = err ? err : read_choice(&given[CHECK], "none", "schema", &view->checks, error);
+    err = err ? err : read_choice(&given[IGNORE_CASE], "false", "true", &view->ignores_case, error);
     err = err ? err : eski_partial_read(&given[PARTIAL], &browse->is_partial, error);
     if (err == ESK_OK && given[OFFSET].is_given && given[TIMESTAMP].is_given) {
         err = esk_fail(error, ESK_ERR_INVALID, "give offset or timestamp_ms, not both");
@@ -115,12 +112,12 @@ enum esk_err eski_record_view_read(struct esk_request *request, struct eski_reco
     browse->partition = (int32_t)given[PARTITION].number;
     browse->offset = given[OFFSET].number;
     browse->timestamp_ms = given[TIMESTAMP].number;
-    browse->key = given[KEY].text;
-    browse->contains = given[CONTAINS].text;
+    browse->has_until = given[UNTIL].is_given;
+    browse->until_offset = (uint64_t)given[UNTIL].number;
     browse->cursor = given[NEXT].text;
     browse->records_max = records_max < RECORDS_MAX ? (uint32_t)records_max : RECORDS_MAX;
     view->preview_bytes = (uint64_t)given[PREVIEW].number;
-    return err ? err : eski_record_view_search(request, view, &given[WHERE], error);
+    return err ? err : eski_record_view_search(request, view, error);
 }
 
 void eski_record_view_refuse(struct esk_request *request, const struct eski_record_view *view,
@@ -139,8 +136,7 @@ void eski_record_view_fini(struct eski_record_view *view) {
 
 void eski_record_view_clear(struct eski_record_view *view) {
     eski_decoder_clear(&view->decoder);
-    esk_shown_text_fini(&view->key);
-    esk_shown_text_fini(&view->contains);
+    eski_record_view_clear_search(view);
     esk_schema_validator_release(view->validator);
     view->validator = NULL;
 }

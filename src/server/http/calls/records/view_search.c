@@ -1,10 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Filters a browse by the decoded forms of its records. The loop collects the schemas of each read,
- * and a helper thread decides on each record. */
+/* Filters a browse by its conditions, all of which must hold. The loop collects the schemas of each
+ * read, and a helper thread decides on each record. */
 #include "server/http/calls/records/records_private.h"
+
+#include "schema/search_text.h"
 
 /* The work of one step of decoding, in the bytes by which a browse limits its work. */
 #define STEP_WORK_BYTES 2
+
+/* In the order in which they are tested, the cheapest first. */
+enum kind { KEY, HEADER, CONTAINS, WHERE, KIND_COUNT };
+static const char *const names[KIND_COUNT] = {"key", "header", "contains", "where"};
+
+struct eski_condition {
+    enum kind kind;
+    struct esk_slice header_name;
+    /* The wanted text as it was given, and with ignore_case also in small letters. A condition on
+     * a header's presence has no text. */
+    struct esk_shown_text given, folded;
+    struct esk_field_filter where;
+};
 
 static void prepare(struct esk_browse *browse, const struct esk_consume *consume) {
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
@@ -27,77 +42,181 @@ static bool decode(struct eski_decoder *decoder, const struct esk_record *record
     return err == ESK_OK;
 }
 
-static bool shows_key(struct eski_record_view *view, const struct esk_record *record) {
-    struct esk_slice json;
-    return view->key.text.data == NULL || esk_shown_text_equals(&view->key, record->key, false) ||
-           (decode(&view->decoder, record, true, &json) &&
-            esk_shown_text_equals(&view->key, json, true));
+static bool is_like(const struct eski_record_view *view, enum kind kind,
+                    struct esk_shown_text *wanted, struct esk_slice bytes, bool is_decoded) {
+    struct esk_slice text = wanted->text;
+    if (kind == CONTAINS) {
+        return view->decodes ? esk_shown_text_is_in(wanted, bytes)
+                             : bytes.size >= text.size &&
+                                   memmem(bytes.data, bytes.size, text.data, text.size) != NULL;
+    }
+    return view->decodes ? esk_shown_text_equals(wanted, bytes, is_decoded)
+                         : bytes.data != NULL && esk_slice_equal(bytes, text);
 }
 
-static bool shows_text(struct eski_record_view *view, struct esk_record record) {
-    struct esk_shown_text *text = &view->contains;
-    struct esk_slice json;
-    bool is_found = text->text.size == 0;
-    for (int is_key = 0; !is_found && is_key < 2; is_key++) {
-        is_found =
-            esk_shown_text_is_in(text, is_key ? record.key : record.value) ||
-            (decode(&view->decoder, &record, is_key, &json) && esk_shown_text_is_in(text, json));
+/* Compares the bytes as they are, and then without JSON's escapes and without capitals. */
+static bool matches(struct eski_record_view *view, struct eski_condition *condition,
+                    struct esk_slice bytes, bool is_decoded) {
+    struct esk_buffer *plain = &view->plain_text;
+    if (is_like(view, condition->kind, &condition->given, bytes, is_decoded)) {
+        return true;
     }
+    bool unescapes =
+        condition->kind == CONTAINS && bytes.size > 0 && memchr(bytes.data, '\\', bytes.size);
+    if (!unescapes && !(view->ignores_case && bytes.size > 0)) {
+        return false;
+    }
+    plain->size = 0;
+    if (unescapes) {
+        esk_search_text_unescape(bytes, plain);
+    } else {
+        esk_buffer_append(plain, bytes.data, bytes.size);
+    }
+    if (view->ignores_case) {
+        esk_search_text_fold_case(plain->data, plain->size);
+    }
+    return is_like(view, condition->kind,
+                   view->ignores_case ? &condition->folded : &condition->given,
+                   esk_buffer_slice(plain), is_decoded);
+}
+
+static bool part_matches(struct eski_record_view *view, struct eski_condition *condition,
+                         const struct esk_record *record, bool is_key) {
+    struct esk_slice json;
+    return matches(view, condition, is_key ? record->key : record->value, false) ||
+           (view->decodes && decode(&view->decoder, record, is_key, &json) &&
+            matches(view, condition, json, true));
+}
+
+static bool header_matches(struct eski_record_view *view, struct eski_condition *condition,
+                           struct esk_record record) {
+    bool is_found = false;
     for (struct esk_record_header header; !is_found && esk_record_header_next(&record, &header);) {
-        is_found =
-            esk_shown_text_is_in(text, header.name) || esk_shown_text_is_in(text, header.value);
+        is_found = condition->kind == CONTAINS
+                       ? matches(view, condition, header.name, false) ||
+                             matches(view, condition, header.value, false)
+                       : esk_slice_equal(header.name, condition->header_name) &&
+                             (condition->given.text.data == NULL ||
+                              matches(view, condition, header.value, false));
     }
     return is_found;
 }
 
 /* The result must not depend on how the record is shown. The field is looked for first with
  * Protobuf's defaults and bare unions, and then with the names of the unions' branches. */
-static bool satisfies_where(struct eski_record_view *view, const struct esk_record *record) {
+static bool satisfies_where(struct eski_record_view *view, const struct esk_field_filter *where,
+                            const struct esk_record *record) {
     struct esk_schema_workspace *workspace = &view->decoder.schemas.workspace;
     const enum esk_schema_unions shown_unions = workspace->unions;
     struct esk_slice json;
     workspace->unions = ESK_UNIONS_PLAIN;
     workspace->shows_defaults = true;
     bool is_decoded = decode(&view->decoder, record, false, &json);
-    unsigned outcomes = esk_field_filter_compare(&view->where, workspace,
-                                                 is_decoded ? json : record->value, is_decoded);
+    unsigned outcomes =
+        esk_field_filter_compare(where, workspace, is_decoded ? json : record->value, is_decoded);
     workspace->unions = ESK_UNIONS_NAMED;
     workspace->shows_defaults = false;
     if (outcomes == 0 && decode(&view->decoder, record, false, &json)) {
-        outcomes = esk_field_filter_compare(&view->where, workspace, json, true);
+        outcomes = esk_field_filter_compare(where, workspace, json, true);
     }
     workspace->unions = shown_unions;
-    return esk_field_filter_accepts(&view->where, outcomes);
+    return esk_field_filter_accepts(where, outcomes);
+}
+
+static bool holds(struct eski_record_view *view, struct eski_condition *condition,
+                  const struct esk_record *record) {
+    switch (condition->kind) {
+    case KEY:
+        return part_matches(view, condition, record, true);
+    case HEADER:
+        return header_matches(view, condition, *record);
+    case CONTAINS:
+        return part_matches(view, condition, record, false) ||
+               part_matches(view, condition, record, true) ||
+               header_matches(view, condition, *record);
+    default:
+        return satisfies_where(view, &condition->where, record);
+    }
 }
 
 static bool accepts(const struct esk_browse *browse, const struct esk_record *record,
-                    bool has_raw_match, uint64_t *work_bytes) {
+                    uint64_t *work_bytes) {
     struct eski_record_view *view = ESK_CONTAINER(browse, struct eski_record_view, browse);
     const struct esk_schema_workspace *workspace = &view->decoder.schemas.workspace;
-    bool is_accepted = (has_raw_match ||
-                        (view->decodes && shows_key(view, record) && shows_text(view, *record))) &&
-                       (!browse->is_selective || satisfies_where(view, record));
+    bool is_accepted = true;
+    for (size_t i = 0; is_accepted && i < view->condition_count; i++) {
+        *work_bytes += i > 0 ? esk_record_size(record) : 0;
+        is_accepted = holds(view, &view->conditions[i], record);
+    }
     /* This includes the work of rendering the previous record. */
     *work_bytes += (workspace->steps - view->counted_steps) * STEP_WORK_BYTES;
     view->counted_steps = workspace->steps;
     return is_accepted;
 }
 
+/* --- Reading the conditions from the query --- */
+
+static enum esk_err add_condition(struct esk_request *request, struct eski_record_view *view,
+                                  enum kind kind, struct esk_slice text, struct esk_error *error) {
+    if (view->condition_count == ESKI_CONDITIONS_MAX) {
+        return esk_fail(error, ESK_ERR_INVALID, "a search can have at most %d conditions",
+                        ESKI_CONDITIONS_MAX);
+    }
+    if (view->conditions == NULL) {
+        view->conditions =
+            esk_arena_alloc_array(&request->arena, ESKI_CONDITIONS_MAX, sizeof *view->conditions);
+    }
+    uint8_t *storage = esk_arena_alloc(&request->arena, text.size + 1);
+    if (storage == NULL || view->conditions == NULL) {
+        return esk_request_out_of_memory(error);
+    }
+    struct eski_condition *condition = &view->conditions[view->condition_count++];
+    *condition = (struct eski_condition){.kind = kind};
+    if (kind == WHERE) {
+        return esk_field_filter_parse(text, storage, &condition->where, error);
+    }
+    if (kind == HEADER) {
+        const uint8_t *equals = text.size > 0 ? memchr(text.data, '=', text.size) : NULL;
+        size_t size = equals != NULL ? (size_t)(equals - text.data) : text.size;
+        condition->header_name = esk_slice(text.data, size);
+        text = equals != NULL ? esk_slice(equals + 1, text.size - size - 1) : esk_slice(NULL, 0);
+    }
+    if (text.size > 0) {
+        esk_search_text_fold_case(memcpy(storage, text.data, text.size), text.size);
+    }
+    condition->given.text = text;
+    condition->folded.text = esk_slice(storage, text.size);
+    view->browse.key = kind == KEY ? text : view->browse.key;
+    return ESK_OK;
+}
+
 enum esk_err eski_record_view_search(struct esk_request *request, struct eski_record_view *view,
-                                     const struct esk_query_parameter *where,
                                      struct esk_error *error) {
-    if (view->decodes || view->checks || where->is_given) {
+    bool needs_schemas = view->decodes || view->checks;
+    enum esk_err err = ESK_OK;
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct esk_slice query = request->query, text;
+        while (err == ESK_OK && esk_query_next_of(request, &query, names[kind], &text)) {
+            /* Every record contains the empty text. */
+            err = kind != CONTAINS || text.size > 0
+                      ? add_condition(request, view, kind, text, error)
+                      : ESK_OK;
+            needs_schemas |= kind == WHERE;
+        }
+    }
+    if (needs_schemas) {
         eski_decoder_init(&view->decoder, request, view->browse.topic);
-        view->key.text = view->browse.key;
-        view->contains.text = view->browse.contains;
         view->browse.prepare = prepare;
-        view->browse.accepts = accepts;
-        view->browse.is_selective = where->is_given;
     }
-    if (!where->is_given) {
-        return ESK_OK;
+    view->browse.accepts = needs_schemas || view->condition_count > 0 ? accepts : NULL;
+    view->browse.is_selective = view->condition_count > 0;
+    return err;
+}
+
+void eski_record_view_clear_search(struct eski_record_view *view) {
+    for (size_t i = 0; i < view->condition_count; i++) {
+        esk_shown_text_fini(&view->conditions[i].given);
+        esk_shown_text_fini(&view->conditions[i].folded);
     }
-    uint8_t *storage = esk_arena_alloc(&request->arena, where->text.size + 1);
-    return storage != NULL ? esk_field_filter_parse(where->text, storage, &view->where, error)
-                           : esk_request_out_of_memory(error);
+    esk_buffer_fini(&view->plain_text);
 }

@@ -299,6 +299,23 @@ static void configured(struct esk_topic_operation *operation, enum esk_err err) 
     respond_config(request, &operation->resolved);
 }
 
+enum esk_err eski_config_reset_read(struct esk_request *request, const struct esk_json_value *body,
+                                    struct esk_error *error) {
+    struct change_call *call = esk_request_call(request, sizeof *call);
+    enum esk_setting_id id;
+    (void)body;
+    if (!esk_setting_find(request->parameters[1], &id)) {
+        return esk_fail(error, ESK_ERR_INVALID,
+                        "there is no such setting; give a name such as retention_ms");
+    }
+    call->change.reset = ESK_SETTING_BIT(id);
+    return esk_request_topic(request, error);
+}
+
+void eski_config_reset_run(struct esk_request *request) {
+    eski_config_put_run(request);
+}
+
 void eski_config_put_run(struct esk_request *request) {
     struct change_call *call = esk_request_call(request, sizeof *call);
     call->operation.name = request->parameters[0];

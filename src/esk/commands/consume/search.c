@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `esk search`, which has the broker filter one partition after another. */
+#include "esk/commands/commands.h"
+#include "esk/commands/consume/consume_private.h"
+#include "esk/output/progress.h"
+#include "model/limits.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define ANSWER_RECORDS_MAX 1000
+#define HTTP_THROTTLED 429
+
+struct search {
+    struct eski_consume_state consumer;
+    struct esk_buffer conditions; /* The part of the query that all requests share. */
+    struct esk_progress progress;
+    uint64_t scanned; /* Offsets. */
+    uint64_t scanned_bytes;
+};
+
+static int write_conditions(const struct esk_arguments *arguments, struct esk_buffer *query) {
+    static const char *const options[][2] = {
+        {"contains", "contains"}, {"record-key", "key"}, {"header", "header"}, {"where", "where"}};
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        const struct esk_tool_value *given = esk_arguments_value(arguments, options[i][0]);
+        for (uint32_t t = 0; t < given->count; t++) {
+            esk_buffer_format(query, "&%s=", options[i][1]);
+            esk_http_append_encoded(query, given->texts[t]);
+        }
+    }
+    if (query->size == 0) {
+        return esk_print_error(ESK_EXIT_USAGE, "a search needs a condition: --contains TEXT, "
+                                               "--record-key KEY, --header NAME=VALUE or --where");
+    }
+    esk_buffer_append_text(
+        query, esk_arguments_given(arguments, "ignore-case") ? "&ignore_case=true" : "");
+    return ESK_EXIT_DONE;
+}
+
+/* Sends one request, and waits while the key's quota is used up. */
+static int ask(struct search *search, const struct eski_cursor *cursor,
+               struct esk_json_value *root) {
+    const struct eski_consume_state *consumer = &search->consumer;
+    struct esk_session *session = consumer->session;
+    const struct esk_http_answer *answer = &session->client.answer;
+    char *query = esk_text_format(
+        "/records?order=oldest&partition=%" PRIu32 "&offset=%" PRIu64 "&until_offset=%" PRIu64
+        "&max_records=%" PRIu64 "&preview_bytes=%u&encoding=%s%s%.*s",
+        cursor->partition, cursor->offset, cursor->until,
+        consumer->left < ANSWER_RECORDS_MAX ? consumer->left : ANSWER_RECORDS_MAX,
+        (unsigned)ESK_ENTRY_BYTES_MAX, consumer->printer.encoding, esk_isolation_query(session),
+        (int)search->conditions.size, (const char *)search->conditions.data);
+    char *path = esk_path("/topics/", consumer->topic, query);
+    int code;
+    while ((code = esk_session_exchange(session, "GET", path, esk_slice(NULL, 0))) ==
+               ESK_EXIT_DONE &&
+           answer->status == HTTP_THROTTLED &&
+           (code = esk_session_pause(session, (int)answer->retry_after_s * 1000 + 100)) ==
+               ESK_EXIT_DONE) {
+    }
+    free(path);
+    free(query);
+    return code == ESK_EXIT_DONE ? esk_session_read(session, answer, root) : code;
+}
+
+static int search_partition(struct search *search, struct eski_cursor *cursor) {
+    struct eski_consume_state *consumer = &search->consumer;
+    while (consumer->left > 0 && cursor->offset < cursor->until && !cursor->is_stopped) {
+        struct esk_json_value root, found;
+        int code = ask(search, cursor, &root);
+        if (code != ESK_EXIT_DONE) {
+            return code;
+        }
+        if (!esk_json_find(&root, "next_offset", &found)) {
+            return esk_print_error(ESK_EXIT_FAILED, "esk search needs a broker of release 0.5");
+        }
+        if (esk_json_find(&root, "records", &found) && esk_json_count(&found) > 0) {
+            esk_progress_clear();
+        }
+        uint64_t before = cursor->offset;
+        code = eski_consume_take_records(consumer, cursor, &root);
+        if (code != ESK_EXIT_DONE) {
+            return code;
+        }
+        if (esk_json_field_number(&root, "remaining") == 0) {
+            cursor->offset = cursor->until;
+        }
+        search->scanned += cursor->offset - before;
+        search->scanned_bytes += esk_json_field_number(&root, "scanned_bytes");
+        esk_progress_show(&search->progress, search->scanned, consumer->printed,
+                          search->scanned_bytes);
+    }
+    return ESK_EXIT_DONE;
+}
+
+int esk_search(struct esk_session *session) {
+    struct search search = {0};
+    struct eski_consume_state *consumer = &search.consumer;
+    int code = write_conditions(session->arguments, &search.conditions);
+    if (code != ESK_EXIT_DONE) {
+        return code;
+    }
+    code = eski_consume_init(consumer, session, NULL);
+    uint64_t total = 0;
+    for (size_t i = 0; i < consumer->cursor_count; i++) {
+        struct eski_cursor *cursor = &consumer->cursors[i];
+        cursor->until = cursor->until < cursor->end ? cursor->until : cursor->end;
+        cursor->offset = cursor->offset > cursor->start ? cursor->offset : cursor->start;
+        total += cursor->offset < cursor->until ? cursor->until - cursor->offset : 0;
+    }
+    search.progress = esk_progress_begin(session->shows_progress, 0, total);
+    for (size_t i = 0; code == ESK_EXIT_DONE && i < consumer->cursor_count; i++) {
+        code = search_partition(&search, &consumer->cursors[i]);
+    }
+    esk_progress_clear();
+    if (code == ESK_EXIT_DONE && consumer->left > 0) {
+        eski_consume_warn_of_transactions(consumer);
+    }
+    if (code == ESK_EXIT_DONE && consumer->printed == 0 && !consumer->has_stopped) {
+        code = esk_print_error(ESK_EXIT_FAILED, "no record matches in %" PRIu64 " offsets of %s",
+                               search.scanned, consumer->topic);
+    }
+    esk_buffer_fini(&search.conditions);
+    return eski_consume_fini(consumer, code);
+}

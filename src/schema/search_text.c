@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Case folding covers the letters that UTF-8 writes in one or two bytes, so it keeps the size. */
+#include "schema/search_text.h"
+
+#include <ctype.h>
+#include <string.h>
+
+/* Returns the code unit of an escape such as \u00fc at `at`, or -1. */
+static int32_t code_unit(const uint8_t *at, const uint8_t *end) {
+    int32_t unit = 0;
+    if (end - at < 6 || at[0] != '\\' || at[1] != 'u') {
+        return -1;
+    }
+    for (const uint8_t *digit = at + 2; digit < at + 6; digit++) {
+        if (!isxdigit(*digit)) {
+            return -1;
+        }
+        unit = unit * 16 + (*digit <= '9' ? *digit - '0' : (*digit | 0x20) - 'a' + 10);
+    }
+    return unit;
+}
+
+static void append_utf8(struct esk_buffer *out, uint32_t point) {
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    unsigned more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
+    esk_buffer_u8(out, (uint8_t)(leads[more] | point >> 6 * more));
+    while (more-- > 0) {
+        esk_buffer_u8(out, (uint8_t)(0x80 | (point >> 6 * more & 0x3f)));
+    }
+}
+
+/* Appends the character of the escape at `at`, and returns the escape's size. */
+static size_t take_escape(const uint8_t *at, const uint8_t *end, struct esk_buffer *out) {
+    static const char letters[] = "\"\\/bfnrt", characters[] = "\"\\/\b\f\n\r\t";
+    int32_t high = code_unit(at, end);
+    int32_t low = high >> 10 == 0x36 ? code_unit(at + 6, end) : -1;
+    if (low >> 10 == 0x37) {
+        append_utf8(out, 0x10000 + ((uint32_t)(high & 0x3ff) << 10 | (uint32_t)(low & 0x3ff)));
+        return 12;
+    }
+    if (high >= 0) {
+        append_utf8(out, (uint32_t)high);
+        return 6;
+    }
+    const char *letter = end - at >= 2 ? memchr(letters, at[1], sizeof letters - 1) : NULL;
+    esk_buffer_u8(out, letter != NULL ? (uint8_t)characters[letter - letters] : '\\');
+    return letter != NULL ? 2 : 1;
+}
+
+void esk_search_text_unescape(struct esk_slice bytes, struct esk_buffer *out) {
+    for (size_t at = 0; at < bytes.size;) {
+        const uint8_t *escape = memchr(bytes.data + at, '\\', bytes.size - at);
+        size_t plain = escape != NULL ? (size_t)(escape - bytes.data) - at : bytes.size - at;
+        esk_buffer_append(out, bytes.data + at, plain);
+        at += plain + (escape != NULL ? take_escape(escape, bytes.data + bytes.size, out) : 0);
+    }
+}
+
+static uint32_t small_letter(uint32_t point) {
+    /* Every `step`th code point of a range is a capital, whose small letter is `shift` away. */
+    static const struct {
+        uint16_t first, last, step;
+        int16_t shift;
+    } ranges[] = {
+        {0xc0, 0xd6, 1, 32},     {0xd8, 0xde, 1, 32},   {0x100, 0x12e, 2, 1},
+        {0x132, 0x136, 2, 1},    {0x139, 0x147, 2, 1},  {0x14a, 0x176, 2, 1},
+        {0x178, 0x178, 1, -121}, {0x179, 0x17d, 2, 1},  {0x218, 0x21a, 2, 1},
+        {0x386, 0x386, 1, 38},   {0x388, 0x38a, 1, 37}, {0x38c, 0x38c, 1, 64},
+        {0x38e, 0x38f, 1, 63},   {0x391, 0x3ab, 1, 32}, {0x3c2, 0x3c2, 1, 1},
+        {0x400, 0x40f, 1, 80},   {0x410, 0x42f, 1, 32}, {0x460, 0x480, 2, 1},
+        {0x48a, 0x4be, 2, 1},
+    };
+    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0] && ranges[i].first <= point; i++) {
+        if (point <= ranges[i].last && (point - ranges[i].first) % ranges[i].step == 0) {
+            return (uint32_t)((int32_t)point + ranges[i].shift);
+        }
+    }
+    return point;
+}
+
+void esk_search_text_fold_case(uint8_t *bytes, size_t size) {
+    for (size_t at = 0; at < size; at++) {
+        uint8_t byte = bytes[at];
+        if (byte < 0x80) {
+            bytes[at] = (uint8_t)(byte + (byte >= 'A' && byte <= 'Z') * ('a' - 'A'));
+        } else if (byte >> 5 == 6 && at + 1 < size && bytes[at + 1] >> 6 == 2) {
+            uint32_t point = small_letter((uint32_t)(byte & 0x1f) << 6 | (bytes[at + 1] & 0x3f));
+            bytes[at++] = (uint8_t)(0xc0 | point >> 6);
+            bytes[at] = (uint8_t)(0x80 | (point & 0x3f));
+        }
+    }
+}

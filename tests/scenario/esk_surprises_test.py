@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Commands that could silently do something other than what was meant."""
+import json
+import signal
+import subprocess
+
+from harness.access import Admin
+from harness.broker import TIMEOUT_S, esk_binary, pause
+
+
+def test_a_seek_beyond_the_end_suggests_a_time(broker, client):
+    client.create_topic("t")
+    client.produce("t", "a", "b")
+    client.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 0})
+    assert "@1798590000000" in broker.esk("group", "seek", "g", "1798590000000").stderr
+    assert broker.esk("group", "seek", "g", "2").stderr == ""
+
+
+def test_a_seek_creates_a_group_that_its_application_can_claim(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    admin.http.create_topic("t")
+    admin.http.produce("t", "a", "b")
+
+    def seek(*arguments):
+        return admin.broker.esk("--key", admin.secret, "group", "seek", "g", "end", *arguments,
+                                check=False)
+
+    assert "--topic" in seek().stderr
+    assert seek("--topic", "absent").returncode == 1
+    assert "was not created" in seek("--topic", "t", "--dry-run").stdout
+    assert admin.http.get("/groups/g").status == 404
+    assert "was created" in seek("--topic", "t").stdout
+    app = admin.add_user("app", "read:t").http
+    assert app.post("/groups/g/commit", {"topic": "t", "partition": 0, "offset": 1}).status == 200
+    assert "g moved" in seek("--topic", "t").stdout
+    assert app.get("/groups/g/offsets").json == {"offsets": {"t": {"0": 2}}}
+
+
+def test_a_copy_warns_of_moved_keys_or_keeps_their_partitions(broker, client):
+    client.create_topic("from", 3, partitioner="murmur2")
+    client.produce("from", *({"key": f"k{n}", "value": str(n)} for n in range(30)))
+    lines = broker.esk("consume", "from", "--json").stdout
+    for topic, options in ("moved", []), ("kept", ["--keep-partitions"]):
+        client.create_topic(topic, 3)
+        warning = broker.esk("produce", topic, "--records", *options, stdin=lines).stderr
+        is_same = all(client.values(topic, p) == client.values("from", p) for p in range(3))
+        assert (is_same, warning.count("--keep-partitions")) == (bool(options), int(not options))
+
+
+def test_a_setting_returns_to_the_clusters_default(broker, client):
+    client.create_topic("t", retention_ms=1000, segment_ms=5000)
+    client.put("/cluster/defaults", {"config": {"retention_ms": 7000}})
+    shown = json.loads(broker.esk("topic", "config", "t", "--reset", "retention.ms",
+                                  "--json").stdout)
+    assert (shown["retention_ms"], shown["segment_ms"]) == (7000, 5000)
+    assert broker.esk("topic", "config", "t", "--reset", "nothing", check=False).returncode == 2
+    assert client.delete("/topics/t/config/nothing").status == 400
+
+
+def start(broker, *arguments):
+    return subprocess.Popen([esk_binary(), "--server", broker.url, *arguments], text=True,
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+def test_waiting_for_a_number_of_nodes(make_cluster):
+    cluster = make_cluster(1)
+    with start(cluster[1], "cluster", "nodes", "--wait", "--count", "2", "--json") as waiting:
+        cluster.add()
+        assert len(json.loads(waiting.communicate(timeout=TIMEOUT_S)[0])["nodes"]) == 2
+
+
+def test_a_password_with_a_trailing_space_is_pointed_out(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    result = admin.broker.esk("--key", admin.secret, "user", "create", "ann", stdin="long word \n")
+    assert "white space" in result.stderr
+
+
+def test_a_binary_tail_fails_when_its_topic_is_created_again(make_broker):
+    broker = make_broker("--bind-binary", "127.0.0.1:0")
+    client = broker.client()
+    client.create_topic("t")
+    client.produce("t", "old")
+    with start(broker, "--binary-server", broker.door("binary"), "consume", "t", "-f",
+               "--binary") as tail:
+        try:
+            assert tail.stdout.readline() == "old\n"
+            pause(tail)
+            client.delete("/topics/t")
+            client.create_topic("t")
+            client.produce("t", "skipped", "new")
+            tail.send_signal(signal.SIGCONT)
+            output, errors = tail.communicate(timeout=TIMEOUT_S)
+        finally:
+            tail.kill()
+    assert (tail.returncode, output) == (1, "") and errors
