@@ -27,7 +27,9 @@ export const isReachable = name => !/^\.\.?$/.test(name);
 export const path = (texts, ...names) => String.raw(texts, ...names.map(encodeURIComponent));
 
 export function queryText(query = {}) {
-  const given = Object.entries(query).filter(([, value]) => value != null && value !== '');
+  const given = Object.entries(query) // An array stands for a repeated parameter.
+    .flatMap(([name, values]) => [values].flat().map(value => [name, value]))
+    .filter(([, value]) => value != null && value !== '');
   return given.length ? '?' + new URLSearchParams(given) : '';
 }
 

@@ -4,6 +4,7 @@ import { call, eventsOf, path, send, whenVisible } from './api.js';
 import { DECODED, WHOLE_BYTES } from './bytes.js';
 import { parse } from './json.js';
 import { retryMs } from './panel.js';
+import { filterOf } from './question.js';
 
 const PAGE_RECORDS = 50;
 const KEPT_RECORDS_MAX = 1000;
@@ -38,11 +39,10 @@ export class Feed {
   #work = null;
 
   constructor(topic, query, changed) {
-    const { partition, key, contains, where } = query;
     const form = { ...DECODED, partial: true };
     this.request = { path: path`/topics/${topic}/records`, query: { ...query, ...form } };
     this.tailRequest = { path: path`/topics/${topic}/tail`, flags: '-N',
-      query: { partition, key, contains, where, preview_bytes: 2048, ...form } };
+      query: { ...filterOf(query), preview_bytes: query.preview_bytes ?? 2048, ...form } };
     this.changed = changed;
   }
 

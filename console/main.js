@@ -58,7 +58,11 @@ let current = null;
 
 function readAddress() {
   const [, place, search] = /^#?([^?]*)(.*)/.exec(location.hash);
-  const query = Object.fromEntries(new URLSearchParams(search));
+  const given = new URLSearchParams(search);
+  const query = Object.fromEntries(given);
+  for (const name of ['contains', 'key', 'header', 'where']) {
+    if (given.getAll(name).length > 1) query[name] = given.getAll(name);
+  }
   const [pattern, make] = ROUTES.find(([each]) => each.test(place)) ?? [/^/, unknownPage];
   const [, name = '', rest] = pattern.exec(place);
   try {
@@ -85,7 +89,7 @@ function showPage() {
     go: (place, query) => location.hash = place + queryText(query),
     /** Puts a filter into the address, without a step in the history. */
     remember(changes) {
-      history.replaceState(null, '',
+      history.replaceState(history.state, '',
         '#' + page.place + queryText(Object.assign(page.query, changes)));
     },
   };
@@ -98,7 +102,22 @@ function showPage() {
   const title = main.querySelector('h1');
   document.title = `${title.textContent} · Esker`;
   if (!isFirst) title.focus();
+  restoreScroll(life.signal);
+}
+
+/** After Back, the page returns to its old position as soon as it has grown long enough. */
+function restoreScroll(signal) {
+  const top = history.state?.top ?? 0;
+  const growth = new ResizeObserver(() => {
+    scrollTo(0, top);
+    if (scrollY >= top - 1) growth.disconnect();
+  });
   scrollTo(0, 0);
+  if (top) growth.observe(main);
+  for (const type of ['wheel', 'keydown', 'pointerdown']) {
+    addEventListener(type, () => growth.disconnect(), { signal });
+  }
+  signal.addEventListener('abort', () => growth.disconnect());
 }
 
 function followAddress() {
@@ -174,6 +193,10 @@ session.addEventListener('unauthorised',
   ({ detail }) => askToSignIn({ error: hasCredentials() && detail }));
 watchHealth(part('health'));
 addEventListener('hashchange', followAddress);
+history.scrollRestoration = 'manual';
+addEventListener('click', () => history.replaceState({ top: scrollY }, ''), { capture: true });
+part('skip').onclick = () =>
+  (main.querySelector('tbody a, tbody button') ?? main.querySelector('h1'))?.focus();
 addEventListener('keydown', event => {
   if (event.key === '/' && !event.target.closest('input, textarea, select, dialog')) {
     event.preventDefault();

@@ -1,69 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T: the records. The address holds the question, in the words of the API.
 import { call, path, queryText } from './api.js';
-import { glimpse, partOf, visible, withoutSigns } from './bytes.js';
+import { glimpse, partOf, visible } from './bytes.js';
 import { fill, h, update } from './dom.js';
 import { downloadDialog } from './download.js';
 import { Feed, placeOf } from './feed.js';
 import { count, counted, ranges, rate, size } from './format.js';
 import { unavailableNotice } from './health.js';
+import { parse, stringify } from './json.js';
 import { LOADING_MS, Trends } from './panel.js';
+import { conditionsOf, filterOf, questionForm } from './question.js';
 import { recordDrawer } from './record.js';
 import { Table } from './table.js';
-import { moment, readMoment, zone } from './time.js';
+import { moment, zone } from './time.js';
 import { topicHead, topicSummary } from './topics.js';
 import { transactionNames } from './transactions.js';
-import { badge, button, curlBox, field, input, link, problem, select, soft } from './widgets.js';
+import { badge, button, curlBox, link, problem, soft } from './widgets.js';
 
 const DRAW_MS = 250; // while following
-
-/** The form above the table. `ask(query)` is called with what it says. */
-function questionForm(ask, ...buttons) {
-  const submit = () => form.requestSubmit();
-  const text = input('text', { type: 'search' });
-  const where = select('where',
-    [['contains', 'anywhere'], ['key', 'as the key'], ['where', 'in a field']],
-    { onchange: submit });
-  const partition = input('partition', { type: 'number', min: 0, placeholder: 'all' });
-  const order = select('order', [['', 'newest first'], ['oldest', 'oldest first']],
-    { onchange: submit });
-  const from = input('from', {
-    placeholder: '1200, 08:00, -15m',
-    oninput() {
-      from.setCustomValidity('');
-      order.value = from.value ? 'oldest' : ''; // who jumps wants to read on from there
-    },
-  });
-
-  function onsubmit(event) {
-    event.preventDefault();
-    const query =
-      { [where.value]: withoutSigns(text.value), partition: partition.value, order: order.value };
-    const start = from.value.trim();
-    try {
-      ask({ ...query, .../^\d*$/.test(start) ? { offset: start }
-        : { timestamp_ms: readMoment(start) } });
-    } catch (error) {
-      from.setCustomValidity(error.message);
-      from.reportValidity();
-    }
-  }
-
-  const form = h('form.question', { onsubmit, role: 'search' },
-    field('Find', text), field('Where', where), field(`From offset or time (${zone})`, from),
-    field('Partition', partition), field('Order', order),
-    h('div.row', h('button', 'Show'), buttons));
-  form.show = query => {
-    text.value = visible(query.key ?? query.contains ?? query.where ?? '');
-    if (text.value) where.value = query.key ? 'key' : query.contains ? 'contains' : 'where';
-    text.placeholder = where.value === 'where' ? 'A comparison: total>=200' : 'Text or key';
-    partition.value = query.partition ?? '';
-    order.value = query.order === 'oldest' ? 'oldest' : '';
-    from.value = /^\d+$/.test(query.timestamp_ms)
-      ? moment(Number(query.timestamp_ms)).replace(/\.000$/, '') : query.offset ?? '';
-  };
-  return form;
-}
+const COLUMNS_MAX = 8;
+const COLUMN_PREVIEW_BYTES = 65536; // A field can only be read from a value that is not cut.
 
 /** Puts a note wherever offsets are missing between two records of a partition. */
 function withGaps(records) {
@@ -78,11 +34,31 @@ function withGaps(records) {
   });
 }
 
+/** A column that shows one field of the JSON or decoded value, such as lines.0.price. */
+function fieldColumn(name) {
+  const steps = name.replace(/\[(\d+)]/g, '.$1').split('.').filter(Boolean);
+  function cell(record) {
+    try {
+      record.parsed ??= parse(record.value);
+    } catch {
+      return record.value_bytes > COLUMN_PREVIEW_BYTES && soft('too large');
+    }
+    const found = steps.reduce((value, step) =>
+      Object.hasOwn(value ?? {}, step) ? value[step] : undefined, record.parsed);
+    return found !== undefined &&
+      h('code', visible((typeof found === 'string' ? found : stringify(found)).slice(0, 300)));
+  }
+  return { title: name, width: 9, cell };
+}
+
+const columnsOf = query =>
+  String(query.columns ?? '').split(/\s*,\s*/).filter(Boolean).slice(0, COLUMNS_MAX);
+
 function recordTable(page) {
   const shown = name => record => {
     const part = partOf(record, name);
     return [part.violation && [badge('bad', 'does not fit'), ' '],
-      glimpse(part, { found: page.query.contains })];
+      glimpse(part, { found: [page.query.contains].flat()[0] })];
   };
   const address = record => path`/topics/${page.name}/` + placeOf(record) + queryText(page.query);
   const time = ms => {
@@ -98,6 +74,7 @@ function recordTable(page) {
       { title: 'Partition', kind: 'number bare slash', width: 6.2, cell: r => r.partition },
       { title: 'Offset', kind: 'number bare', width: 7.5, cell: record => record.offset },
       { title: 'Key', kind: 'bare', width: 12, cell: shown('key') },
+      ...columnsOf(page.query).map(fieldColumn),
       { title: 'Value', kind: 'main', cell: shown('value') },
       { title: 'Size', kind: 'number minor', width: 6, cell: record => size(record.size_bytes) },
     ],
@@ -110,6 +87,7 @@ class RecordsView {
   blocked = h('div');
   progress = h('div.row.progress');
   outcome = h('span.unseen', { role: 'status' });
+  list = h('div');
   more = h('div.row');
   curl = curlBox();
   follower = button('Follow', () => this.toggleFollow());
@@ -119,10 +97,9 @@ class RecordsView {
   constructor(page) {
     this.page = page;
     this.place = path`/topics/${page.name}`;
-    this.table = recordTable(page);
     // Rows hold still for whoever is about to open one.
     for (const type of ['focusin', 'pointerdown']) {
-      this.table.node.addEventListener(type, () => this.table.total && this.pause(true));
+      this.list.addEventListener(type, () => this.table.total && this.pause(true));
     }
     const timer = setInterval(() => this.isFollowing && !document.hidden && this.draw(), DRAW_MS);
     page.signal.addEventListener('abort', () => {
@@ -136,7 +113,7 @@ class RecordsView {
   }
 
   get isSearch() {
-    return Boolean(this.page.query.key || this.page.query.contains || this.page.query.where);
+    return conditionsOf(this.page.query).length > 0;
   }
 
   ask(query) {
@@ -146,9 +123,9 @@ class RecordsView {
   }
 
   toggleFollow() {
-    const { key, contains, where, partition } = this.page.query;
+    const { query } = this.page;
     this.page.go(this.place,
-      { key, contains, where, partition, follow: this.isFollowing ? null : 1 });
+      { ...filterOf(query), columns: query.columns, follow: this.isFollowing ? null : 1 });
   }
 
   download() {
@@ -180,9 +157,14 @@ class RecordsView {
   }
 
   load() {
-    const { follow, ...query } = this.page.query;
+    const { follow, columns, ...query } = this.page.query;
     this.question = queryText(this.page.query);
-    this.form.show(query);
+    this.form.show(this.page.query);
+    if (!this.table || columns !== this.columns) {
+      [this.table, this.columns] = [recordTable(this.page), columns];
+      fill(this.list, this.table.node);
+    }
+    if (columns) query.preview_bytes = COLUMN_PREVIEW_BYTES;
     this.follower.setAttribute('aria-pressed', this.isFollowing);
     this.pausedAt = null;
     this.arrivals = new Trends(5000 / DRAW_MS);
@@ -247,13 +229,14 @@ class RecordsView {
     if (this.isFollowing) return 'Waiting for records.';
     if (!this.feed.isComplete) return 'No match so far.';
     const { contains, ...others } = this.page.query;
-    if (/^[^=<>]+[=<>]/.test(contains ?? '')) {
+    if (!others.where && typeof contains === 'string' && /^[^=<>]+[=<>]/.test(contains)) {
       return [h('p', 'No record contains this text.'),
         button('Compare the field instead', () => this.ask({ ...others, where: contains }))];
     }
     if (this.feed.unavailable.length) return 'Nothing found in the available partitions.';
     if (others.where) return 'Nothing found. Names and values are case-sensitive.';
     if (this.isBlocked && !this.isSearch) return 'There are no committed records here.';
+    if (this.isSearch && others.ignore_case) return 'Nothing found. Try a shorter text.';
     return this.isSearch ? 'Nothing found. The search is case-sensitive. Try a shorter text.'
       : this.question ? 'There are no records here. Try another offset or time.'
         : 'There are no records yet. Produce one, or press Follow to wait for them.';
@@ -301,7 +284,7 @@ export function recordsPage(page) {
   return [
     topicHead(page, '',
       { summary: [view.summary, view.saver], produced: () => view.produced() }),
-    view.form, view.trouble, view.blocked, view.progress, view.outcome, view.table.node, view.more,
+    view.form, view.trouble, view.blocked, view.progress, view.outcome, view.list, view.more,
     view.curl,
   ];
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/topics/T/config: the settings. Only those that were changed are sent.
-import { isAdmin, path } from './api.js';
+import { call, isAdmin, path } from './api.js';
 import { fill, h, update } from './dom.js';
 import { counted, duration, readDuration, readSize, size } from './format.js';
 import { actionForm, removalDialog } from './forms.js';
@@ -14,7 +14,7 @@ const UNITS = {
   size: { read: readSize, format: size, example: '1 GiB' },
 };
 
-function setting({ name, type, unlimited, fixed, about, ...row }, config) {
+function setting({ name, type, unlimited, fixed, about, ...row }, config, reset) {
   const old = name in config ? String(config[name] ?? 'unlimited') : row.default;
   const unit = UNITS[type];
   const state = h('span');
@@ -41,7 +41,9 @@ function setting({ name, type, unlimited, fixed, about, ...row }, config) {
   }
 
   explain();
-  return { name, read, isChanged, node: field(h('code', name), control, [state, about]) };
+  const resetter = isAdmin() && !fixed && name in config &&
+    [' ', writeButton('Reset to default', () => reset(name), 'link')];
+  return { name, read, isChanged, node: field(h('code', name), control, [state, about, resetter]) };
 }
 
 const purgeDialog = page => removalDialog({
@@ -62,8 +64,14 @@ export function settingsPage(page) {
   const request = { path: path`/topics/${page.name}/config` };
   const body = h('div.card');
 
+  const reset = name => call({ method: 'DELETE', path: `${request.path}/${name}` }).then(saved => {
+    show(saved);
+    body.querySelector(`[name=${name}]`).focus();
+    announce(`${name} has its default again.`);
+  }, error => announce(error.message));
+
   function show(config) {
-    const settings = SETTINGS.map(row => setting(row, config));
+    const settings = SETTINGS.map(row => setting(row, config, reset));
     const grid = isNamed => h('div.settings',
       settings.filter(({ name }) => name in config === isNamed).map(each => each.node));
     const fields = h('div.stack', grid(true),

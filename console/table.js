@@ -18,7 +18,8 @@ export class Table {
   #from = 0;
   #rowHeight = 36;
   #head = h('thead');
-  #body = h('tbody', { onkeydown: event => this.#step(event), onclick: openRow });
+  #body = h('tbody', { onkeydown: event => this.#step(event), onclick: openRow,
+    onpointerover: nameCutCell });
   #empty = h('div.empty', { hidden: true });
   #table;
   #frame;
@@ -118,6 +119,12 @@ export class Table {
     while (row && !row.querySelector(TARGET)) row = row[way];
     row?.querySelector(TARGET).focus();
   }
+}
+
+/** A cell that is cut shows its whole text as a tooltip. */
+function nameCutCell({ target }) {
+  const cell = target.closest('td');
+  if (cell && cell.scrollWidth > cell.clientWidth) cell.title = cell.textContent;
 }
 
 /** A click anywhere in a row is one on its link, unless it selects text. */
