@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The nodes of a cluster, and their problems, as /cluster reports them.
 import { h, update } from './dom.js';
-import { count, counted } from './format.js';
+import { count, counted, size } from './format.js';
 import { panel } from './panel.js';
 import { Table } from './table.js';
 import { badge, curlBox, facts, link } from './widgets.js';
@@ -17,6 +17,7 @@ const TROUBLES = [
   ['displaced_leaders', 'plain', 'not on the preferred leader'],
 ];
 
+const nameOf = ({ topic, partition }) => `${topic} / ${partition}`;
 const toneOf = ({ health }) => ({ alive: 'good', dead: 'bad' })[health] ?? 'warn';
 
 function verdicts({ nodes, partitions }) {
@@ -56,8 +57,23 @@ export function nodesPanel(page) {
       text('Address', 'address'), text('HTTP', 'http'),
       figure('Replicas', 'replicas'), figure('Leaders', 'leaders'),
       { title: 'Version', cell: row => row.version ? `${row.version} (${row.commit})` : '–' },
+      { title: 'Disk', kind: 'number', width: 6, cell: ({ disk_used_percent }) =>
+        disk_used_percent === undefined ? '–' : `${disk_used_percent} %` },
     ],
   });
+  const blockers = h('div.stack');
+  const moves = new Table(page, {
+    label: 'Moves',
+    keyOf: nameOf,
+    columns: [
+      { title: 'Moving', kind: 'main', cell: nameOf },
+      { title: 'From', width: 7, cell: ({ leaving }) => leaving.join(', ') || '–' },
+      { title: 'To', width: 7, cell: ({ adding }) => adding.join(', ') || '–' },
+      { title: 'Size', kind: 'number', width: 8, cell: row => size(row.size_bytes) },
+      { title: 'Reason', cell: ({ reason }) => reason?.replace('_', ' ') ?? '–' },
+    ],
+  });
+  const moving = h('div', moves.node);
 
   function show(view) {
     update(summary, facts({
@@ -67,8 +83,14 @@ export function nodesPanel(page) {
       State: h('div.row', verdicts(view)),
     }));
     table.show(view.nodes);
+    const blocked = view.nodes.filter(each => each.disk_advice);
+    update(blockers, blocked.map(({ node, disk_advice }) => h('p',
+      `The disk of node ${node} stays above ${view.balance_disk_percent} %: ${disk_advice}.`)));
+    blockers.hidden = blocked.length === 0;
+    moves.show(view.moves);
+    moving.hidden = view.moves.length === 0;
   }
 
   return panel(page, { request: CLUSTER, show, polls: true },
-    summary, table.node, curlBox({}, CLUSTER));
+    summary, table.node, blockers, moving, curlBox({}, CLUSTER));
 }

@@ -3,10 +3,23 @@
 #include "catalogue/placement.h"
 
 #include "base/assert.h"
+#include "model/feature_level.h"
 
 enum { INITIAL = 1, MOVING = 2, REVERTING = 4, PINNED = 8, HAS_ORIGIN = 128 };
 enum { FACTOR_SHIFT = 4, FACTOR_MASK = 7 }; /* The replication factor shares the flags' byte. */
 enum { VOTES = 1, ADDING = 2, LEAVING = 4, KEEPS_LOG = 8 };
+enum { HAS_HISTORY = 128 }; /* Among the first replica's flags. */
+
+const char *esk_move_reason_name(uint8_t reason) {
+    static const char *const names[] = {
+        [ESK_MOVE_REQUESTED] = "requested", [ESK_MOVE_REPLICA_COUNT] = "replica_count",
+        [ESK_MOVE_DRAIN] = "drain",         [ESK_MOVE_REMOVAL] = "removal",
+        [ESK_MOVE_DEAD_NODE] = "dead_node", [ESK_MOVE_LOST_REPLICA] = "lost_replica",
+        [ESK_MOVE_RACKS] = "racks",         [ESK_MOVE_DISK_USE] = "disk_use",
+        [ESK_MOVE_BALANCE] = "balance",
+    };
+    return reason < sizeof(names) / sizeof(*names) ? names[reason] : NULL;
+}
 
 const struct esk_placed_replica *esk_placement_on(const struct esk_placement *placement,
                                                   uint32_t node) {
@@ -72,11 +85,40 @@ void esk_placement_keep_origin(const struct esk_placement *old, struct esk_place
     next->origin = origin;
 }
 
+bool esk_placement_has_left(const struct esk_placement *placement, uint32_t node) {
+    for (uint32_t i = 0; i < placement->former_count; i++) {
+        if (placement->former_nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void esk_placement_explain(struct esk_placement *next, const struct esk_nodes *nodes,
+                           enum esk_move_reason reason) {
+    if (!next->is_moving || nodes->level < ESK_LEVEL_4) {
+        return;
+    }
+    const struct esk_placement before = *next;
+    bool remembers = reason == ESK_MOVE_DISK_USE || reason == ESK_MOVE_BALANCE;
+    next->reason = (uint8_t)reason;
+    next->former_count = 0;
+    for (uint32_t i = 0; remembers && i < nodes->count; i++) {
+        uint32_t node = nodes->all[i].id;
+        const struct esk_placed_replica *replica = esk_placement_on(next, node);
+        if (replica != NULL ? replica->is_leaving : esk_placement_has_left(&before, node)) {
+            next->former_nodes[next->former_count++] = node;
+        }
+    }
+}
+
 struct esk_placement esk_placement_complete_move(const struct esk_placement *placement) {
     struct esk_placement next = {.group_id = placement->group_id,
                                  .serial = placement->serial + 1,
                                  .is_pinned = placement->is_pinned,
-                                 .replication_factor = placement->replication_factor};
+                                 .replication_factor = placement->replication_factor,
+                                 .former_count = placement->former_count};
+    memcpy(next.former_nodes, placement->former_nodes, sizeof(next.former_nodes));
     for (uint32_t i = 0; i < placement->count; i++) {
         struct esk_placed_replica replica = placement->replicas[i];
         replica.is_adding = false;
@@ -105,6 +147,7 @@ struct esk_placement esk_placement_replace_replica(const struct esk_placement *p
 }
 
 void esk_placement_write(const struct esk_placement *placement, struct esk_buffer *out) {
+    bool has_history = placement->reason != ESK_MOVE_UNEXPLAINED || placement->former_count > 0;
     esk_buffer_uvarint(out, placement->group_id);
     esk_buffer_uvarint(out, placement->serial);
     esk_buffer_u8(out,
@@ -119,7 +162,8 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
         esk_buffer_uvarint(out, replica->serial);
         esk_buffer_u8(out,
                       (uint8_t)(replica->votes * VOTES | replica->is_adding * ADDING |
-                                replica->is_leaving * LEAVING | replica->keeps_log * KEEPS_LOG));
+                                replica->is_leaving * LEAVING | replica->keeps_log * KEEPS_LOG |
+                                (i == 0 && has_history) * HAS_HISTORY));
     }
     if (placement->origin.count > 0) {
         esk_buffer_u8(out, placement->origin.is_pinned);
@@ -127,6 +171,22 @@ void esk_placement_write(const struct esk_placement *placement, struct esk_buffe
         for (uint32_t i = 0; i < placement->origin.count; i++) {
             esk_buffer_uvarint(out, placement->origin.voters[i]);
         }
+    }
+    if (has_history) {
+        esk_buffer_u8(out, placement->reason);
+        esk_buffer_u8(out, placement->former_count);
+        for (uint32_t i = 0; i < placement->former_count; i++) {
+            esk_buffer_uvarint(out, placement->former_nodes[i]);
+        }
+    }
+}
+
+static void read_history(struct esk_reader *reader, struct esk_placement *placement) {
+    placement->reason = esk_read_u8(reader);
+    uint8_t count = esk_read_u8(reader);
+    reader->failed |= count > ESK_NODES_MAX;
+    while (placement->former_count < count && !reader->failed) {
+        placement->former_nodes[placement->former_count++] = esk_read_uvarint32(reader);
     }
 }
 
@@ -152,18 +212,23 @@ bool esk_placement_read(struct esk_reader *reader, struct esk_placement *placeme
     placement->is_reverting = flags & REVERTING;
     placement->is_pinned = flags & PINNED;
     placement->replication_factor = flags >> FACTOR_SHIFT & FACTOR_MASK;
-    bool has_origin = flags & HAS_ORIGIN;
+    bool has_origin = flags & HAS_ORIGIN, has_history = false;
     uint32_t count = esk_read_u8(reader);
     reader->failed |= count == 0 || count > ESK_NODES_MAX;
     for (placement->count = 0; placement->count < count && !reader->failed; placement->count++) {
         uint32_t node = esk_read_uvarint32(reader);
         uint32_t serial = esk_read_uvarint32(reader);
         flags = esk_read_u8(reader);
+        has_history |= placement->count == 0 && (flags & HAS_HISTORY) != 0;
         reader->failed |= node == 0 || esk_placement_on(placement, node) != NULL ||
                           (placement->count == 0 && (flags & (VOTES | LEAVING)) != VOTES);
         placement->replicas[placement->count] = (struct esk_placed_replica){
             node, serial, flags & VOTES, flags & ADDING, flags & LEAVING, flags & KEEPS_LOG};
     }
     placement->origin = has_origin ? read_origin(reader) : (struct esk_move_origin){0};
+    placement->reason = placement->former_count = 0;
+    if (has_history) {
+        read_history(reader, placement);
+    }
     return !reader->failed;
 }

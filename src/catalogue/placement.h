@@ -9,6 +9,7 @@
 #define ESK_CATALOGUE_PLACEMENT_H
 
 #include "base/memory.h"
+#include "catalogue/nodes.h"
 #include "model/limits.h"
 
 #define ESK_REPLICATION_FACTOR_MAX 5
@@ -33,6 +34,22 @@ struct esk_move_origin {
     uint32_t voters[ESK_REPLICATION_FACTOR_MAX];
 };
 
+/* Why a group moves. The values are stored on disk. */
+enum esk_move_reason {
+    ESK_MOVE_UNEXPLAINED = 0, /* The group is not moving, or began to below feature level 4. */
+    ESK_MOVE_REQUESTED = 1,
+    ESK_MOVE_REPLICA_COUNT = 2, /* The group needs another number of replicas. */
+    ESK_MOVE_DRAIN = 3,
+    ESK_MOVE_REMOVAL = 4,
+    ESK_MOVE_DEAD_NODE = 5,
+    ESK_MOVE_LOST_REPLICA = 6,
+    ESK_MOVE_RACKS = 7,
+    ESK_MOVE_DISK_USE = 8,
+    ESK_MOVE_BALANCE = 9, /* The nodes' numbers of replicas differ. */
+};
+/* Returns NULL for ESK_MOVE_UNEXPLAINED and for an unknown value. */
+const char *esk_move_reason_name(uint8_t reason);
+
 struct esk_placement {
     uint64_t group_id;
     uint32_t serial; /* The placement's version number, which increases with each change. */
@@ -48,6 +65,10 @@ struct esk_placement {
      * setting `replicas`: 1, 3 or 5. It is 0 if the topic's setting applies. */
     uint8_t replication_factor;
     struct esk_move_origin origin;
+    /* These three fields are stored from feature level 4 on. The former nodes are those from which
+     * the group was moved for disk use or for balance. It never returns to them for balance. */
+    uint8_t reason, former_count;
+    uint32_t former_nodes[ESK_NODES_MAX];
     uint32_t count;
     struct esk_placed_replica replicas[ESK_NODES_MAX]; /* The first is the preferred leader. */
 };
@@ -63,6 +84,11 @@ struct esk_placement esk_placement_begin_move(const struct esk_placement *placem
                                               uint32_t voter_count);
 /* Records `old` as the origin of `next`, unless `next` only changes a move that `old` has begun. */
 void esk_placement_keep_origin(const struct esk_placement *old, struct esk_placement *next);
+/* Records why `next` moves, if it does and the cluster's feature level allows it. A move for any
+ * reason but disk use or balance forgets the former nodes. */
+void esk_placement_explain(struct esk_placement *next, const struct esk_nodes *nodes,
+                           enum esk_move_reason reason);
+bool esk_placement_has_left(const struct esk_placement *placement, uint32_t node);
 /* Returns the next placement, in which the move is complete. */
 struct esk_placement esk_placement_complete_move(const struct esk_placement *placement);
 /* Returns the next placement, in which the node has a new, empty replica instead of any existing

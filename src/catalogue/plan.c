@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses nodes and leaders for Raft groups; plan.h states the rules. */
-#include "catalogue/plan.h"
+#include "catalogue/plan_private.h"
 
 #include "base/assert.h"
 #include "model/feature_level.h"
+
+#include <stdlib.h>
 
 /* The default number of replicas, for topics without a `replicas` setting. */
 #define TOPIC_REPLICAS 3
@@ -14,7 +16,8 @@
 struct choice {
     struct esk_plan *plan;
     const struct esk_placement *old; /* Has no replicas for a new group. */
-    uint64_t needed_bytes;
+    uint64_t size_bytes, needed_bytes;
+    bool is_optional; /* The group could stay where it is, so the threshold of disk use applies. */
     uint32_t voter_count, count;
     struct esk_plan_node *nodes[ESK_NODES_MAX];
 };
@@ -57,7 +60,10 @@ static void count_topic(struct esk_plan *plan, const struct esk_topic_groups *gr
 }
 
 void esk_plan_init(struct esk_plan *plan, const struct esk_catalogue *catalogue) {
-    *plan = (struct esk_plan){.catalogue = catalogue, .count = catalogue->nodes.count};
+    *plan = (struct esk_plan){.catalogue = catalogue,
+                              .count = catalogue->nodes.count,
+                              .disk_percent = 100,
+                              .journal_count = 1};
     for (uint32_t i = 0; i < plan->count; i++) {
         const struct esk_node *member = &catalogue->nodes.all[i];
         const struct esk_node_load load = esk_catalogue_node_load(catalogue, member->id);
@@ -110,7 +116,7 @@ static bool is_chosen(const struct choice *choice, const struct esk_plan_node *n
 static uint32_t chosen_in_rack(const struct choice *choice, const struct esk_plan_node *node) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < choice->count; i++) {
-        count += strcmp(choice->nodes[i]->member->rack, node->member->rack) == 0;
+        count += eski_plan_share_rack(choice->nodes[i], node);
     }
     return count;
 }
@@ -126,7 +132,10 @@ static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_
     bool is_new = choice->old->count == 0;
     bool stays =
         held != NULL && !held->is_leaving && (held->votes || choice->count >= choice->voter_count);
-    bool can = held != NULL ? node->is_available : can_take(choice, node);
+    bool is_tight =
+        held == NULL && !eski_plan_stays_below(choice->plan, node, choice->size_bytes, false);
+    bool can = held != NULL ? node->is_available
+                            : can_take(choice, node) && !(is_tight && choice->is_optional);
     if (!esk_node_is_eligible(node->member) || is_chosen(choice, node) ||
         !(stays || can || is_new)) {
         return UINT64_MAX;
@@ -137,8 +146,16 @@ static uint64_t cost_of_node(const struct choice *choice, const struct esk_plan_
     bool is_overdue = node->member->id == choice->plan->overdue_node && !choice->old->is_pinned;
     cost = cost << 2 | (is_overdue ? 3 : stays ? 0 : held != NULL ? 1 : 2);
     cost = cost << 1 | !node->is_available;
+    cost = cost << 1 | is_tight;
     cost = cost << 16 | node->replicas.of_topic;
     return cost << 32 | node->replicas.of_all;
+}
+
+/* Breaks ties without a pattern. In the order of ids, the same nodes would always be chosen
+ * together. */
+static uint64_t lot_of_node(const struct choice *choice, const struct esk_plan_node *node) {
+    bool has_choice = choice->old->count == 0 && choice->plan->count > TOPIC_REPLICAS;
+    return has_choice ? eski_plan_scramble(choice->old->group_id << 32 | node->member->id) : 0;
 }
 
 /* Chooses the cheapest nodes, and returns false if there are not enough now. In a cluster of two
@@ -152,7 +169,9 @@ static bool choose_nodes(struct choice *choice, uint32_t asked) {
         uint64_t best_cost = UINT64_MAX;
         for (uint32_t i = 0; i < plan->count; i++) {
             uint64_t cost = cost_of_node(choice, &plan->nodes[i]);
-            if (cost < best_cost) {
+            if (cost < best_cost ||
+                (best != NULL && cost == best_cost &&
+                 lot_of_node(choice, &plan->nodes[i]) < lot_of_node(choice, best))) {
                 best = &plan->nodes[i];
                 best_cost = cost;
             }
@@ -191,33 +210,44 @@ static bool is_lighter(struct esk_plan_load a, struct esk_plan_load b) {
     return a.of_topic != b.of_topic ? a.of_topic < b.of_topic : a.of_all < b.of_all;
 }
 
-static bool is_open(const struct esk_plan_node *node) {
-    return node->is_available && node->member->state == ESK_NODE_ACTIVE;
-}
-
-/* Returns whether all chosen nodes are available. Balance does not justify giving up a live replica
+/* Returns whether all chosen nodes are alive. Balance does not justify giving up a live replica
  * while another replica is dead. */
-static bool are_all_available(const struct choice *choice) {
+static bool are_all_alive(const struct choice *choice) {
     for (uint32_t i = 0; i < choice->count; i++) {
-        if (!choice->nodes[i]->is_available) {
+        if (!eski_plan_is_alive(choice->nodes[i])) {
             return false;
         }
     }
     return true;
 }
 
-/* Replaces at most one chosen node: the most loaded node that can be relieved, by the least
- * loaded. */
-static void even_replicas(struct choice *choice) {
+static bool can_replace(const struct choice *choice, const struct esk_plan_node *from,
+                        const struct esk_plan_node *to) {
+    return evens_out(choice, from->replicas, to->replicas) && eski_plan_is_open(to) &&
+           can_take(choice, to) && !is_chosen(choice, to) &&
+           eski_plan_stays_below(choice->plan, to, choice->size_bytes, true) &&
+           !esk_placement_has_left(choice->old, to->member->id) &&
+           (eski_plan_share_rack(from, to) ||
+            chosen_in_rack(choice, to) < chosen_in_rack(choice, from));
+}
+
+static bool is_better_source(const struct esk_plan_node *a, const struct esk_plan_node *b) {
+    return a->is_full != b->is_full ? a->is_full : is_lighter(b->replicas, a->replicas);
+}
+
+/* Replaces at most one chosen node: a full node or else the most loaded that can be relieved, by
+ * the least loaded. Returns whether it did. */
+static bool even_replicas(struct choice *choice) {
     struct esk_plan_node **from = NULL, *to = NULL;
+    uint32_t count = choice->plan->count;
+    /* Equally loaded nodes would otherwise take turns, and get partitions of one journal each. */
+    uint64_t first = eski_plan_scramble(choice->old->group_id) >> 32;
     for (uint32_t i = 0; i < choice->count; i++) {
-        for (uint32_t n = 0; n < choice->plan->count; n++) {
-            struct esk_plan_node *a = choice->nodes[i], *b = &choice->plan->nodes[n];
-            if (evens_out(choice, a->replicas, b->replicas) && is_open(b) && can_take(choice, b) &&
-                !is_chosen(choice, b) &&
-                (strcmp(a->member->rack, b->member->rack) == 0 ||
-                 chosen_in_rack(choice, b) < chosen_in_rack(choice, a)) &&
-                (from == NULL || is_lighter((*from)->replicas, a->replicas) ||
+        for (uint32_t n = 0; n < count; n++) {
+            struct esk_plan_node *a = choice->nodes[i],
+                                 *b = &choice->plan->nodes[(first + n) % count];
+            if (can_replace(choice, a, b) &&
+                (from == NULL || is_better_source(a, *from) ||
                  (*from == a && is_lighter(b->replicas, to->replicas)))) {
                 from = &choice->nodes[i];
                 to = b;
@@ -227,6 +257,7 @@ static void even_replicas(struct choice *choice) {
     if (from != NULL) {
         *from = to;
     }
+    return from != NULL;
 }
 
 /* Moves the preferred leader to the front. In a new group any chosen node qualifies, even one that
@@ -236,7 +267,8 @@ static void choose_leader(struct choice *choice) {
     struct esk_plan_node **best = &choice->nodes[0], **current = NULL;
     for (uint32_t i = 0; i < (old->count > 0 ? choice->voter_count : choice->count); i++) {
         struct esk_plan_node **node = &choice->nodes[i];
-        if (is_open(*node) && (!is_open(*best) || is_lighter((*node)->leaders, (*best)->leaders))) {
+        if (eski_plan_is_open(*node) &&
+            (!eski_plan_is_open(*best) || is_lighter((*node)->leaders, (*best)->leaders))) {
             best = node;
         }
         if (old->count > 0 && (*node)->member->id == old->replicas[0].node) {
@@ -247,7 +279,7 @@ static void choose_leader(struct choice *choice) {
         bool is_fixed = old->is_pinned || old->group_id == ESK_CATALOGUE_GROUP;
         bool gives_way = (*current)->member->state != ESK_NODE_ACTIVE ||
                          (!is_fixed && evens_out(choice, (*current)->leaders, (*best)->leaders));
-        best = gives_way && is_open(*best) ? best : current;
+        best = gives_way && eski_plan_is_open(*best) ? best : current;
     }
     struct esk_plan_node *leader = *best;
     *best = choice->nodes[0];
@@ -264,21 +296,45 @@ static struct esk_placement placement_of_choice(const struct choice *choice) {
 
 /* --- Planning the placement of new partitions, and rebalancing existing groups --- */
 
+static struct esk_placement placement_of_row(const struct esk_plan *plan, uint64_t group_id,
+                                             const struct eski_plan_row *row) {
+    const struct esk_placement none = {.group_id = group_id};
+    uint32_t ids[ESK_NODES_MAX];
+    for (uint32_t i = 0; i < row->count; i++) {
+        ids[i] = plan->nodes[row->nodes[i]].member->id;
+    }
+    const struct esk_placement moving =
+        esk_placement_begin_move(&none, ids, row->count, row->voter_count);
+    struct esk_placement placement = esk_placement_complete_move(&moving);
+    placement.is_initial = true;
+    return placement;
+}
+
 void esk_plan_new_partitions(struct esk_plan *plan, const struct esk_topic_groups *groups,
                              uint32_t from, const struct esk_topic_config *config,
                              struct esk_buffer *placements) {
+    struct eski_plan_row *rows = esk_alloc_zeroed(groups->count - from + 1, sizeof(*rows));
     count_topic(plan, groups);
     for (uint32_t p = from; p < groups->count; p++) {
         const struct esk_placement none = {.group_id = esk_partition_group(groups, p)};
         struct choice choice = {.plan = plan, .old = &none};
+        struct eski_plan_row *row = &rows[p - from];
         ESK_ASSERT(choose_nodes(&choice, replicas_asked(config)));
         choose_leader(&choice);
-        const struct esk_placement moving = placement_of_choice(&choice);
-        struct esk_placement placement = esk_placement_complete_move(&moving);
-        placement.is_initial = true;
+        row->voter_count = (uint8_t)choice.voter_count;
+        for (; row->count < choice.count; row->count++) {
+            row->nodes[row->count] = (uint8_t)(choice.nodes[row->count] - plan->nodes);
+        }
+        const struct esk_placement placement = placement_of_row(plan, none.group_id, row);
         count_placement(plan, &placement, 1, 1);
+    }
+    eski_plan_spread(plan, groups, from, rows);
+    for (uint32_t p = from; p < groups->count; p++) {
+        const struct esk_placement placement =
+            placement_of_row(plan, esk_partition_group(groups, p), &rows[p - from]);
         esk_placement_write(&placement, placements);
     }
+    free(rows);
 }
 
 static struct choice choice_beginning_with(struct esk_plan *plan, const struct esk_placement *old,
@@ -386,11 +442,69 @@ static bool can_all_take(const struct choice *choice) {
     return true;
 }
 
-static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t asked) {
+/* Returns why the group must move. Otherwise only its racks can be improved. */
+static enum esk_move_reason reason_to_move(struct esk_plan *plan, const struct esk_placement *old,
+                                           uint32_t asked) {
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < old->count; i++) {
+        const struct esk_plan_node *node = esk_plan_node(plan, old->replicas[i].node);
+        if (old->replicas[i].is_leaving) {
+            continue;
+        }
+        if (node == NULL || node->member->state == ESK_NODE_REMOVING) {
+            return ESK_MOVE_REMOVAL;
+        }
+        if (node->member->state == ESK_NODE_DRAINING) {
+            return ESK_MOVE_DRAIN;
+        }
+        if (node->member->id == plan->overdue_node) {
+            return ESK_MOVE_DEAD_NODE;
+        }
+        voters += old->replicas[i].votes;
+    }
+    bool copy_changes = (asked > 1) != (old->count > 1); /* This matters with two nodes. */
+    return copy_changes || voters != voters_possible(plan->catalogue, asked)
+               ? ESK_MOVE_REPLICA_COUNT
+               : ESK_MOVE_RACKS;
+}
+
+static uint64_t size_of(struct esk_plan *plan, uint64_t group_id) {
+    return plan->size_bytes != NULL ? plan->size_bytes(plan, group_id) : 0;
+}
+
+bool eski_plan_propose(struct esk_plan *plan, const struct esk_placement *old,
+                       struct esk_placement *next, enum esk_move_reason reason) {
+    uint64_t size = size_of(plan, old->group_id);
+    if (plan->catalogue->nodes.level >= ESK_LEVEL_3) {
+        esk_placement_keep_origin(old, next);
+    }
+    esk_placement_explain(next, &plan->catalogue->nodes, reason);
+    if (!plan->accept(plan, old, next)) {
+        return false;
+    }
+    plan->accepted++;
+    count_placement(plan, old, -1, -1);
+    count_placement(plan, next, 1, 1);
+    for (uint32_t i = 0; i < next->count; i++) {
+        if (esk_placement_on(old, next->replicas[i].node) == NULL) {
+            struct esk_plan_node *node = esk_plan_node(plan, next->replicas[i].node);
+            node->free_bytes -= size < node->free_bytes ? size : node->free_bytes;
+            node->arriving_bytes += size + size / 8;
+        }
+    }
+    return true;
+}
+
+static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t asked, bool balances) {
     struct esk_placement old = esk_catalogue_placement(plan->catalogue, group_id);
     asked = old.replication_factor != 0 ? old.replication_factor : asked;
-    uint64_t size = plan->size_bytes != NULL ? plan->size_bytes(plan, group_id) : 0;
-    struct choice choice = {.plan = plan, .old = &old, .needed_bytes = size + size / 5};
+    uint64_t size = size_of(plan, group_id);
+    enum esk_move_reason reason = reason_to_move(plan, &old, asked);
+    struct choice choice = {.plan = plan,
+                            .old = &old,
+                            .size_bytes = size,
+                            .needed_bytes = size + size / 5,
+                            .is_optional = reason == ESK_MOVE_RACKS};
     if (esk_placement_on(&old, plan->overdue_node) != NULL) {
         choice.needed_bytes += plan->reserve_bytes;
     }
@@ -403,47 +517,51 @@ static void improve_group(struct esk_plan *plan, uint64_t group_id, uint32_t ask
     }
     if (group_id == ESK_CATALOGUE_GROUP) {
         choose_all_others(&choice);
-    } else if (!old.is_pinned && are_all_available(&choice) &&
-               !placement_of_choice(&choice).is_moving) {
-        even_replicas(&choice);
+    } else if (balances && !old.is_pinned && are_all_alive(&choice) &&
+               !placement_of_choice(&choice).is_moving && even_replicas(&choice)) {
+        reason = ESK_MOVE_BALANCE;
     }
     if (!passes_pin) {
         choose_leader(&choice);
     }
     struct esk_placement next = placement_of_choice(&choice);
-    if (plan->catalogue->nodes.level >= ESK_LEVEL_3) {
-        esk_placement_keep_origin(&old, &next);
-    }
-    if ((!next.is_moving && next.replicas[0].node == old.replicas[0].node && !is_unpinned) ||
-        !plan->accept(plan, &old, &next)) {
-        return;
-    }
-    count_placement(plan, &old, -1, -1);
-    count_placement(plan, &next, 1, 1);
-    for (uint32_t i = 0; i < choice.count; i++) {
-        struct esk_plan_node *node = choice.nodes[i];
-        if (esk_placement_on(&old, node->member->id) == NULL) {
-            node->free_bytes -= size < node->free_bytes ? size : node->free_bytes;
-        }
+    if (next.is_moving || next.replicas[0].node != old.replicas[0].node || is_unpinned) {
+        (void)eski_plan_propose(plan, &old, &next, passes_pin ? ESK_MOVE_REMOVAL : reason);
     }
 }
 
 static void improve_topic(struct esk_plan *plan, const struct esk_topic_groups *groups,
-                          const struct esk_topic_config *config) {
+                          const struct esk_topic_config *config, bool balances) {
     count_topic(plan, groups);
     for (uint32_t p = 0; p < groups->count; p++) {
-        improve_group(plan, esk_partition_group(groups, p), replicas_asked(config));
+        improve_group(plan, esk_partition_group(groups, p), replicas_asked(config), balances);
     }
 }
 
-void esk_plan_rebalance(struct esk_plan *plan) {
+static void improve_all(struct esk_plan *plan, bool balances) {
     const struct esk_catalogue *catalogue = plan->catalogue;
     uint32_t count = (uint32_t)catalogue->first_topic_group;
-    improve_topic(plan, &(struct esk_topic_groups){ESK_CATALOGUE_GROUP, 0, count, count}, NULL);
+    improve_topic(plan, &(struct esk_topic_groups){ESK_CATALOGUE_GROUP, 0, count, count}, NULL,
+                  balances);
     size_t position = 0;
     void *value;
     while (esk_map_next(&catalogue->by_name, &position, NULL, &value)) {
         const struct esk_topic *topic = value;
-        improve_topic(plan, &topic->groups, &topic->config);
+        improve_topic(plan, &topic->groups, &topic->config, balances);
+    }
+}
+
+/* With a disk above the threshold, each stage runs only if those before it had nothing to do. A
+ * group thus gets one proposal at most, and balance takes no room that a full node needs. */
+void esk_plan_rebalance(struct esk_plan *plan) {
+    bool needs_relief = false;
+    for (uint32_t i = 0; i < plan->count; i++) {
+        needs_relief |= esk_plan_is_above_threshold(plan, &plan->nodes[i]);
+    }
+    if (needs_relief) {
+        improve_all(plan, false);
+    }
+    if (!needs_relief || (plan->accepted == 0 && !esk_plan_relieve(plan))) {
+        improve_all(plan, true);
     }
 }

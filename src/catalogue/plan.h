@@ -6,7 +6,11 @@
  * balanced over the nodes: within each topic, and over all topics where that leaves a choice.
  * Offset partitions are balanced only among themselves. Every balancing step lowers a sum of
  * squares, so the steps terminate. A dead node keeps its replicas until it is overdue. A pin
- * passes from a replaced node to its successor. */
+ * passes from a replaced node to its successor.
+ *
+ * Before any balancing, replicas leave the nodes whose disk use is above a threshold. No move that
+ * is merely an improvement takes a node above that threshold. A move for balance stops an eighth
+ * below it, and never returns a partition to a node that the partition has left. */
 #ifndef ESK_CATALOGUE_PLAN_H
 #define ESK_CATALOGUE_PLAN_H
 
@@ -16,6 +20,17 @@ struct esk_plan_load {
     uint32_t of_topic, of_all;
 };
 
+/* Why no replica can leave a node that is above the threshold. */
+enum esk_plan_blocker {
+    ESK_BLOCKER_NONE,
+    ESK_BLOCKER_NO_TARGET,
+    ESK_BLOCKER_RACKS,
+    ESK_BLOCKER_PINNED,
+    ESK_BLOCKER_REPLICA_DOWN,
+    ESK_BLOCKER_OTHER_FILES, /* The node holds no records. */
+    ESK_BLOCKER_COUNT,
+};
+
 struct esk_plan_node {
     const struct esk_node *member;
     /* The node may get more replicas. The caller may change this and free_bytes. */
@@ -23,6 +38,13 @@ struct esk_plan_node {
     uint64_t free_bytes; /* Initially unlimited. */
     uint32_t held;       /* All replicas, including those that are leaving. */
     struct esk_plan_load replicas, leaders;
+    /* The caller may set the fields from here to departed_bytes. */
+    bool is_full; /* The node is not available, but only because its disk is full. */
+    uint64_t total_bytes, used_bytes; /* Of its disk; a total of 0 means that they are unknown. */
+    /* What used_bytes may not show yet: the replicas that the node is getting, and those that have
+     * just left it. The plan itself counts the replicas that are still leaving. */
+    uint64_t arriving_bytes, departed_bytes;
+    enum esk_plan_blocker blocker; /* A result of esk_plan_relieve. */
 };
 
 /* Valid only while the catalogue does not change. */
@@ -35,6 +57,10 @@ struct esk_plan {
      * free. The caller may set both fields. */
     uint32_t overdue_node;
     uint64_t reserve_bytes;
+    /* The threshold of disk use, which is off at its initial value of 100, and the number of
+     * journals that each node is assumed to have, initially 1. The caller may set both. */
+    uint32_t disk_percent, journal_count;
+    uint32_t accepted; /* The number of proposals that `accept` has adopted. */
     /* Callbacks for esk_plan_rebalance. size_bytes returns a group's size, and may be NULL.
      * `accept` returns whether a proposal is adopted. */
     uint64_t (*size_bytes)(struct esk_plan *plan, uint64_t group_id);
@@ -59,7 +85,8 @@ uint32_t esk_plan_topic_voter_count(const struct esk_catalogue *catalogue,
 /* Returns how many voters the group should have with the current nodes. */
 uint32_t esk_plan_voter_count(const struct esk_catalogue *catalogue, uint64_t group_id);
 
-/* Appends placements for the new partitions, whose numbers are `from` and higher. */
+/* Appends placements for the new partitions, whose numbers are `from` and higher. The topic is
+ * spread over each node's journals, and each leader's partitions over many followers. */
 void esk_plan_new_partitions(struct esk_plan *plan, const struct esk_topic_groups *groups,
                              uint32_t from, const struct esk_topic_config *config,
                              struct esk_buffer *placements);
@@ -74,5 +101,9 @@ uint32_t esk_plan_further_node(struct esk_plan *plan, const struct esk_placement
                                const uint32_t *nodes, uint32_t count);
 /* Proposes the next step for each group whose placement can be improved. */
 void esk_plan_rebalance(struct esk_plan *plan);
+/* The part of esk_plan_rebalance that relieves the disks above the threshold (plan_disks.c). Needs
+ * size_bytes. Returns whether it proposed a move, adopted or not. */
+bool esk_plan_relieve(struct esk_plan *plan);
+bool esk_plan_is_above_threshold(const struct esk_plan *plan, const struct esk_plan_node *node);
 
 #endif

@@ -57,6 +57,10 @@ size_t eski_node_frame_encode(const struct eski_node_frame *frame,
             esk_write_u32(&writer, frame->ack.stats.link_ms);
             esk_write_u32(&writer, frame->ack.stats.data_ms);
             esk_write_u8(&writer, frame->ack.stats.is_slow);
+            if (frame->ack.stats.total_bytes != 0) {
+                esk_write_u64(&writer, frame->ack.stats.total_bytes);
+                esk_write_u64(&writer, frame->ack.stats.unallocated_bytes);
+            }
         }
         break;
     case ESKI_FRAME_MESSAGE:
@@ -93,6 +97,9 @@ static void read_delays(struct esk_reader *reader, struct esk_heartbeat_stats *s
     stats->link_ms = stats->has_delays ? esk_read_u32(reader) : 0;
     stats->data_ms = stats->has_delays ? esk_read_u32(reader) : 0;
     stats->is_slow = stats->has_delays && esk_read_u8(reader) != 0;
+    stats->total_bytes =
+        stats->has_delays && esk_reader_left(reader) >= 16 ? esk_read_u64(reader) : 0;
+    stats->unallocated_bytes = stats->total_bytes != 0 ? esk_read_u64(reader) : 0;
 }
 
 bool eski_node_frame_decode(struct esk_slice bytes, struct eski_node_frame *frame) {

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console in Chromium: consumers, replicas, disks, transactions, levels, and the atlas."""
+import pytest
+
 from harness.kafka_errors import Errors
-from harness.maintenance import begin_slow_copy
+from harness.maintenance import begin_slow_copy, throttle
 from harness.transactions import Producer
 
 pytest_plugins = ["console_fixtures"]
@@ -37,11 +39,30 @@ def test_replicas_and_disks_show_a_dead_node(cluster, visit):
     tab.go("/cluster")
     tab.rows("Disk use", 3)
     tab.wait("rows('Disk use').every(row => row[1] === '293 KiB' && row[2].endsWith('iB'))")
+    tab.wait("rows('Nodes').every(row => /^[0-9]+ %$/.test(row.at(-1)))")
     cluster[3].kill9()
     tab.wait("rows('Disk use').map(row => row[2] === 'unknown').join() === 'false,false,true'")
     tab.go("/topics/t/replicas")
     tab.rows("Replicas", 2)
     tab.wait("rows('Replicas').every(row => row[1] + '|' + row[4] === 'out of sync: node 3|1, 2')")
+
+
+@pytest.mark.root
+def test_the_cluster_page_explains_a_tight_disk_and_its_move(make_disk, make_cluster, visit):
+    cluster, disks = make_cluster(0, "--balance-disk-percent", "80"), []
+    for _ in range(3):
+        disks.append(make_disk(1000))
+        cluster.add(data_dir=disks[-1].data_dir)
+    client = cluster.settle()[1].client()
+    client.create_topic("t")
+    for _ in range(3):
+        client.produce("t", "x" * 900_000)
+    throttle(cluster[1], "t", 1000)
+    disks[0].leave(150 << 20)
+    tab = visit(cluster[1], "/cluster", hurry=True)
+    tab.wait("document.body.innerText.includes('node 1 stays above 80 %: no other node has room')")
+    cluster.add(data_dir=make_disk(1000).data_dir)
+    tab.wait("rows('Moves').some(row => row[0] + '|' + row.at(-1) === 't / 0|disk use')")
 
 
 def test_a_replica_that_catches_up_shows_the_remaining_bytes_and_time(cluster, visit):

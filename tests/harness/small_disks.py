@@ -45,7 +45,7 @@ class SmallDisk:
 
 def write(client: Any, topic: str, partition: int = 0, quarters: int = 1) -> int:
     """Produces that many quarters of a MiB, and returns the status."""
-    records = [{"value": RECORD, "partition": partition}] * quarters
+    records = [{"key": "k", "value": RECORD, "partition": partition}] * quarters
     return int(client.post(f"/topics/{topic}/produce", {"records": records}).status)
 
 

@@ -9,13 +9,13 @@ from harness.waiting import until
 pytestmark = pytest.mark.root
 
 
-def fill(make_disk, make_cluster, sizes_mib, program=None):
+def fill(make_disk, make_cluster, sizes_mib, program=None, **config):
     """Returns a cluster that refuses writes to its topic, and the cluster's disks."""
     cluster, disks = make_cluster(0), [make_disk(mib) for mib in sizes_mib]
     for disk in disks:
         cluster.add(data_dir=disk.data_dir, program=program)
     client = cluster.settle()[1].client()
-    client.create_topic("t", segment_bytes=MIB)
+    client.create_topic("t", segment_bytes=MIB, **config)
     cluster[1].esk("cluster", "move", "t", "0", "1", "2", "3", "--wait")
     commit(client, 0)
     until(lambda: write(client, "t", quarters=4) != 200)
@@ -66,6 +66,18 @@ def test_a_trim_frees_two_full_disks(make_disk, make_cluster):
     write_until(client, "t", 507)
     cluster[1].esk("topic", "trim", "t", "--before", str(end_of(client) - 1))
     write_until(client, "t", 200)
+
+
+@pytest.mark.slow
+def test_compaction_frees_two_full_disks(make_disk, make_cluster):
+    cluster, _ = fill(make_disk, make_cluster, (160, 64, 64), cleanup_policy="compact",
+                      min_compaction_lag_ms=3_600_000)
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    until(lambda: client.put("/topics/t/config", {"min_compaction_lag_ms": 0}).status == 200)
+    others = [node.client() for node in cluster]
+    until(lambda: all(other.post("/admin/run-compaction") for other in others)
+          and write(client, "t") == 200)
 
 
 @pytest.mark.slow

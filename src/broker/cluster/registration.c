@@ -12,6 +12,7 @@
 #include "broker/cluster/placement/balancer_private.h"
 #include "catalogue/node_security.h"
 #include "partition/replicas.h"
+#include "platform/probe.h"
 
 #include <stdlib.h>
 
@@ -22,7 +23,7 @@
  * event. */
 #define PLAN_MS 5000
 #define PLAN_SOON_MS 250 /* The balancer's interval while moves are postponed. */
-#define SPACE_MS 2000
+#define SPACE_MS 1000
 #define NEW_GROUP_MS 15000 /* A Raft group counts as new for one to two times this long. */
 /* After this long without a leader of the catalogue, a starting node stops waiting to catch up, and
  * continues with its local catalogue. */
@@ -40,6 +41,10 @@ struct esk_heartbeat_stats eski_own_heartbeat_stats(const struct esk_broker_shar
         .conditions = esk_broker_conditions(broker),
         .is_full = !esk_broker_has_room(broker),
         .free_bytes = atomic_load(&broker->registration->free_bytes),
+        .total_bytes = esk_broker_has_level(broker, ESK_LEVEL_4)
+                           ? atomic_load(&broker->registration->total_bytes)
+                           : 0,
+        .unallocated_bytes = atomic_load(&broker->registration->unallocated_bytes),
         .has_delays = esk_broker_has_level(broker, ESK_LEVEL_3),
         .can_lead =
             atomic_load(&broker->can_lead) && !atomic_load(&broker->registration->is_leaving),
@@ -55,6 +60,22 @@ static void space_measured(struct esk_mail *mail) {
     eski_operation_end(registration->shard0);
 }
 
+static uint64_t lacking_bytes(const struct esk_broker *broker, const char *name, uint64_t usual) {
+    char *path = esk_text_format("%s/%s", broker->data_folder, name);
+    uint64_t bytes = broker->options.probe->path_bytes(path);
+    free(path);
+    return bytes < usual ? usual - bytes : 0;
+}
+
+/* A node that has had no writes has neither its ballast nor two files for each journal. */
+static uint64_t unallocated_bytes(const struct esk_broker *broker) {
+    const struct esk_broker_options *options = &broker->options;
+    uint64_t journal_bytes = 2 * options->journal_file_bytes * broker->journal_count;
+    return options->probe == NULL ? 0
+                                  : lacking_bytes(broker, "ballast", options->reserve_step_bytes) +
+                                        lacking_bytes(broker, "journal", journal_bytes);
+}
+
 static void measure_space(struct esk_mail *mail) {
     struct eski_registration *registration =
         ESK_CONTAINER(mail, struct eski_registration, space_mail);
@@ -63,6 +84,7 @@ static void measure_space(struct esk_mail *mail) {
     struct esk_error error;
     if (esk_path_space(broker->options.platform, broker->data_folder, &free_bytes, &total_bytes,
                        &error) == ESK_OK) {
+        atomic_store(&registration->unallocated_bytes, unallocated_bytes(broker));
         atomic_store(&registration->free_bytes, free_bytes);
         atomic_store(&registration->total_bytes, total_bytes);
     }
@@ -288,6 +310,9 @@ static void registration_tick(struct esk_timer *timer) {
         check_catching_up(registration, now_ns);
     }
     if (eski_dead_nodes_tick(shard0, &registration->dead_nodes)) {
+        registration->plan_ns = 0;
+    }
+    if (eski_disk_table_tick(shard0, &registration->disks)) {
         registration->plan_ns = 0;
     }
     if (serves && registration->change.done == NULL) {

@@ -7,6 +7,7 @@
 #include "broker/cluster/health/clocks.h"
 #include "broker/cluster/health/stall_detector.h"
 #include "broker/cluster/placement/dead_nodes.h"
+#include "broker/cluster/placement/disk_use.h"
 #include "broker/metadata/changes.h"
 #include "transport/cluster.h"
 
@@ -32,6 +33,8 @@ struct eski_registration {
     uint64_t next_new_group, new_groups_ns;
     struct esk_mail space_mail;
     atomic_uint_fast64_t free_bytes, total_bytes; /* Of the data directory's file system. */
+    atomic_uint_fast64_t unallocated_bytes;       /* See struct esk_heartbeat_stats. */
+    struct eski_disk_table disks;
     struct eski_dead_nodes dead_nodes;
     struct esk_clock_monitor clocks;
     struct eski_readiness *readiness;

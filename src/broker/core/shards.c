@@ -17,6 +17,7 @@ void esk_broker_options_init(struct esk_broker_options *options) {
         .helper_threads = 2,
         .rebuild_after_ms = ESK_OPTION_AUTOMATIC,
         .rebuild_reserve_bytes = ESK_OPTION_AUTOMATIC,
+        .balance_disk_percent = ESK_DEFAULT_BALANCE_DISK_PERCENT,
         .flush_every_records = ESK_DEFAULT_FLUSH_EVERY_RECORDS,
         .flush_interval_ms = ESK_DEFAULT_FLUSH_INTERVAL,
         .memory_bytes = UINT64_C(1) << 30,

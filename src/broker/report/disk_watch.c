@@ -5,6 +5,8 @@
 #include "base/time_units.h"
 #include "broker/report/disk_watch_private.h"
 
+#include <stdlib.h>
+
 #define RECOVERED_PERCENT 15
 /* The assumed highest rate at which the disk fills. The next check is scheduled for when this rate
  * would reach the next warning threshold. */
@@ -45,12 +47,33 @@ static void log_change(struct eski_disk_watch *watch, const struct esk_disk_stat
     }
 }
 
+/* In a build with test hooks, the variable ESKER_DISK_MINUTE_MS shortens the trend's minutes. */
+static uint64_t minute_ms(void) {
+#ifdef ESK_TEST_HOOKS
+    const char *text = getenv("ESKER_DISK_MINUTE_MS");
+    if (text != NULL) {
+        return strtoull(text, NULL, 10);
+    }
+#endif
+    return 60000;
+}
+
+static void predict(struct eski_disk_watch *watch, const struct esk_disk_stats *disk) {
+    uint64_t minute = esk_loop_now_ns(watch->shard->loop) / ESK_NS_PER_MS / minute_ms();
+    uint64_t usable_bytes = disk->free_bytes > disk->refuses_below_bytes
+                                ? disk->free_bytes - disk->refuses_below_bytes
+                                : 0;
+    atomic_store(&watch->shard->broker->disk_fills_up,
+                 esk_disk_trend_add(&watch->trend, minute, usable_bytes));
+}
+
 static void on_measured(struct esk_node_stats *node_stats) {
     struct eski_disk_watch *watch = ESK_CONTAINER(node_stats, struct eski_disk_watch, node_stats);
     const struct esk_disk_stats *disk = &node_stats->disk;
     uint64_t pause_ms = PAUSE_MS_MAX;
     if (disk->total_bytes > 0) { /* Some file systems report a size of 0. */
         log_change(watch, disk);
+        predict(watch, disk);
     }
     if (disk->total_bytes > 0 && watch->warned_count < THRESHOLD_COUNT) {
         uint64_t next = threshold_bytes(disk, threshold_percents[watch->warned_count]);
@@ -58,6 +81,7 @@ static void on_measured(struct esk_node_stats *node_stats) {
         pause_ms = pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
     }
     if (!watch->shard->stopping) {
+        pause_ms = pause_ms < minute_ms() ? pause_ms : minute_ms();
         struct esk_loop *loop = watch->shard->loop;
         esk_timer_start(loop, &watch->timer, esk_loop_now_ns(loop) + pause_ms * ESK_NS_PER_MS);
     }

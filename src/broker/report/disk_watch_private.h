@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Logs a warning while the data directory's disk fills up, before any write is refused. Runs in the
- * loop of shard 0. */
+/* Logs a warning while the data directory's disk fills up, before any write is refused, and tells
+ * the health when the disk will be full within hours. Runs in the loop of shard 0. */
 #ifndef ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H
 #define ESK_BROKER_REPORT_DISK_WATCH_PRIVATE_H
 
 #include "broker/core/broker_private.h"
+#include "broker/report/disk_trend.h"
 #include "broker/report/node_stats.h"
 
 struct eski_disk_watch {
@@ -13,6 +14,7 @@ struct eski_disk_watch {
     struct esk_node_stats node_stats;
     /* The number of free-space thresholds logged since the disk last had enough room. */
     unsigned warned_count;
+    struct esk_disk_trend trend;
 };
 
 void eski_disk_watch_start(struct eski_disk_watch *watch, struct esk_broker_shard *shard);

@@ -62,6 +62,8 @@ static const struct rule rules[] = {
     {"checkpoints_late", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_CHECKPOINTS_LATE,
      .text = "delaying writes, because the disk cannot sync the written partitions in time"},
     {"disk_full", ESK_HEALTH_DEGRADED, .test = is_full, .text = "with a full disk"},
+    {"disk_filling", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_DISK_FILLING,
+     .text = "with a disk that will be full within four hours at its present growth"},
     {"under_replicated", ESK_HEALTH_DEGRADED, COUNTED(lacking_replica),
      .text = "with a replica that is down or behind"},
     {"replicas_lost", ESK_HEALTH_DEGRADED, .condition = ESK_CONDITION_REPLICAS_LOST,

@@ -137,14 +137,33 @@ static void print_pending(const struct esk_json_value *root) {
     esk_buffer_fini(&text);
 }
 
+static void print_blockers(struct esk_buffer *out, const struct esk_json_value *root) {
+    struct esk_json_iterator nodes = esk_json_field_elements(root, "nodes");
+    for (struct esk_json_value node, advice; esk_json_next_element(&nodes, &node);) {
+        if (esk_json_find(&node, "disk_advice", &advice)) {
+            esk_buffer_format(out, "The disk of node %" PRIu64 " stays above %" PRIu64 " %%: ",
+                              esk_json_field_number(&node, "node"),
+                              esk_json_field_number(root, "balance_disk_percent"));
+            esk_listing_value(out, &advice);
+            esk_buffer_append_text(out, ".\n");
+        }
+    }
+}
+
 static void print_overview(struct esk_buffer *out, const struct esk_json_value *root) {
-    static const struct esk_column nodes[] = {
-        {">NODE", "node", false},         {"STATE", "state", false},
-        {"HEALTH", "health", false},      {"RACK", "rack", false},
-        {"ADDRESS", "address", false},    {"HTTP", "http", false},
-        {">REPLICAS", "replicas", false}, {">LEADERS", "leaders", false},
-        {"NAME", "name", false},          {"VERSION", "version", false},
-        {"COMMIT", "commit", false},      {0}};
+    static const struct esk_column nodes[] = {{">NODE", "node", false},
+                                              {"STATE", "state", false},
+                                              {"HEALTH", "health", false},
+                                              {"RACK", "rack", false},
+                                              {"ADDRESS", "address", false},
+                                              {"HTTP", "http", false},
+                                              {">REPLICAS", "replicas", false},
+                                              {">LEADERS", "leaders", false},
+                                              {"NAME", "name", false},
+                                              {"VERSION", "version", false},
+                                              {"COMMIT", "commit", false},
+                                              {">DISK%", "disk_used_percent", false},
+                                              {0}};
     static const struct esk_column moves[] = {{"MOVING", "topic", false},
                                               {">PARTITION", "partition", false},
                                               {"TO", "adding", false},
@@ -152,6 +171,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
                                               {">SIZE", "size_bytes", false},
                                               {">REMAINING", "remaining_bytes", false},
                                               {">SECONDS", "remaining_seconds", false},
+                                              {"REASON", "reason", false},
                                               {0}};
     static const struct esk_column copies[] = {
         {"CATCHING UP", "topic", false},          {">PARTITION", "partition", false},
@@ -165,6 +185,7 @@ static void print_overview(struct esk_buffer *out, const struct esk_json_value *
     esk_buffer_u8(out, '\n');
     print_partitions(out, root);
     esk_buffer_u8(out, '\n');
+    print_blockers(out, root);
     if (count_nodes(root) == 2) {
         esk_buffer_append_text(
             out,

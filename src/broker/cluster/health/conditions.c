@@ -43,6 +43,9 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     if (atomic_load(&broker->has_failed_mirror) && esk_broker_has_level(broker, ESK_LEVEL_4)) {
         conditions |= ESK_CONDITION_MIRROR_FAILED;
     }
+    if (atomic_load(&broker->disk_fills_up) && esk_broker_has_level(broker, ESK_LEVEL_4)) {
+        conditions |= ESK_CONDITION_DISK_FILLING;
+    }
     if (broker->cluster != NULL && esk_cluster_uses_relay(broker->cluster)) {
         conditions |= ESK_CONDITION_RELAYED;
     }

@@ -28,6 +28,7 @@ enum esk_node_condition {
     /* Snapshots fill the node's link, so it gets no leaderships back yet. This is no fault. */
     ESK_CONDITION_CATCHING_UP = 1 << 21,
     ESK_CONDITION_CHECKPOINTS_LATE = 1 << 26, /* From ESK_LEVEL_4 on. */
+    ESK_CONDITION_DISK_FILLING = 1 << 24,
 };
 
 #define ESK_CONDITIONS_SLOW (ESK_CONDITION_DISK_SLOW | ESK_CONDITION_LINK_SLOW)

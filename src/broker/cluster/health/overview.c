@@ -4,12 +4,12 @@
 
 #include "base/time_units.h"
 #include "broker/cluster/health/conditions.h"
+#include "broker/cluster/placement/balancer_private.h"
 #include "broker/cluster/placement/dead_nodes.h"
 #include "broker/cluster/registration_private.h"
 #include "broker/core/steps.h"
 #include "broker/metadata/leaders_private.h"
 #include "catalogue/node_security.h"
-#include "catalogue/plan.h"
 
 static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
                        struct esk_cluster_overview *overview) {
@@ -26,6 +26,7 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
     const struct esk_nodes *nodes = &shard->catalogue.nodes;
     overview->level = nodes->count > 0 ? nodes->level : ESK_FEATURE_LEVEL;
     overview->rebuild_after_ms = eski_rebuild_after_ms(shard);
+    overview->balance_disk_percent = shard->broker->options.balance_disk_percent;
     overview->node_count = nodes->count > 0 ? nodes->count : 1;
     for (uint32_t i = 0; i < overview->node_count; i++) {
         struct esk_node_overview *node = &overview->nodes[i];
@@ -33,6 +34,7 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         node->id = node->member->id;
         node->status = esk_broker_status(shard, node->member->id);
         node->liveness = node->status.liveness;
+        node->disk = esk_broker_disk_use(shard->broker, node->id);
         if (node->member->id == shard->broker->node) {
             node->status.is_full = !has_room;
             node->status.conditions = esk_broker_conditions(shard->broker);
@@ -61,6 +63,10 @@ struct esk_raft_group_overview esk_broker_raft_group_overview(const struct esk_b
                                             .replica_set = esk_broker_replica_set(shard, group_id),
                                             .partition =
                                                 (uint32_t)(group_id - ESK_FIRST_OFFSET_GROUP)};
+    if (group.replica_set.adding.count + group.replica_set.leaving.count > 0) {
+        group.reason =
+            esk_move_reason_name(esk_catalogue_placement(&shard->catalogue, group_id).reason);
+    }
     if (topic != NULL) {
         group.topic = topic->name;
         esk_group_partition(&topic->groups, group_id, &group.partition);
@@ -218,21 +224,41 @@ bool esk_broker_overview_step(struct esk_broker_shard *shard, bool has_room, uin
 
 struct forecast {
     struct esk_plan plan;
-    uint32_t count;
+    const struct esk_broker_shard *shard;
 };
 
-static bool count_proposal(struct esk_plan *plan, const struct esk_placement *old,
-                           const struct esk_placement *next) {
+static uint64_t announced_size(struct esk_plan *plan, uint64_t group_id) {
+    const struct eski_leader_info *leadership =
+        eski_leader_info_of(ESK_CONTAINER(plan, struct forecast, plan)->shard, group_id);
+    return leadership != NULL ? leadership->size_bytes : 0;
+}
+
+static bool accept_any(struct esk_plan *plan, const struct esk_placement *old,
+                       const struct esk_placement *next) {
+    (void)plan;
     (void)old;
     (void)next;
-    ESK_CONTAINER(plan, struct forecast, plan)->count++;
     return true;
 }
 
 uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard) {
-    struct forecast forecast = {0};
+    struct forecast forecast = {.shard = shard};
     esk_plan_init(&forecast.plan, &shard->catalogue);
-    forecast.plan.accept = count_proposal;
+    eski_plan_set_disks(&forecast.plan, shard->broker);
+    forecast.plan.size_bytes = announced_size;
+    forecast.plan.accept = accept_any;
     esk_plan_rebalance(&forecast.plan);
-    return forecast.count;
+    return forecast.plan.accepted;
+}
+
+void esk_broker_disk_blockers(const struct esk_broker_shard *shard,
+                              enum esk_plan_blocker blockers[ESK_NODES_MAX]) {
+    struct forecast forecast = {.shard = shard};
+    eski_plan_init(&forecast.plan, shard);
+    forecast.plan.size_bytes = announced_size;
+    forecast.plan.accept = accept_any;
+    (void)esk_plan_relieve(&forecast.plan);
+    for (uint32_t i = 0; i < ESK_NODES_MAX; i++) {
+        blockers[i] = forecast.plan.nodes[i].blocker;
+    }
 }

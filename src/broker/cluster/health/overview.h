@@ -3,6 +3,7 @@
 #ifndef ESK_BROKER_CLUSTER_OVERVIEW_H
 #define ESK_BROKER_CLUSTER_OVERVIEW_H
 
+#include "broker/cluster/placement/disk_use.h"
 #include "broker/metadata/replica_set.h"
 #include "catalogue/nodes.h"
 
@@ -27,6 +28,7 @@ struct esk_node_overview {
     enum esk_liveness liveness;
     struct esk_node_status status; /* is_full and conditions are filled in for this node too. */
     uint32_t replicas, leaders;
+    struct esk_disk_use disk;
 };
 
 struct esk_raft_group_overview {
@@ -37,6 +39,7 @@ struct esk_raft_group_overview {
     /* The log's size and the bytes that replicas still have to copy; both are approximate. */
     uint64_t size_bytes, behind_bytes;
     uint64_t remaining_s; /* How long that takes at the rate so far; 0 if this is unknown. */
+    const char *reason;   /* Why the group moves; NULL if it does not, or if that is unknown. */
 };
 
 /* The pointers are borrowed for this loop iteration. The fields from `groups` on count Raft
@@ -46,6 +49,7 @@ struct esk_cluster_overview {
     uint32_t node; /* The id of this node. */
     uint32_t level;
     uint64_t rebuild_after_ms; /* This node's effective --rebuild-after; 0 means never. */
+    uint32_t balance_disk_percent;
     uint32_t node_count;
     struct esk_node_overview nodes[ESK_NODES_MAX];
     uint32_t groups;
@@ -84,8 +88,11 @@ void esk_broker_overview(const struct esk_broker_shard *shard,
  * since their topics may have been deleted between two steps. */
 bool esk_broker_overview_step(struct esk_broker_shard *shard, bool has_room, uint64_t *next_group,
                               struct esk_cluster_overview *overview);
-/* Returns the number of groups whose placement would change if all nodes were alive and had
- * room. */
+/* Returns the number of groups whose placement would change if all nodes were alive and had room.
+ * A move that the threshold of disk use rules out is not due. */
 uint32_t esk_broker_moves_due(const struct esk_broker_shard *shard);
+/* Finds out why each node stays above the threshold of disk use, in the order of the overview. */
+void esk_broker_disk_blockers(const struct esk_broker_shard *shard,
+                              enum esk_plan_blocker blockers[ESK_NODES_MAX]);
 
 #endif

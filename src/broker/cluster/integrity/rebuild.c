@@ -41,7 +41,8 @@ static enum esk_err decide_renewal(struct esk_change *change, const struct esk_c
     renewal->is_renewed = placed->serial == renewal->serial;
     renewal->next_serial = placed->serial;
     if (renewal->is_renewed) {
-        const struct esk_placement next = esk_placement_replace_replica(&old, renewal->node);
+        struct esk_placement next = esk_placement_replace_replica(&old, renewal->node);
+        esk_placement_explain(&next, &catalogue->nodes, ESK_MOVE_LOST_REPLICA);
         esk_placement_write(&next, change->placements);
         renewal->next_serial = next.serial;
     }

@@ -80,7 +80,8 @@ enum esk_err eski_join_admission_decide(struct esk_change *change,
                            .level = join_params->level,
                            .token = join_params->token,
                            .address = esk_slice_text(join_params->address)}};
-    const struct esk_placement next = esk_placement_replace_replica(&old, nodes->next_id);
+    struct esk_placement next = esk_placement_replace_replica(&old, nodes->next_id);
+    esk_placement_explain(&next, nodes, ESK_MOVE_REPLICA_COUNT);
     esk_placement_write(&next, change->placements);
     admission->replica = esk_replica_id(nodes->next_id, next.serial);
     return ESK_OK;

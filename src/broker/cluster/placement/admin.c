@@ -327,6 +327,9 @@ static enum esk_err decide_move(struct esk_change *change, const struct esk_cata
     if (topic != NULL && next.replication_factor != old.replication_factor) {
         adopt_factor(move, topic, &next, entry);
     }
+    if (nodes.count > 0 || old.is_moving) {
+        esk_placement_explain(&next, &catalogue->nodes, ESK_MOVE_REQUESTED);
+    }
     esk_placement_write(&next, change->placements);
     return ESK_OK;
 }

@@ -15,8 +15,8 @@
 /* One catalogue entry takes no further moves once its placements exceed this size, which is about a
  * thousand placements. */
 #define ENTRY_BYTES (16u << 10)
-/* By default, a rebuild leaves a tenth of a disk free. Nodes report only their free space, so the
- * size of this node's disk stands for all. */
+/* By default, a rebuild leaves a tenth of a disk free. The size of this node's disk stands for
+ * all. */
 #define RESERVE_SHARE 10
 
 struct balancing {
@@ -26,13 +26,21 @@ struct balancing {
     bool waits;
     struct esk_heartbeat_stats stats[ESK_NODES_MAX];
     uint64_t moving_bytes[ESK_NODES_MAX][ESK_NODES_MAX]; /* Indexed by source, then target. */
+    struct eski_disk_flow flows[ESK_NODES_MAX];
 };
 
 void eski_plan_init(struct esk_plan *plan, const struct esk_broker_shard *shard) {
     esk_plan_init(plan, &shard->catalogue);
     for (uint32_t i = 0; i < plan->count; i++) {
-        plan->nodes[i].is_available = esk_broker_status(shard, plan->nodes[i].member->id).can_lead;
+        uint32_t node = plan->nodes[i].member->id;
+        const struct esk_node_status status = esk_broker_status(shard, node);
+        plan->nodes[i].is_available = status.can_lead;
+        plan->nodes[i].is_full =
+            status.liveness == ESK_NODE_ALIVE &&
+            (node == shard->broker->node ? !esk_broker_has_room(shard->broker) : status.is_full);
     }
+    plan->journal_count = shard->broker->journal_count;
+    eski_plan_set_disks(plan, shard->broker);
 }
 
 static uint64_t announced_size(struct esk_plan *plan, uint64_t group_id) {
@@ -55,11 +63,17 @@ static ptrdiff_t target_of(struct balancing *balancing, const struct esk_placed_
 
 static void count_move(struct balancing *balancing, const struct esk_placement *placement) {
     ptrdiff_t from = index_of(balancing, esk_broker_leader(balancing->shard0, placement->group_id));
-    uint64_t size = announced_size(&balancing->plan, placement->group_id) + MOVE_BYTES_MIN;
-    for (uint32_t i = 0; i < placement->count && from >= 0; i++) {
-        ptrdiff_t to = target_of(balancing, &placement->replicas[i]);
+    uint64_t size = announced_size(&balancing->plan, placement->group_id);
+    for (uint32_t i = 0; i < placement->count; i++) {
+        const struct esk_placed_replica *replica = &placement->replicas[i];
+        ptrdiff_t to = target_of(balancing, replica), at = index_of(balancing, replica->node);
+        if (to >= 0 && from >= 0) {
+            balancing->moving_bytes[from][to] += size + MOVE_BYTES_MIN;
+        }
         if (to >= 0) {
-            balancing->moving_bytes[from][to] += size;
+            balancing->flows[to].arriving_bytes += size + size / 8;
+        } else if (at >= 0 && replica->is_leaving) {
+            balancing->flows[at].leaving_bytes += size;
         }
     }
 }
@@ -166,9 +180,11 @@ bool eski_balancer_decide(struct esk_broker_shard *shard0, struct esk_catalogue_
         eski_dead_nodes_decide_removal(shard0, entry);
     }
     review_open_moves(&balancing);
+    eski_disk_table_begin_pass(shard0, &balancing.plan, balancing.flows);
     /* Rebalance only if the review placed nothing, because an entry may name a group only once. */
     if (placements->size == 0) {
         esk_plan_rebalance(&balancing.plan);
     }
+    eski_disk_table_end_pass(shard0, &balancing.plan, balancing.flows);
     return balancing.waits;
 }

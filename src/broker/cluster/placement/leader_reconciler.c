@@ -96,10 +96,11 @@ static enum esk_err decide_reports(struct esk_change *change, const struct esk_c
         const struct report *report = &leader_reconciler->reports[i];
         const struct esk_placement old = esk_catalogue_placement(catalogue, report->group_id);
         if (old.count > 0 && old.serial == report->serial) {
-            const struct esk_placement next =
+            struct esk_placement next =
                 report->is_loss
                     ? esk_placement_replace_replica(&old, leader_reconciler->shard->broker->node)
                     : esk_placement_complete_move(&old);
+            esk_placement_explain(&next, &catalogue->nodes, ESK_MOVE_LOST_REPLICA);
             esk_placement_write(&next, change->placements);
         }
     }

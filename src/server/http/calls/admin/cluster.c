@@ -44,8 +44,34 @@ static void write_listeners(struct esk_json_writer *writer, const char *list) {
     esk_json_close_array(writer);
 }
 
+static void write_disk_use(struct esk_json_writer *writer, struct esk_disk_use disk,
+                           enum esk_plan_blocker blocker) {
+    static const char *const blockers[ESK_BLOCKER_COUNT][2] = {
+        [ESK_BLOCKER_NO_TARGET] = {"no_target", "no other node has room for its partitions; add "
+                                                "a node or disk space, or lower the retention"},
+        [ESK_BLOCKER_RACKS] = {"racks", "its partitions would lose a rack on the nodes that have "
+                                        "room; add a node or disk space in its rack"},
+        [ESK_BLOCKER_PINNED] = {"pinned", "its partitions are pinned; move or unpin them with "
+                                          "esk cluster move"},
+        [ESK_BLOCKER_REPLICA_DOWN] = {"replica_down", "its partitions have a replica on a node "
+                                                      "that is down; start or remove that node"},
+        [ESK_BLOCKER_OTHER_FILES] = {"other_files", "it holds no records that could move; look "
+                                                    "for other files on its disk"},
+    };
+    if (disk.total_bytes > 0) {
+        eski_write_number(writer, "disk_total_bytes", disk.total_bytes);
+        eski_write_number(
+            writer, "disk_used_percent",
+            (uint64_t)(100 * (double)disk.used_bytes / (double)disk.total_bytes + 0.5));
+    }
+    if (blocker != ESK_BLOCKER_NONE) {
+        eski_write_text(writer, "disk_blocker", blockers[blocker][0]);
+        eski_write_text(writer, "disk_advice", blockers[blocker][1]);
+    }
+}
+
 static void write_node(struct esk_json_writer *writer, const struct esk_node_overview *node,
-                       bool is_self) {
+                       bool is_self, enum esk_plan_blocker blocker) {
     static const char *const states[] = {"joining", "active", "draining", "removing"};
     static const char *const healths[] = {"dead", "unknown", "stalled", "alive"};
     const struct esk_node *member = node->member;
@@ -70,6 +96,7 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     eski_write_number(writer, "feature_level", member->level);
     eski_write_number(writer, "replicas", node->replicas);
     eski_write_number(writer, "leaders", node->leaders);
+    write_disk_use(writer, node->disk, blocker);
     esk_json_close_object(writer);
 }
 
@@ -95,6 +122,9 @@ void eski_write_placement(struct esk_json_writer *writer,
     eski_write_number(writer, "remaining_bytes", group->behind_bytes);
     if (group->remaining_s > 0) {
         eski_write_number(writer, "remaining_seconds", group->remaining_s);
+    }
+    if (group->reason != NULL) {
+        eski_write_text(writer, "reason", group->reason);
     }
 }
 
@@ -142,17 +172,20 @@ static void write_disks(struct esk_json_writer *writer, const struct esk_node_di
 /* `disks` is NULL unless the request asked for them. */
 static void respond_overview(struct esk_request *request, const struct esk_node_disks *disks) {
     struct esk_cluster_overview overview;
+    enum esk_plan_blocker blockers[ESK_NODES_MAX];
     esk_broker_overview(request->broker, &overview);
+    esk_broker_disk_blockers(request->broker, blockers);
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     eski_write_text(&writer, "cluster_id", overview.id);
     eski_write_number(&writer, "node", overview.node);
     eski_write_number(&writer, "feature_level", overview.level);
     eski_write_number(&writer, "rebuild_after_ms", overview.rebuild_after_ms);
+    eski_write_number(&writer, "balance_disk_percent", overview.balance_disk_percent);
     esk_json_write_key(&writer, "nodes");
     esk_json_open_array(&writer);
     for (uint32_t i = 0; i < overview.node_count; i++) {
-        write_node(&writer, &overview.nodes[i], overview.nodes[i].id == overview.node);
+        write_node(&writer, &overview.nodes[i], overview.nodes[i].id == overview.node, blockers[i]);
     }
     esk_json_close_array(&writer);
     esk_json_write_key(&writer, "partitions");

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replicas move off disks that fill up, and the cluster says why they move or stay."""
+import pytest
+
+from harness.maintenance import throttle
+from harness.small_disks import MIB, write, write_until
+from harness.waiting import until
+
+pytestmark = pytest.mark.root
+
+
+@pytest.fixture(autouse=True)
+def default_threshold(monkeypatch):
+    monkeypatch.delenv("ESKER_BALANCE_DISK_PERCENT")
+
+
+def add_nodes(cluster, make_disk, *sizes_mib, **more):
+    disks = [make_disk(mib) for mib in sizes_mib]
+    for disk in disks:
+        cluster.add(data_dir=disk.data_dir, **more)
+    return disks
+
+
+def node_row(broker, node):
+    return next(row for row in broker.client().get("/cluster").json["nodes"] if row["node"] == node)
+
+
+def replicas_of(client, topic):
+    return [row["replicas"] for row in client.get(f"/cluster/topics/{topic}").json["partitions"]]
+
+
+def fill_topic(client, topic, partitions, mib):
+    client.create_topic(topic, partitions, segment_bytes=MIB)
+    for partition in range(partitions):
+        for _ in range(mib):
+            until(lambda partition=partition: write(client, topic, partition, 4) == 200)
+
+
+def test_a_node_above_the_threshold_is_relieved_as_soon_as_another_has_room(make_disk,
+                                                                            make_cluster):
+    cluster = make_cluster(0, "--balance-disk-percent", "60")
+    tight, *_ = add_nodes(cluster, make_disk, 200, 400, 400)
+    client = cluster.settle()[2].client()
+    fill_topic(client, "large", 1, 16)
+    tight.leave(74 * MIB)
+    until(lambda: node_row(cluster[2], 1).get("disk_blocker") == "no_target")
+    assert node_row(cluster[2], 1)["disk_total_bytes"] == 200 * MIB
+    assert 60 < node_row(cluster[2], 1)["disk_used_percent"] < 80
+    listing = cluster[2].esk("cluster", "nodes", "--wait").stdout
+    assert "DISK%" in listing and "The disk of node 1 stays above 60 %: no other node" in listing
+
+    throttle(cluster[2], "large", MIB)
+    add_nodes(cluster, make_disk, 400)
+    [move] = until(lambda: [move for move in client.get("/cluster").json["moves"]
+                            if move["topic"] == "large"])
+    assert (move["leaving"], move["adding"], move["reason"]) == ([1], [4], "disk_use")
+    assert "disk_use" in cluster[2].esk("cluster", "nodes").stdout
+    throttle(cluster[2], "large", 1 << 30)
+    until(lambda: sorted(*replicas_of(client, "large")) == [2, 3, 4])
+
+
+@pytest.mark.slow
+def test_the_balancer_does_not_fill_a_small_disk(make_disk, make_cluster):
+    cluster = make_cluster(0)
+    add_nodes(cluster, make_disk, 300, 300, 300)
+    client = cluster.settle()[1].client()
+    fill_topic(client, "t", 20, 4)
+    [small] = add_nodes(cluster, make_disk, 80)
+    cluster.settle()
+    assert 0 < sum(4 in nodes for nodes in replicas_of(client, "t")) < 15
+    for partition in range(20):
+        until(lambda partition=partition: write(client, "t", partition) == 200)
+    assert small.used_percent <= 80
+
+
+@pytest.mark.slow
+def test_new_nodes_relieve_a_full_cluster(make_disk, make_cluster):
+    cluster = make_cluster(0)
+    disks = add_nodes(cluster, make_disk, 100, 100, 100)
+    client = cluster.settle()[1].client()
+    fill_topic(client, "t", 12, 4)
+    write_until(client, "t", 507)
+    disks += add_nodes(cluster, make_disk, 100, 100, 100)
+    until(lambda: max(disk.used_percent for disk in disks) <= 80)
+    for partition in range(12):
+        until(lambda partition=partition: write(client, "t", partition) == 200)
+    cluster.settle()
+
+
+@pytest.mark.hooks
+def test_nodes_report_their_disks_only_from_feature_level_4_on(make_cluster):
+    cluster = make_cluster(0)
+    old = cluster.add(environment={"ESKER_PREVIOUS_RELEASE": "3"})
+    new = cluster.add()
+    assert "disk_total_bytes" not in node_row(cluster.settle()[1], 2)
+    old.environment = {}
+    old.restart()
+    until(lambda: "disk_total_bytes" in node_row(new, 1))
+
+
+@pytest.mark.hooks
+def test_health_warns_of_a_disk_that_fills_up(make_disk, make_broker):
+    disk = make_disk(1000)
+    broker = make_broker(data_dir=disk.data_dir, environment={"ESKER_DISK_MINUTE_MS": "50"})
+    client = broker.client()
+
+    def reasons():
+        return [row["reason"] for row in client.get("/cluster/health").json["reasons"]]
+
+    until(lambda: disk.take(4 * MIB) or reasons() == ["disk_filling"])
+    disk.give_back()
+    until(lambda: not reasons())
