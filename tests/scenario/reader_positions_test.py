@@ -12,6 +12,7 @@ from tail_test import Events
 from harness.kafka import KafkaClient, batch
 from harness.kafka_errors import Errors
 from harness.racks import NO_REPLICA, await_outcome, start_racks
+from harness.recovery import restored
 from harness.scripted_source import Log, ScriptedSource, await_partition, stored
 from harness.transactions import Producer
 from harness.waiting import TIMEOUT_S
@@ -24,6 +25,16 @@ def test_epoch_0_ends_at_the_log_end(broker):
         assert epoch_end(broker.kafka(), 0)["EndOffset"] == end
         broker.restart()
     assert epoch_end(broker.kafka(), 1)["EndOffset"] == 1
+
+
+def test_no_epoch_ends_early_in_a_restored_partition(make_broker, broker):
+    broker.client().create_topic("t")
+    broker.client().produce("t", "a", "b")
+    successor = restored(make_broker, broker)
+    successor.client().produce("t", "c")
+    end = successor.kafka().fetch("t")["HighWatermark"]
+    assert epoch_end(successor.kafka(), 0)["EndOffset"] == end
+    assert 2 <= epoch_end(successor.kafka(), 1)["EndOffset"] < end
 
 
 def test_no_epoch_ends_within_mirrored_records(broker):
