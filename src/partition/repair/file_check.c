@@ -13,9 +13,11 @@
 /* The check stops waiting for a snapshot file's repair after more than this many failed attempts.
  * Retries are needed because the repair fails while a checkpoint replaces the snapshot. */
 #define SNAPSHOT_FAILURES_MAX 2
-/* A shard reads the header and the index of this many segments. Of further segments it checks only
- * the file's size, which its inode has. Reading ten terabytes' indexes would take minutes. */
+/* A shard reads the headers and indexes of this many segments, and for at most this long. Of
+ * further segments it checks only the file's size, which its inode has. Reading ten terabytes'
+ * indexes would outlast the backup's wait for the check. */
 #define READ_SEGMENTS_MAX 4096
+#define READ_NS (20 * ESK_NS_PER_S)
 /* The files that one job checks. Produces and reads use the helpers too. */
 #define FILES_PER_JOB 32
 
@@ -33,6 +35,7 @@ struct check {
     struct esk_buffer failures; /* A struct eski_file_name for each file that failed the check. */
     size_t next_file;
     uint64_t segment_count; /* The segments that were listed so far. */
+    uint64_t reads_end_ns;
     uint64_t deadline_ns;
     struct esk_buffer damaged;
     struct esk_journal_check journal;
@@ -82,6 +85,7 @@ static void check_files(struct esk_mail *mail) {
     for (size_t i = check->next_file; i < end; i++) {
         struct esk_error error;
         uint64_t bytes;
+        files[i].is_read &= esk_monotonic_ns(shard->platform) < check->reads_end_ns;
         files[i].has_failed =
             files[i].name.is_snapshot
                 ? eski_snapshot_verify(storage, files[i].name, &bytes, &error) != ESK_OK
@@ -243,6 +247,7 @@ static bool is_requested(const struct esk_link *asked) {
 }
 
 static void begin_check(struct eski_pass *pass) {
+    ((struct check *)pass)->reads_end_ns = esk_loop_now_ns(pass->shard->loop) + READ_NS;
     pass->timer.run = poll_repairs;
 }
 
