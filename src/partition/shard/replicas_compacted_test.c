@@ -2,7 +2,7 @@
 /* Tests a follower that returns after its leader has compacted the records that it lacks. */
 #include "support/partition/damage_fixture.h"
 
-#include "partition/log/log.h"
+#include "partition/replication/snapshot_plan.h"
 
 #define END 60
 #define BATCH_BYTES 480 /* At least the size of one record's batch. */
@@ -109,6 +109,43 @@ static void a_crash_at_any_step_of_the_installation_loses_nothing(void **state) 
     }
 }
 
+static void replicas_with_different_segments_repair_each_other(void **state) {
+    (void)state;
+    compact_without_node_3(36);
+    catch_up(3);
+    set_dead(2, true);
+    flip(1, 48, PAYLOAD);
+    flip(3, 47, PAYLOAD);
+    for (uint32_t node = 1; node <= NODES; node += 2) {
+        scrub(node);
+        pass_ms(20000);
+    }
+    for (uint32_t node = 1; node <= NODES; node += 2) {
+        assert_int_equal(scrub(node).files_damaged, 0);
+        assert_int_equal(offsets_at(node) >> 36, survivors() >> 36);
+    }
+}
+
+/* With five replicas, node 3 may lead a follower that has more of the segment that it sealed. */
+static void a_segment_that_was_sealed_early_does_not_extend_a_longer_one(void **state) {
+    (void)state;
+    struct eski_partition_snapshot snapshot = {0};
+    compact_without_node_3(36);
+    catch_up(3);
+    const struct eski_segment *sealed = eski_segment_at(records_at(3), 32);
+    const struct eski_replica_message pull = {.kind = ESKI_REPLICA_SNAPSHOT_PULL_FROM,
+                                              .segment_offset = 32,
+                                              .segment_bytes = sealed->bytes * 6 / 4,
+                                              .offset = 38};
+    assert_int_equal(sealed->end_offset, 36);
+    assert_ptr_equal(eski_snapshot_plan(records_at(3), &pull, &snapshot),
+                     eski_segment_at(records_at(3), 36));
+    eski_snapshot_plan_continuation(&pull, 0, &snapshot);
+    assert_int_equal(snapshot.segments[0].bytes, snapshot.held_bytes);
+    assert_int_equal(snapshot.segments[1].base_offset, 38);
+    free(snapshot.segments);
+}
+
 static void expect_replaced(void) {
     catch_up(3);
     assert_int_equal(offsets_at(3), survivors());
@@ -157,6 +194,8 @@ int main(void) {
         ON_THREE(the_follower_removes_a_record_whose_tombstone_it_missed),
         cmocka_unit_test(a_crash_at_any_step_of_the_installation_loses_nothing),
         ON_THREE(a_follower_without_room_for_what_it_lacks_discards_its_files),
+        ON_THREE(replicas_with_different_segments_repair_each_other),
+        ON_THREE(a_segment_that_was_sealed_early_does_not_extend_a_longer_one),
         ON_THREE(below_level_4_the_files_are_replaced),
         ON_THREE(a_follower_that_started_below_level_2_has_its_files_replaced),
     };
