@@ -16,7 +16,7 @@ from harness.transactions import Producer, committed_values
 from harness.waiting import until
 from scenario.backup_test import add_weight, begin, records, restore
 
-SEGMENTS = 40
+SEGMENTS = 30  # With fewer than 32, the summaries lack no segment for long.
 VALUES = [f"{number:04}".ljust(4100, "v") for number in range(SEGMENTS + 1)]
 
 
@@ -44,7 +44,8 @@ def fill_with_segments(broker):
         client.produce("t", value)
     assert broker.stop() == 0
     broker.start()
-    summaries, = until(lambda: list(broker.data_dir.glob("groups/*/summaries")))
+    summaries, = until(lambda: [path for path in broker.data_dir.glob("groups/*/summaries")
+                                if path.stat().st_size == 24 + 52 * SEGMENTS])
     assert broker.stop() == 0
     return summaries.parent
 
