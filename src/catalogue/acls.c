@@ -2,7 +2,11 @@
 /* Applies and snapshots ACLs; see acls.h. */
 #include "catalogue/acls.h"
 
+#include "base/hash.h"
+
 #include <stdlib.h>
+
+#define ORDERED_BY_NAME_MAX 1000
 
 void esk_acls_init(struct esk_acls *acls) {
     *acls = (struct esk_acls){.table = esk_acl_table_create()};
@@ -66,22 +70,38 @@ void esk_acls_install_snapshot_end(struct esk_acls *acls) {
     }
 }
 
+struct ranked_acl {
+    uint64_t rank;
+    const struct esk_acl *acl;
+};
+
 static int compare_acls(const void *a, const void *b) {
-    return esk_acl_compare(*(const struct esk_acl *const *)a, *(const struct esk_acl *const *)b);
+    const struct ranked_acl *left = a, *right = b;
+    return left->rank != right->rank ? (left->rank > right->rank) - (left->rank < right->rank)
+                                     : esk_acl_compare(left->acl, right->acl);
+}
+
+/* The order must depend only on the ACLs. Many ACLs are ordered by a hash, because comparing their
+ * texts would hold up the loop. */
+static uint64_t rank_of(const struct esk_acl *acl, size_t count) {
+    return count <= ORDERED_BY_NAME_MAX ? 0
+                                        : esk_hash64(acl->name.data, acl->name.size) ^
+                                              esk_hash64(acl->principal.data, acl->principal.size);
 }
 
 void esk_acls_snapshot(const struct esk_acls *acls,
                        void (*emit)(void *context, struct esk_slice payload), void *context) {
     size_t count = esk_acl_table_count(acls->table);
-    const struct esk_acl **sorted = esk_alloc((count + 1) * sizeof(struct esk_acl *));
+    struct ranked_acl *sorted = esk_alloc((count + 1) * sizeof *sorted);
     for (size_t i = 0, position = 0; i < count; i++) {
-        sorted[i] = esk_acl_table_next(acls->table, &position);
+        sorted[i].acl = esk_acl_table_next(acls->table, &position);
+        sorted[i].rank = rank_of(sorted[i].acl, count);
     }
-    qsort(sorted, count, sizeof(struct esk_acl *), compare_acls);
+    qsort(sorted, count, sizeof *sorted, compare_acls);
     struct esk_buffer list = {0};
     struct esk_buffer payload = {0};
     for (size_t i = 0; i < count; i++) {
-        esk_acl_encode(sorted[i], &list);
+        esk_acl_encode(sorted[i].acl, &list);
         if (list.size >= ESK_ACL_ENTRY_BYTES || i == count - 1) {
             const struct esk_catalogue_change change = {.kind = ESK_CATALOGUE_ACLS_ADDED,
                                                         .acls_added = {esk_buffer_slice(&list)}};

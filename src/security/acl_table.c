@@ -14,8 +14,11 @@
 #include <stdlib.h>
 
 #define INDEXED_TYPES 5
-#define CACHED_DECISIONS_MAX 4096 /* A full cache is emptied. */
-#define CACHE_KEY_BYTES_MAX 256   /* A decision with longer names is not cached. */
+#define CACHED_DECISIONS_MAX 4096
+/* A full cache is emptied after this many misses, so that a long list does not keep refilling it.
+ */
+#define FULL_MISSES_MAX (16 * CACHED_DECISIONS_MAX)
+#define CACHE_KEY_BYTES_MAX 256 /* A decision with longer names is not cached. */
 
 struct stored_acl {
     struct esk_acl acl; /* Points into `encoded`. */
@@ -60,6 +63,7 @@ struct esk_acl_table {
     /* Maps the arguments of esk_acl_table_match to the deciding ACL, or to `no_acl`. It is read and
      * changed under the lock. */
     struct esk_map decisions;
+    unsigned full_misses;
     atomic_size_t count;
     atomic_uint_fast64_t version;
     bool has_groups;
@@ -480,10 +484,11 @@ enum esk_acl_permission esk_acl_table_match(struct esk_acl_table *table,
         return end_search(table, cached != &no_acl ? cached : NULL, rule);
     }
     search_client(&search, &table->contents, resource, &name);
-    if (table->decisions.count == CACHED_DECISIONS_MAX) {
+    if (table->decisions.count == CACHED_DECISIONS_MAX &&
+        ++table->full_misses % FULL_MISSES_MAX == 0) {
         esk_map_fini(&table->decisions);
     }
-    if (key.size > 0) {
+    if (key.size > 0 && table->decisions.count < CACHED_DECISIONS_MAX) {
         esk_map_put(&table->decisions, key,
                     (void *)(uintptr_t)(deciding != NULL ? deciding : &no_acl));
     }

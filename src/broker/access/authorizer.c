@@ -132,7 +132,10 @@ static enum esk_rule decide_subject(const struct esk_caller *caller,
         {ESK_ACL_DESCRIBE, ESK_RESOURCE_TOPIC, subject, false, true},
     };
     const struct question *deciding = NULL;
-    for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
+    /* The last three questions are repeats if the subject has no suffix. */
+    const size_t count =
+        sizeof questions / sizeof *questions - (topic.size == subject.size ? 3 : 0);
+    for (size_t i = 0; i < count; i++) {
         const struct question *asked = &questions[i];
         enum esk_rule rule = decide(caller, asked->operation, asked->resource, asked->name, NULL);
         if ((asked->can_deny && rule == ESK_RULE_DENY) ||

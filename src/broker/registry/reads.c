@@ -3,6 +3,7 @@
 #include "broker/registry/schemas_private.h"
 
 #include "broker/access/authorizer.h"
+#include "broker/core/steps.h"
 
 #include <stdlib.h>
 
@@ -52,21 +53,56 @@ void esk_broker_schema_each(const struct esk_broker_shard *shard, struct esk_sli
                             void (*visit)(void *context, const struct esk_schema_view *view),
                             void *context) {
     const struct esk_schemas *schemas = &shard->catalogue.schemas;
-    const struct esk_subject **subjects = NULL;
-    const struct esk_subject *one = esk_schemas_subject(schemas, name);
-    size_t count = one != NULL;
-    if (name.size == 0) {
-        subjects = esk_schemas_sorted(schemas, &count);
+    const struct esk_subject *subject = esk_schemas_subject(schemas, name);
+    for (uint32_t i = 0; subject != NULL && i < subject->count; i++) {
+        struct esk_schema_view view;
+        view_schema(subject->versions[i], schemas, &view);
+        visit(context, &view);
     }
-    for (size_t i = 0; i < count; i++) {
-        const struct esk_subject *subject = subjects != NULL ? subjects[i] : one;
-        for (uint32_t v = 0; v < subject->count; v++) {
-            struct esk_schema_view view;
-            view_schema(subject->versions[v], schemas, &view);
-            visit(context, &view);
+}
+
+/* It counts as a reader, which keeps deleted subjects in memory. */
+struct subject_walk {
+    struct esk_mail mail;
+    struct esk_broker_shard *shard;
+    const struct esk_subject **subjects;
+    size_t next, count;
+    void (*visit)(void *context, struct esk_slice subject);
+    void (*done)(void *context);
+    void *context;
+};
+
+static void walk_subjects(struct esk_mail *mail) {
+    struct subject_walk *walk = ESK_CONTAINER(mail, struct subject_walk, mail);
+    struct esk_broker_shard *shard = walk->shard;
+    struct esk_schemas_readers *readers = &shard->catalogue.schemas.readers;
+    for (size_t visited = 0; walk->next < walk->count; walk->next++) {
+        const struct esk_subject *subject = walk->subjects[walk->next];
+        if (visited >= ESK_STEP_ENTRIES) {
+            eski_post(shard, mail, walk_subjects);
+            return;
         }
+        visited += 1 + subject->count;
+        walk->visit(walk->context, esk_slice(subject->name, subject->name_size));
     }
-    free(subjects);
+    walk->done(walk->context);
+    free(walk->subjects);
+    free(walk);
+    if (--readers->count == 0) {
+        readers->idle(readers);
+    }
+    eski_operation_end(shard);
+}
+
+void esk_broker_subject_each(struct esk_broker_shard *shard,
+                             void (*visit)(void *context, struct esk_slice subject),
+                             void (*done)(void *context), void *context) {
+    struct subject_walk *walk = esk_alloc(sizeof *walk);
+    *walk = (struct subject_walk){.shard = shard, .visit = visit, .done = done, .context = context};
+    walk->subjects = esk_schemas_sorted(&shard->catalogue.schemas, &walk->count);
+    shard->catalogue.schemas.readers.count++;
+    eski_operation_begin(shard);
+    walk_subjects(&walk->mail);
 }
 
 struct esk_schema_settings esk_broker_schema_settings(const struct esk_broker_shard *shard,

@@ -52,17 +52,6 @@ uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
     return subject != NULL ? subject->live_count : 0;
 }
 
-void esk_broker_subject_each(const struct esk_broker_shard *shard,
-                             void (*visit)(void *context, struct esk_slice subject),
-                             void *context) {
-    size_t count;
-    const struct esk_subject **subjects = esk_schemas_sorted(&shard->catalogue.schemas, &count);
-    for (size_t i = 0; i < count; i++) {
-        visit(context, esk_slice(subjects[i]->name, subjects[i]->name_size));
-    }
-    free(subjects);
-}
-
 /* --- Registering a schema text, looking it up, and checking its compatibility --- */
 
 static void compare(struct esk_schema_operation *operation);

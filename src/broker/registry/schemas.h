@@ -66,11 +66,12 @@ struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
 /* Returns the number of the subject's versions that are not deleted. */
 uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
                                          struct esk_slice subject);
-/* Visits all subjects in name order, including subjects that have only settings. */
-void esk_broker_subject_each(const struct esk_broker_shard *shard,
-                             void (*visit)(void *context, struct esk_slice subject), void *context);
-/* Visits a subject's versions in order, including deleted versions. An empty `subject` visits all
- * subjects in name order. */
+/* Calls `visit` for all subjects in name order, including those that have only settings, and then
+ * `done`. Many subjects take several loop iterations. Views stay valid until `done` returns. */
+void esk_broker_subject_each(struct esk_broker_shard *shard,
+                             void (*visit)(void *context, struct esk_slice subject),
+                             void (*done)(void *context), void *context);
+/* Visits a subject's versions in order, including deleted versions. */
 void esk_broker_schema_each(const struct esk_broker_shard *shard, struct esk_slice subject,
                             void (*visit)(void *context, const struct esk_schema_view *view),
                             void *context);

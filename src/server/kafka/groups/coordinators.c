@@ -5,6 +5,7 @@
 #include "broker/groups/coordinator_lookup.h"
 #include "server/kafka/groups/translation_private.h"
 #include "server/kafka/protocol/nodes.h"
+#include "server/kafka/protocol/steps.h"
 #include "server/kafka/transactions/coordinator_call.h"
 
 #include <string.h>
@@ -18,6 +19,8 @@ struct coordinator_call {
     struct esk_coordinator_lookup lookup;
     struct esk_kafka_call *call;
     const struct esk_kafka_nodes *nodes;
+    struct esk_kafka_find_coordinator_response response;
+    struct esk_kafka_find_coordinator_response_coordinator *found;
 };
 
 static bool is_group_refused(struct esk_kafka_call *call, struct esk_slice group) {
@@ -75,32 +78,41 @@ static void count_group_lookup(struct esk_kafka_call *call, int16_t error_code) 
     }
 }
 
+static void find_key(void *context, int32_t index) {
+    struct coordinator_call *own = context;
+    const struct esk_kafka_find_coordinator_request *request = own->call->request;
+    own->found[index] = find(own, request->key_type, request->coordinator_keys.items[index]);
+}
+
+static void answer_keys(void *context) {
+    struct coordinator_call *own = context;
+    esk_kafka_answer_entries(own->call, own->response.coordinators.count, &own->response);
+}
+
 static void answer_coordinators(struct esk_coordinator_lookup *lookup) {
     struct coordinator_call *own = ESK_CONTAINER(lookup, struct coordinator_call, lookup);
     struct esk_kafka_call *call = own->call;
     const struct esk_kafka_find_coordinator_request *request = call->request;
-    struct esk_kafka_find_coordinator_response response = {0};
+    struct esk_kafka_find_coordinator_response *response = &own->response;
     own->nodes = esk_kafka_nodes(call);
-    if (call->version < MANY_KEYS_VERSION) {
-        struct esk_kafka_find_coordinator_response_coordinator one =
-            find(own, request->key_type, request->key);
-        response.error_code = one.error_code;
-        response.error_message = one.error_message;
-        response.node_id = one.node_id;
-        response.host = one.host;
-        response.port = one.port;
-        if (request->key_type == KEY_GROUP) {
-            count_group_lookup(call, one.error_code);
-        }
-    } else {
-        struct esk_kafka_find_coordinator_response_coordinator *all;
-        response.coordinators.count = request->coordinator_keys.count;
-        response.coordinators.items = ESK_KAFKA_NEW(call, all, response.coordinators.count);
-        for (int32_t i = 0; i < response.coordinators.count; i++) {
-            all[i] = find(own, request->key_type, request->coordinator_keys.items[i]);
-        }
+    if (call->version >= MANY_KEYS_VERSION) {
+        response->coordinators.count = request->coordinator_keys.count;
+        response->coordinators.items =
+            ESK_KAFKA_NEW(call, own->found, response->coordinators.count);
+        esk_kafka_each(call, response->coordinators.count, own, find_key, answer_keys);
+        return;
     }
-    esk_kafka_answer(call, &response);
+    struct esk_kafka_find_coordinator_response_coordinator one =
+        find(own, request->key_type, request->key);
+    response->error_code = one.error_code;
+    response->error_message = one.error_message;
+    response->node_id = one.node_id;
+    response->host = one.host;
+    response->port = one.port;
+    if (request->key_type == KEY_GROUP) {
+        count_group_lookup(call, one.error_code);
+    }
+    esk_kafka_answer(call, response);
 }
 
 void esk_kafka_find_coordinator(struct esk_kafka_call *call) {

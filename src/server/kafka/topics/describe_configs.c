@@ -7,6 +7,7 @@
 #include "broker/report/subscriptions.h"
 #include "broker/topics/mirrored.h"
 #include "model/names.h"
+#include "server/kafka/protocol/steps.h"
 #include "server/kafka/protocol/topic_lookup.h"
 
 #include <stdlib.h>
@@ -78,11 +79,16 @@ static bool is_config_asked(const asked_resource *resource, const char *name) {
     return resource->configuration_keys.count <= 0;
 }
 
+/* Returns a copy of a value, because the catalogue may change before the response is encoded. */
+static struct esk_slice keep(struct esk_kafka_call *call, struct esk_slice value) {
+    return value.size > 0 ? esk_arena_copy(&call->arena, value) : value;
+}
+
 static response_config fill_config(struct esk_kafka_call *call, const struct eski_config *config) {
     const struct esk_kafka_describe_configs_request *request = call->request;
     response_config reported = {
         .name = esk_slice_text(config->name),
-        .value = config->value,
+        .value = keep(call, config->value),
         .read_only = config->source == ESKI_SOURCE_OPTION,
         .config_source = (int8_t)config->source,
         .is_default = config->source == ESKI_SOURCE_DEFAULT,
@@ -103,7 +109,7 @@ static response_config fill_config(struct esk_kafka_call *call, const struct esk
     }
     if (config->synonym != NULL && config->cluster_value.data != NULL) {
         synonyms[count++] = (response_synonym){.name = esk_slice_text(config->synonym),
-                                               .value = config->cluster_value,
+                                               .value = keep(call, config->cluster_value),
                                                .source = ESKI_SOURCE_CLUSTER};
     }
     if (config->synonym != NULL && config->preset.data != NULL) {
@@ -171,21 +177,34 @@ static response_resource describe_resource(struct esk_kafka_call *call, int32_t 
     };
 }
 
+struct description {
+    struct esk_kafka_call *call;
+    const enum eski_mention *mentions;
+    response_resource *results;
+    struct esk_kafka_describe_configs_response response;
+};
+
 /* Describes each resource once, however often it is named, so that the catalogue's size bounds the
  * response. */
+static void add_resource(void *context, int32_t index) {
+    struct description *own = context;
+    if (own->mentions[index] != ESKI_MENTION_REPEATED) {
+        own->results[own->response.results.count++] = describe_resource(own->call, index);
+    }
+}
+
+static void answer_resources(void *context) {
+    struct description *own = context;
+    esk_kafka_answer_entries(own->call, own->response.results.count, &own->response);
+}
+
 void esk_kafka_describe_configs(struct esk_kafka_call *call) {
     const struct esk_kafka_describe_configs_request *request = call->request;
-    const enum eski_mention *mentions =
-        eski_mentions(call, request->resources.count, described_subject);
-    response_resource *results =
-        esk_kafka_alloc(call, (size_t)request->resources.count, sizeof(*results));
-    struct esk_kafka_describe_configs_response response = {.results = {results, 0}};
-    for (int32_t i = 0; i < request->resources.count; i++) {
-        if (mentions[i] != ESKI_MENTION_REPEATED) {
-            results[response.results.count++] = describe_resource(call, i);
-        }
-    }
-    esk_kafka_answer(call, &response);
+    struct description *own = esk_kafka_alloc(call, 1, sizeof *own);
+    own->call = call;
+    own->mentions = eski_mentions(call, request->resources.count, described_subject);
+    own->response.results.items = ESK_KAFKA_NEW(call, own->results, request->resources.count);
+    esk_kafka_each(call, request->resources.count, own, add_resource, answer_resources);
 }
 
 void esk_kafka_list_config_resources(struct esk_kafka_call *call) {

@@ -4,6 +4,7 @@
 #include "server/kafka/topics/topics_private.h"
 
 #include "model/names.h"
+#include "server/kafka/protocol/steps.h"
 
 #define FIRST_VERSION_BY_UUID 12
 /* Once a request has created this many partitions, its remaining missing topics get
@@ -41,21 +42,38 @@ static void fill_topic(const struct eski_topic_listing *listing,
     }
 }
 
+/* The state of the steps that list the requested topics, or that fill the response. */
+struct progress {
+    const struct eski_topic_series *series;
+    struct eski_topic_listing *listing;
+    response_topic *topics;
+    struct esk_kafka_metadata_response response;
+};
+
+static void fill_next_topic(void *context, int32_t index) {
+    struct progress *own = context;
+    fill_topic(own->listing, &own->listing->topics[index], &own->topics[index]);
+}
+
+static void send_metadata(void *context) {
+    struct progress *own = context;
+    esk_kafka_answer_entries(own->listing->call, own->listing->count, &own->response);
+}
+
 static void answer_metadata(struct eski_topic_listing *listing) {
     struct esk_kafka_call *call = listing->call;
     const struct esk_kafka_metadata_request *request = call->request;
-    struct esk_kafka_metadata_response response = {
-        .cluster_id = esk_slice_text(esk_broker_cluster_id(call->broker)),
+    struct progress *own = esk_kafka_alloc(call, 1, sizeof *own);
+    own->listing = listing;
+    own->response = (struct esk_kafka_metadata_response){
+        .cluster_id = esk_kafka_format(call, "%s", esk_broker_cluster_id(call->broker)),
         .controller_id = eski_controller(call),
         .cluster_authorized_operations =
             eski_cluster_operations(call, request->include_cluster_authorized_operations),
     };
-    ESK_KAFKA_FILL_NODES(call, response.brokers, node_id);
-    response_topic *topics = ESKI_ITEMS(call, response.topics, listing->count);
-    for (int32_t t = 0; t < listing->count; t++) {
-        fill_topic(listing, &listing->topics[t], &topics[t]);
-    }
-    esk_kafka_answer(call, &response);
+    ESK_KAFKA_FILL_NODES(call, own->response.brokers, node_id);
+    own->topics = ESKI_ITEMS(call, own->response.topics, listing->count);
+    esk_kafka_each(call, listing->count, own, fill_next_topic, send_metadata);
 }
 
 static bool is_by_uuid(const asked_topic *topic) {
@@ -132,21 +150,29 @@ static void list_asked(struct eski_topic_listing *listing, const asked_topic *as
     }
 }
 
+static void list_next_topic(void *context, int32_t index) {
+    const struct progress *own = context;
+    const struct esk_kafka_metadata_request *request = own->series->call->request;
+    const bool *is_reported_unknown = own->series->results;
+    if (is_reported_unknown[index]) {
+        own->listing->topics[own->listing->count++] =
+            (struct eski_listed_topic){.code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION,
+                                       .name = request->topics.items[index].name};
+    } else if (own->series->mentions[index] != ESKI_MENTION_REPEATED) {
+        list_asked(own->listing, &request->topics.items[index]);
+    }
+}
+
+static void collect_stats(void *context) {
+    eski_listing_collect(((struct progress *)context)->listing, answer_metadata);
+}
+
 static void collect_requested_stats(struct eski_topic_series *series) {
     const struct esk_kafka_metadata_request *request = series->call->request;
-    struct eski_topic_listing *listing =
-        eski_listing_create(series->call, (size_t)request->topics.count);
-    const bool *is_reported_unknown = series->results;
-    for (int32_t i = 0; i < request->topics.count; i++) {
-        if (is_reported_unknown[i]) {
-            listing->topics[listing->count++] =
-                (struct eski_listed_topic){.code = ESK_KAFKA_ERR_UNKNOWN_TOPIC_OR_PARTITION,
-                                           .name = request->topics.items[i].name};
-        } else if (series->mentions[i] != ESKI_MENTION_REPEATED) {
-            list_asked(listing, &request->topics.items[i]);
-        }
-    }
-    eski_listing_collect(listing, answer_metadata);
+    struct progress *own = esk_kafka_alloc(series->call, 1, sizeof *own);
+    own->series = series;
+    own->listing = eski_listing_create(series->call, (size_t)request->topics.count);
+    esk_kafka_each(series->call, request->topics.count, own, list_next_topic, collect_stats);
 }
 
 void esk_kafka_metadata(struct esk_kafka_call *call) {

@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "server/kafka/protocol/steps.h"
 
 const enum eski_mention *
 eski_mentions(struct esk_kafka_call *call, int32_t count,
@@ -60,12 +61,16 @@ static struct eski_outcome prepare_item(struct eski_topic_series *series) {
 }
 
 static void run_items(struct eski_topic_series *series) {
-    for (; series->index < series->count; series->index++) {
+    for (int32_t first = series->index; series->index < series->count; series->index++) {
+        if (series->index - first == ESK_KAFKA_STEP_ENTRIES) {
+            esk_post(&esk_broker_shard_loop(series->call->broker)->executor, &series->next_step);
+            return;
+        }
         enum eski_mention mention = series->mentions[series->index];
         if (mention == ESKI_MENTION_REPEATED) {
             continue;
         }
-        if (series->is_abandoned) {
+        if (series->is_abandoned && series->has_waited) {
             esk_kafka_close_after_response(series->call,
                                            "a change of several topics was interrupted");
             esk_kafka_answer(series->call, NULL);
@@ -80,6 +85,7 @@ static void run_items(struct eski_topic_series *series) {
                 : eski_outcome_refused(series->call, ESK_KAFKA_ERR_INVALID_REQUEST,
                                        "the request names it more than once");
         if (outcome.code == 0 && series->operation.name.data != NULL) {
+            series->has_waited = true;
             series->ops->operate(series->call->broker, &series->operation);
             return;
         }
@@ -101,6 +107,10 @@ static void item_done(struct esk_topic_operation *operation, enum esk_err err) {
     run_items(series);
 }
 
+static void on_next_step(struct esk_mail *mail) {
+    run_items(ESK_CONTAINER(mail, struct eski_topic_series, next_step));
+}
+
 static void abandon_items(struct esk_kafka_call *call) {
     struct eski_topic_series *series = call->state;
     series->is_abandoned = true;
@@ -108,6 +118,7 @@ static void abandon_items(struct esk_kafka_call *call) {
 
 static void catalogue_is_current(struct esk_catalogue_barrier *barrier, enum esk_err err) {
     struct eski_topic_series *series = ESK_CONTAINER(barrier, struct eski_topic_series, barrier);
+    series->has_waited = true;
     if (err != ESK_OK) {
         esk_fail(&series->barrier_error, err, "%s", esk_err_meaning(err));
     }
@@ -121,6 +132,7 @@ void eski_topic_series_run(struct esk_kafka_call *call, const struct eski_topic_
     series->call = call;
     series->ops = ops;
     series->count = count;
+    series->next_step.run = on_next_step;
     series->results = esk_kafka_alloc(call, (size_t)count, ops->result_bytes);
     series->mentions = eski_mentions(call, count, ops->subject_of);
     call->state = series;

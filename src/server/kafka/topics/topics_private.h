@@ -108,6 +108,8 @@ struct eski_topic_series {
     /* The result of the read barrier that brings the catalogue's copy up to date. If it is an
      * error, every item fails with it. */
     struct esk_error barrier_error;
+    struct esk_mail next_step;
+    bool has_waited; /* A series that has only computed so far is not abandoned. */
     bool is_abandoned;
     bool has_audited_refusal;
 };

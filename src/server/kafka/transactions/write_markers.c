@@ -31,6 +31,7 @@ struct aborting {
     struct topic_partition *topic_partitions;
     /* The transactional id of that partition's producer; NULL if there is none. */
     struct esk_transaction_view *view;
+    bool gives_up; /* The remaining partitions get an error that the client may retry. */
 };
 
 static void abort_next(struct aborting *aborting);
@@ -72,6 +73,10 @@ static struct esk_transaction_view *find_producer(const struct esk_transaction_l
 }
 
 static void abort_next(struct aborting *aborting) {
+    for (; aborting->gives_up && aborting->topic_partitions != NULL;
+         aborting->topic_partitions = aborting->topic_partitions->next) {
+        *aborting->topic_partitions->code = ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER;
+    }
     if (aborting->topic_partitions == NULL) {
         esk_kafka_answer(aborting->call, &aborting->response);
         return;
@@ -98,11 +103,12 @@ static void abort_next(struct aborting *aborting) {
 
 static void on_ids_listed(struct esk_transaction_listing *listing, enum esk_err err) {
     struct aborting *aborting = ESK_CONTAINER(listing, struct aborting, listing);
-    for (; err != ESK_OK && aborting->topic_partitions != NULL;
-         aborting->topic_partitions = aborting->topic_partitions->next) {
-        *aborting->topic_partitions->code = ESK_KAFKA_ERR_NOT_LEADER_OR_FOLLOWER;
-    }
+    aborting->gives_up |= err != ESK_OK;
     abort_next(aborting);
+}
+
+static void give_up(struct esk_kafka_call *call) {
+    ((struct aborting *)call->state)->gives_up = true;
 }
 
 static void add_topic_partition(struct aborting *aborting, const asked_marker *marker,
@@ -158,6 +164,7 @@ void esk_kafka_write_txn_markers(struct esk_kafka_call *call) {
         esk_kafka_answer(call, &aborting->response);
         return;
     }
+    call->expedite = give_up;
     aborting->listing.arena = &call->arena;
     aborting->listing.done = on_ids_listed;
     esk_broker_transaction_list(call->broker, &aborting->listing);

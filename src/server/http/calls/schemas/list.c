@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /schemas for Confluent's clients: an array of versions with their texts, ordered by subject
- * and version. The versions are chosen at once and retained, and their texts are sent in pieces. */
+ * and version. The versions are chosen first and retained, and their texts are sent in pieces. */
 #include "server/http/calls/schemas/schemas_private.h"
 
 static void choose(void *context, const struct esk_schema_view *view) {
@@ -41,10 +41,18 @@ static bool fill(struct esk_request *request, struct esk_buffer *out) {
     return true;
 }
 
+static void choose_versions(void *context, struct esk_slice subject) {
+    struct eski_schema_call *call = context;
+    esk_broker_schema_each(call->request->broker, subject, choose, call);
+}
+
+static void respond(void *context) {
+    esk_respond_fill(((struct eski_schema_call *)context)->request, fill);
+}
+
 void eski_respond_schema_array(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     call->request = request;
-    esk_broker_schema_each(request->broker, esk_slice("", 0), choose, call);
     request->clean = release;
-    esk_respond_fill(request, fill);
+    esk_broker_subject_each(request->broker, choose_versions, respond, call);
 }

@@ -2,6 +2,8 @@
 /* The read routes of Confluent's schema registry API: schemas by id, subjects and versions. */
 #include "server/http/calls/schemas/schemas_private.h"
 
+#include <stdlib.h>
+
 #include "base/version.h"
 #include "broker/topics/topics.h"
 
@@ -164,16 +166,28 @@ static void list_subject(void *context, struct esk_slice subject) {
     esk_json_write_string(&listing->writer, subject);
 }
 
+static void end_listing(void *context) {
+    struct listing *listing = context;
+    esk_json_close_array(&listing->writer);
+    esk_respond(listing->request, 200);
+    free(listing);
+}
+
+/* Responds with an array, to which `visit` adds the elements for each subject. */
+static void list_all(const struct listing *start,
+                     void (*visit)(void *context, struct esk_slice subject)) {
+    struct listing *listing = esk_alloc(sizeof *listing);
+    *listing = *start;
+    listing->writer = esk_respond_begin(listing->request);
+    esk_json_open_array(&listing->writer);
+    esk_broker_subject_each(listing->request->broker, visit, end_listing, listing);
+}
+
 void eski_subject_list_run(struct esk_request *request) {
     struct listing listing = {.request = request};
-    if (!eski_registry_query_take(request, &listing.query)) {
-        return;
+    if (eski_registry_query_take(request, &listing.query)) {
+        list_all(&listing, list_subject);
     }
-    listing.writer = esk_respond_begin(request);
-    esk_json_open_array(&listing.writer);
-    esk_broker_subject_each(request->broker, list_subject, &listing);
-    esk_json_close_array(&listing.writer);
-    esk_respond(request, 200);
 }
 
 static void list_version(void *context, const struct esk_schema_view *view) {
@@ -270,17 +284,17 @@ static void list_referrer(void *context, const struct esk_schema_view *view) {
     }
 }
 
+static void list_referrers(void *context, struct esk_slice subject) {
+    const struct listing *listing = context;
+    esk_broker_schema_each(listing->request->broker, subject, list_referrer, context);
+}
+
 void eski_subject_version_referrers_run(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct listing listing = {.request = request, .referred = &call->view};
-    if (!find_version(request, &listing.query)) {
-        return;
+    if (find_version(request, &listing.query)) {
+        list_all(&listing, list_referrers);
     }
-    listing.writer = esk_respond_begin(request);
-    esk_json_open_array(&listing.writer);
-    esk_broker_schema_each(request->broker, esk_slice("", 0), list_referrer, &listing);
-    esk_json_close_array(&listing.writer);
-    esk_respond(request, 200);
 }
 
 /* --- routes with fixed responses --- */

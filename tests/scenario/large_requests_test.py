@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Requests that are too large for one iteration of an event loop get complete responses."""
+from harness.access import ANY, Admin, acl
+from harness.kafka_errors import Errors
+
+NAMES = [f"t{i}" for i in range(4100)]
+
+
+def test_kafka_requests_with_many_entries_are_answered_in_order(broker, client):
+    client.create_topic(NAMES[-1], retention_ms=1234)
+    kafka = broker.kafka()
+    unknown = [Errors.UNKNOWN_TOPIC_OR_PARTITION] * (len(NAMES) - 1)
+    topics = kafka.call("Metadata", 4, Topics=[{"Name": name} for name in NAMES],
+                        AllowAutoTopicCreation=False)["Topics"]
+    assert [(each["Name"], each["ErrorCode"]) for each in topics] == list(
+        zip(NAMES, [*unknown, Errors.NONE], strict=True))
+    results = kafka.call("DescribeConfigs", 2, Resources=[
+        {"ResourceType": 2, "ResourceName": name, "ConfigurationKeys": ["retention.ms"]}
+        for name in NAMES])["Results"]
+    assert [each["ErrorCode"] for each in results] == [*unknown, Errors.NONE]
+    assert results[-1]["Configs"][0]["Value"] == "1234"
+    found = kafka.call("FindCoordinator", 4, CoordinatorKeys=NAMES)["Coordinators"]
+    assert [(each["Key"], each["ErrorCode"]) for each in found] == [(name, 0) for name in NAMES]
+
+
+def test_many_subjects_are_listed_in_order(client):
+    client.post("/subjects/base/versions", {"schema": '{"type": "fixed", "name": "F", "size": 1}'})
+    body = {"schema": '"F"', "references": [{"name": "F", "subject": "base", "version": 1}]}
+    for name in NAMES[:300]:
+        assert client.post(f"/subjects/{name}/versions", body).status == 200
+    assert client.get("/subjects").json == sorted(["base", *NAMES[:300]])
+    assert client.get("/subjects?offset=299").json == sorted(NAMES[:300])[-2:]
+    assert client.get("/subjects/base/versions/1/referencedby").json == [2]
+
+
+def test_many_filters_delete_exactly_their_acls(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    assert admin.create(*(acl(name, "Read", "topic", name) for name in NAMES)) == {Errors.NONE}
+    admin.add_user("t1", "read:own")
+    anything = {"ResourceTypeFilter": ANY, "PatternTypeFilter": ANY, "Operation": ANY,
+                "PermissionType": ANY, "ResourceNameFilter": None, "PrincipalFilter": None,
+                "HostFilter": None}
+    results = admin.kafka.call("DeleteAcls", 3, Filters=[
+        {**anything, "ResourceNameFilter": "t0"}, {**anything, "PrincipalFilter": "User:t1"},
+        {**anything, "ResourceNameFilter": "t2", "PatternTypeFilter": 2},
+        {**anything, "PrincipalFilter": "User:t0"}])["FilterResults"]
+    assert [[row["ResourceName"] for row in each["MatchingAcls"]] for each in results] == [
+        ["t0"], ["own", "t1"], ["t2"], ["t0"]]
+    filters = [{"principal": f"User:{name}"} for name in NAMES[:1000]]
+    assert len(admin.http.post("/admin/acls/delete", {"filters": filters}).json["acls"]) == 997
+    admin.broker.restart()
+    left = admin.broker.admin().get("/admin/acls?resource_type=topic").json["acls"]
+    assert [each["resource_name"] for each in left] == sorted(NAMES[1000:])
