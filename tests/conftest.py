@@ -22,6 +22,8 @@ from harness.tmpfs import usable_tmpfs
 os.environ.setdefault("ESKER_SHARDS", "3")
 # Nor may replicas move or stay because the machine's own disk is nearly full.
 os.environ.setdefault("ESKER_BALANCE_DISK_PERCENT", "100")
+# On a slow machine, a scheduled pass would take the work of a pass that a test requests.
+os.environ.setdefault("ESKER_COMPACTION_INTERVAL", "5m")
 
 # What a case with each of these markers needs, and the reason for skipping the case otherwise.
 REQUIREMENTS = {

@@ -125,6 +125,12 @@ def test_a_mirror_copies_the_meaning_of_the_retention(broker, client, make_broke
     assert seals_expired(client, "http")
 
 
+@pytest.fixture
+def default_broker(make_broker, monkeypatch):
+    monkeypatch.delenv("ESKER_COMPACTION_INTERVAL")
+    return make_broker()
+
+
 def compaction_interval_ms(kafka):
     asked = {"ResourceType": BROKER, "ResourceName": "1",
              "ConfigurationKeys": ["log.cleaner.backoff.ms"]}
@@ -137,9 +143,9 @@ def await_compaction(kafka):
     until(lambda: [r["value"] for r in records_of(kafka.fetch("t")["Records"])] == [b"new"])
 
 
-def test_three_passes_fit_into_the_promised_time(broker, data_root):
+def test_three_passes_fit_into_the_promised_time(default_broker, data_root):
     """The passes seal the segment, request its checkpoint and compact it."""
-    assert 3 * compaction_interval_ms(broker.kafka()) < 30000
+    assert 3 * compaction_interval_ms(default_broker.kafka()) < 30000
     with ephemeral_kafka(data_root) as kafka:
         assert 3 * compaction_interval_ms(kafka) < 2000
         create(kafka, "t", EAGER)
@@ -158,9 +164,9 @@ def ephemeral_kafka(folder):
 
 
 @pytest.mark.slow
-def test_a_broker_with_default_options_compacts_unasked(broker):
-    create(broker.kafka(), "t", EAGER)
-    await_compaction(broker.kafka())
+def test_a_broker_with_default_options_compacts_unasked(default_broker):
+    create(default_broker.kafka(), "t", EAGER)
+    await_compaction(default_broker.kafka())
 
 
 @pytest.mark.slow
