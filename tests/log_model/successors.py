@@ -13,13 +13,12 @@ MIRROR = "/admin/mirrors/standby"
 
 
 def adopt_ends(run, has_gap):
-    """A recovery aborts the open transactions, and chooses where each log continues. Both the
-    partition and the coordinator may write a marker, and the coordinator does so before it admits
-    the next producer."""
+    """A recovery aborts the open transactions, and chooses where each log continues. A coordinator
+    may repeat a marker that the partition has forgotten, and does so before it admits the next
+    producer."""
     run.restart_clients()
     for log in run.logs:
-        still_open = [part for part in log.transactions if part.commits is None]
-        for part in still_open:
+        for part in [part for part in log.transactions if part.commits is None]:
             part.commits, part.marker_offset = False, log.end
             log.end += 1
         for _ in attempts(f"the end of the transactions in {log}"):
@@ -28,7 +27,8 @@ def adopt_ends(run, has_gap):
                 break
         run.note(f"{log} continues at {end}")
         assert start == log.start
-        assert end >= log.end + GAP if has_gap else 0 <= end - log.end <= len(still_open)
+        repeated_max = len(run.transactional)
+        assert end >= log.end + GAP if has_gap else 0 <= end - log.end <= repeated_max
         log.end = end
         run.wrote(log)
 

@@ -3,7 +3,10 @@
 
 import pytest
 
-from harness.waiting import attempts
+from harness import damage
+from harness.recovery import restored
+from harness.transactions import Producer
+from harness.waiting import attempts, until
 
 
 def segments_of(broker):
@@ -54,3 +57,20 @@ def test_offsets_that_are_used_again_are_compacted_again(broker):
         if keys().count("a") < 2:
             break
     assert keys() == [*"bghijk"]
+
+
+def test_a_commit_whose_marker_was_compacted_away_before_a_gap_stays(make_broker, broker):
+    broker.client().create_topic("t", segment_bytes=4096, cleanup_policy="compact")
+    Producer(broker.kafka()).run(True, "t", {"key": "a", "value": "committed"})
+    until(lambda: broker.client().values("t"), "the marker")
+    broker = restored(make_broker, broker)
+    broker.client().create_topic("other")
+    Producer(broker.kafka()).run(False, "other", "aborted")
+    assert broker.client().post("/admin/run-compaction").status == 200
+    broker.client().produce("t", {"key": "b", "value": "later"})
+    assert broker.stop() == 0
+    for path in segments_of(broker)[0].parent.glob("*.snapshot"):
+        damage.flip(path, path.stat().st_size - 1)
+    broker.start("--accept-data-loss").wait_for_event("replica-damaged")
+    values = until(lambda: broker.client().values("t"), "the end of the recovery")
+    assert values == ["committed", "later"]
