@@ -76,14 +76,18 @@ static void take_sequence(struct scan *scan, const struct esk_batch_header *head
 
 /* Compaction removes commit markers. It works from the log's start and removes all aborted records
  * on its way, so the transactions whose records precede a removed batch have committed. */
+static void note_removal_below(struct scan *scan, uint64_t offset) {
+    if (offset >= scan->known_offset && !eski_segment_is_gap(scan->segment)) {
+        drop_open_below(&scan->partition->producers, offset);
+    }
+}
+
 static void take_batch(void *context, const struct esk_batch_header *header,
                        struct esk_slice batch) {
     struct scan *scan = context;
-    struct eski_producers *producers = &scan->partition->producers;
     uint64_t offset = (uint64_t)header->base_offset;
-    bool follows_removal = offset > scan->next_offset || header->record_count == 0;
-    if (follows_removal && offset >= scan->known_offset && !eski_segment_is_gap(scan->segment)) {
-        drop_open_below(producers, offset);
+    if (offset > scan->next_offset || header->record_count == 0) {
+        note_removal_below(scan, offset);
     }
     scan->next_offset = esk_batch_end_offset(header);
     if (header->producer_id < 0 || header->record_count == 0) {
@@ -144,6 +148,9 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
         if (err == ESK_ERR_CORRUPT) { /* The unread batches were not removed by compaction. */
             scan.next_offset = segment->end_offset;
             err = ESK_OK;
+        }
+        if (segment->revision > 0 && scan.next_offset < segment->end_offset) {
+            note_removal_below(&scan, segment->end_offset); /* No batch may follow, or a gap. */
         }
     }
     if (partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING) {
