@@ -7,7 +7,7 @@ import pytest
 
 from harness import damage
 from harness.bucket import QUICK, figures, fill, value
-from harness.kafka import batch, read_sized, read_varint
+from harness.kafka import batch, batches, read_sized, read_varint
 from harness.kafka_errors import Errors
 from harness.recovery import recover
 from harness.releases import released_broker
@@ -141,7 +141,8 @@ def test_a_rebuilt_open_transaction_is_not_taken_for_an_earlier_one(broker, clie
 def upload_part_of_an_abort(broker, store):
     producer = Producer(broker.kafka(), protocol=1)
     producer.run(True, "t", "before")
-    assert [producer.send("t", LARGE) for _ in range(3)] == [Errors.NONE] * 3
+    for record in [LARGE] * 2 + ["aborted"] * 8:
+        assert producer.send("t", record) == Errors.NONE
     assert producer.end(False) == Errors.NONE
     wait_until_listed(store, broker.client())
 
@@ -161,6 +162,12 @@ def test_a_restore_that_ends_inside_an_abort(make_broker, options, store, gap):
     heir = make_broker(*options)
     heir.esk("tier", "restore", *gap)
     expect_values(heir, ["before"])
+    # A reader that starts in the gap gets the lost marker, which a mirror needs.
+    asked = {"FetchOffset": figures(heir.client())["cold_end_offset"], "PartitionMaxBytes": 9000}
+    page = heir.kafka().call("Fetch", 12, ReplicaId=-1, IsolationLevel=1, Topics=[
+        {"Topic": "t", "Partitions": [asked]}])["Responses"][0]["Partitions"][0]
+    assert [head["producer_id"] for head in batches(page["Records"])] == [
+        row["ProducerId"] for row in page["AbortedTransactions"]] != []
     Producer(heir.kafka(), protocol=1).run(True, "t", "first")
     expect_values(heir, ["before", "first"])
     abort_and_commit(heir)
@@ -191,12 +198,7 @@ def test_a_new_cluster_whose_uploads_end_inside_an_abort(make_cluster, make_brok
 def test_ranges_that_release_0_4_restored_out_of_order_open(make_broker, options, store):
     old = make_broker(*options)
     old.client().create_topic("t", **TIERED)
-    producer = Producer(old.kafka(), protocol=1)
-    producer.run(True, "t", "before")
-    for record in [LARGE] * 2 + ["aborted"] * 8:
-        assert producer.send("t", record) == Errors.NONE
-    assert producer.end(False) == Errors.NONE
-    wait_until_listed(store, old.client())
+    upload_part_of_an_abort(old, store)
     old.kill9()
     heir = make_broker(*options, start=False)
     heir.program = released_broker("136b56b")
