@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Requests that are too large for one iteration of an event loop get complete responses."""
+import socket
+
 from harness.access import ANY, Admin, acl
 from harness.kafka_errors import Errors
 
@@ -21,6 +23,14 @@ def test_kafka_requests_with_many_entries_are_answered_in_order(broker, client):
     assert results[-1]["Configs"][0]["Value"] == "1234"
     found = kafka.call("FindCoordinator", 4, CoordinatorKeys=NAMES)["Coordinators"]
     assert [(each["Key"], each["ErrorCode"]) for each in found] == [(name, 0) for name in NAMES]
+
+
+def test_a_long_deletion_of_groups_ends_when_its_client_leaves(broker):
+    kafka = broker.kafka()
+    kafka.send("DeleteGroups", 2, GroupsNames=NAMES * 10)
+    kafka.raw.socket.shutdown(socket.SHUT_WR)
+    codes = [each["ErrorCode"] for each in kafka.receive()["Results"]]
+    assert (codes[1999], codes[-1]) == (Errors.GROUP_ID_NOT_FOUND, Errors.COORDINATOR_NOT_AVAILABLE)
 
 
 def test_many_subjects_are_listed_in_order(client):

@@ -5,6 +5,7 @@
 #include "broker/groups/membership.h"
 #include "broker/groups/visibility.h"
 #include "server/kafka/groups/translation_private.h"
+#include "server/kafka/protocol/steps.h"
 
 #include <strings.h>
 
@@ -91,7 +92,8 @@ static void described(struct esk_group_request *request, enum esk_err err) {
 static void describe_next(struct describe_call *own) {
     const struct esk_kafka_describe_groups_request *request = own->call->request;
     struct esk_arena arena = own->description.arena; /* Copied because responding frees `own`. */
-    if (own->next < request->groups.count && arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX) {
+    if (own->next < request->groups.count && arena.bytes <= ESKI_GROUPS_ANSWER_BYTES_MAX &&
+        !esk_kafka_gives_up(own->call, own->next)) {
         own->description.request =
             eski_kafka_group_request(own->call, request->groups.items[own->next], described);
         esk_broker_group_describe(own->call->broker, &own->description);
@@ -122,6 +124,7 @@ void esk_kafka_describe_groups(struct esk_kafka_call *call) {
     }
     own->call = call;
     own->description.scope.members = true;
+    esk_kafka_allow_giving_up(call);
     describe_next(own);
 }
 
@@ -216,6 +219,11 @@ struct delete_call {
 
 static void delete_next(struct delete_call *own) {
     const struct esk_kafka_delete_groups_request *request = own->call->request;
+    for (; own->next < request->groups_names.count && esk_kafka_gives_up(own->call, own->next);
+         own->next++) {
+        own->results[own->next].group_id = request->groups_names.items[own->next];
+        own->results[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
+    }
     if (own->next < request->groups_names.count) {
         const struct esk_group_request asked =
             eski_kafka_group_request(own->call, request->groups_names.items[own->next], NULL);
@@ -251,5 +259,6 @@ void esk_kafka_delete_groups(struct esk_kafka_call *call) {
     own->call = call;
     own->operation.no_forwarding = true;
     own->operation.done = deleted;
+    esk_kafka_allow_giving_up(call);
     delete_next(own);
 }

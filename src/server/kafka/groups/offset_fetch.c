@@ -5,6 +5,7 @@
 #include "broker/groups/views.h"
 #include "broker/topics/topics.h"
 #include "server/kafka/groups/translation_private.h"
+#include "server/kafka/protocol/steps.h"
 
 /* Before this version, a group's error is repeated in each partition. */
 #define GROUP_CODE_VERSION 2
@@ -178,8 +179,8 @@ static void fetched(struct esk_group_request *request, enum esk_err err) {
 
 static void fetch_next(struct fetch_call *own) {
     struct esk_kafka_call *call = own->call;
-    bool is_spent =
-        own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX || own->viewed_bytes > VIEWED_BYTES_MAX;
+    bool is_spent = own->bytes > ESKI_GROUPS_ANSWER_BYTES_MAX ||
+                    own->viewed_bytes > VIEWED_BYTES_MAX || esk_kafka_gives_up(call, own->next);
     for (; own->next < own->count && is_spent; own->next++) {
         own->found[own->next].group_id = own->asked[own->next].group_id;
         own->found[own->next].error_code = ESK_KAFKA_ERR_COORDINATOR_NOT_AVAILABLE;
@@ -215,5 +216,6 @@ void esk_kafka_offset_fetch(struct esk_kafka_call *call) {
         .caller = call->caller,
     };
     ESK_KAFKA_NEW(call, own->found, own->count);
+    esk_kafka_allow_giving_up(call);
     fetch_next(own);
 }

@@ -4,6 +4,9 @@
 
 #include "base/list.h"
 #include "broker/core/shards.h"
+#include "runtime/loop.h"
+
+#define CLOCK_EVERY 128 /* The entries between two reads of the clock. */
 
 struct walk {
     struct esk_mail mail;
@@ -16,14 +19,16 @@ struct walk {
 
 static void step(struct esk_mail *mail) {
     struct walk *walk = ESK_CONTAINER(mail, struct walk, mail);
-    for (int32_t left = ESK_KAFKA_STEP_ENTRIES; left > 0 && walk->next < walk->count; left--) {
+    struct esk_loop *loop = esk_broker_shard_loop(walk->call->broker);
+    while (walk->next < walk->count) {
         walk->visit(walk->context, walk->next++);
+        if (walk->count > ESK_KAFKA_STEP_ENTRIES && walk->next % CLOCK_EVERY == 0 &&
+            esk_loop_should_yield(loop)) {
+            esk_post(&loop->executor, mail);
+            return;
+        }
     }
-    if (walk->next < walk->count) {
-        esk_post(&esk_broker_shard_loop(walk->call->broker)->executor, mail);
-    } else {
-        walk->done(walk->context);
-    }
+    walk->done(walk->context);
 }
 
 void esk_kafka_each(struct esk_kafka_call *call, int32_t count, void *context,
@@ -45,4 +50,17 @@ void esk_kafka_answer_entries(struct esk_kafka_call *call, int32_t count, const 
     call->expedite = NULL;
     call->state = (void *)(uintptr_t)response;
     esk_kafka_answer_listing(call, (size_t)count, response_of);
+}
+
+static void await_next_entry(struct esk_kafka_call *call) {
+    (void)call;
+}
+
+void esk_kafka_allow_giving_up(struct esk_kafka_call *call) {
+    call->expedite = await_next_entry;
+}
+
+bool esk_kafka_gives_up(const struct esk_kafka_call *call, int32_t handled_count) {
+    /* Expediting a call clears its callback. */
+    return call->expedite == NULL && handled_count >= ESK_KAFKA_STEP_ENTRIES;
 }

@@ -3,33 +3,36 @@
  * in the catalogue's change queue however many items it has. */
 #include "server/kafka/topics/topics_private.h"
 
+#include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "server/kafka/protocol/steps.h"
+
+static bool is_same(struct eski_subject a, struct eski_subject b) {
+    return a.kind == b.kind && esk_slice_equal(a.name, b.name);
+}
 
 const enum eski_mention *
 eski_mentions(struct esk_kafka_call *call, int32_t count,
               struct eski_subject (*subject_of)(const struct esk_kafka_call *call, int32_t index)) {
     enum eski_mention *mentions = esk_kafka_alloc(call, (size_t)count, sizeof(*mentions));
-    struct esk_map firsts;
-    struct esk_buffer key;
-    esk_map_init(&firsts);
-    esk_buffer_init(&key);
+    struct esk_u64_map firsts = {0}; /* Keyed by a hash, or after a collision by the next value. */
     for (int32_t i = 0; count > 1 && i < count; i++) {
-        struct eski_subject subject = subject_of(call, i);
-        key.size = 0;
-        esk_buffer_u8(&key, (uint8_t)subject.kind);
-        esk_buffer_append(&key, subject.name.data, subject.name.size);
-        enum eski_mention *first = esk_map_get(&firsts, esk_buffer_slice(&key));
+        const struct eski_subject subject = subject_of(call, i);
+        uint64_t key = esk_hash64(subject.name.data, subject.name.size) + (uint8_t)subject.kind;
+        enum eski_mention *first;
+        while ((first = esk_u64_map_get(&firsts, key)) != NULL &&
+               !is_same(subject, subject_of(call, (int32_t)(first - mentions)))) {
+            key++;
+        }
         if (first == NULL) {
-            esk_map_put(&firsts, esk_buffer_slice(&key), &mentions[i]);
+            esk_u64_map_put(&firsts, key, &mentions[i]);
         } else {
             *first = ESKI_MENTION_FIRST;
             mentions[i] = ESKI_MENTION_REPEATED;
         }
     }
-    esk_buffer_fini(&key);
-    esk_map_fini(&firsts);
+    esk_u64_map_fini(&firsts);
     return mentions;
 }
 
