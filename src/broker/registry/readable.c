@@ -98,3 +98,57 @@ bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,
     }
     return finish(&search) != NULL;
 }
+
+/* --- Choosing a version that the caller may read --- */
+
+bool esk_broker_schema_choose(const struct esk_broker_shard *shard, const struct esk_caller *caller,
+                              struct esk_slice wanted, struct esk_schema_view *view) {
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
+    const struct esk_subject *subject = esk_schemas_subject(schemas, wanted);
+    const struct esk_schema *found =
+        subject != NULL ? eski_schema_find_readable_id(schemas, caller, view->id, subject, true)
+                        : NULL;
+    found =
+        found != NULL ? found : eski_schema_find_readable_id(schemas, caller, view->id, NULL, true);
+    if (found != NULL) {
+        eski_schema_view(found, schemas, view);
+    }
+    return found != NULL;
+}
+
+bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
+                                   const struct esk_caller *caller,
+                                   const struct esk_schema_view *view) {
+    return eski_schema_find_readable_id(&shard->catalogue.schemas, caller, view->id, NULL, true) !=
+           NULL;
+}
+
+bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
+                                 const struct esk_caller *caller, const uint8_t *guid,
+                                 struct esk_schema_view *view) {
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
+    const struct esk_schema *found = NULL, *label = NULL, *readable = NULL;
+    uint32_t checked_id = 0;
+    /* The oldest version counts, so that a later registration cannot change the result. */
+    for (const struct esk_schema *at = esk_schemas_with_guid(schemas, guid); at != NULL;
+         at = at->next_with_guid) {
+        if (at->id != checked_id) {
+            checked_id = at->id;
+            readable = eski_schema_find_readable_id(schemas, caller, at->id, NULL, true);
+        }
+        enum esk_rule rule =
+            esk_authorize_subject(caller, esk_slice(at->subject->name, at->subject->name_size));
+        if (readable != NULL && rule != ESK_RULE_DENY) {
+            found = at;
+            label = esk_rule_permits(rule) ? at : readable;
+        }
+    }
+    if (found != NULL) {
+        /* The GUID names a spelling, which may be stored only in a subject that must stay hidden.
+         */
+        eski_schema_view(found, schemas, view);
+        view->subject = esk_slice(label->subject->name, label->subject->name_size);
+        view->version = label->version;
+    }
+    return found != NULL;
+}

@@ -34,6 +34,8 @@ enum esk_err eski_schema_check_id(struct esk_schema_operation *operation, struct
 enum esk_err eski_schema_check_denials(struct esk_schema_operation *operation,
                                        struct esk_slice links);
 
+void eski_schema_view(const struct esk_schema *schema, const struct esk_schemas *schemas,
+                      struct esk_schema_view *view);
 /* Returns a version with this id that the caller may read, or NULL (readable.c). Unless `subject`
  * is NULL, only its versions count. */
 const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *schemas,

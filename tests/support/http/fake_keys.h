@@ -33,6 +33,10 @@ bool esk_login_has_certificate(const struct esk_connection *connection) {
     (void)connection;
     return false;
 }
+bool esk_login_needs_no_secret(const struct esk_connection *connection) {
+    (void)connection;
+    return false;
+}
 
 static inline void key_created(void *context, enum esk_err err) {
     struct esk_key_creation *creation = context;
@@ -56,6 +60,11 @@ void esk_broker_key_revoke(struct esk_broker_shard *shard, struct esk_key_revoca
 enum esk_err esk_need_check_login(const struct esk_need *need, const struct esk_broker_shard *shard,
                                   const struct esk_caller *caller, struct esk_error *error) {
     (void)need, (void)shard, (void)caller, (void)error;
+    return ESK_OK;
+}
+enum esk_err esk_caller_check_login(const struct esk_broker_shard *shard,
+                                    const struct esk_caller *caller, struct esk_error *error) {
+    (void)shard, (void)caller, (void)error;
     return ESK_OK;
 }
 enum esk_err esk_broker_key_find(const struct esk_broker_shard *shard, struct esk_slice user,
@@ -96,12 +105,10 @@ void esk_key_list_fini(struct esk_key_list *list) {
     (void)list;
 }
 
-struct esk_acl_rows esk_broker_acl_list(struct esk_broker_shard *shard,
-                                        const struct esk_acl *filter, struct esk_arena *arena) {
+void esk_broker_acl_search(struct esk_broker_shard *shard, struct esk_acl_search *search) {
     (void)shard;
-    (void)filter;
-    (void)arena;
-    return (struct esk_acl_rows){0};
+    search->served_count = search->filters.count;
+    search->done(search);
 }
 static inline void acls_changed(void *context, enum esk_err err) {
     (void)err;

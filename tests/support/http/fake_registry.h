@@ -37,11 +37,47 @@ uint32_t esk_broker_schema_version_count(const struct esk_broker_shard *shard,
     (void)shard;
     return esk_slice_equal(subject, esk_slice_text("orders-value"));
 }
-void esk_broker_subject_each(const struct esk_broker_shard *shard,
+bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,
+                                        const struct esk_caller *caller, struct esk_slice subject,
+                                        uint32_t version, bool with_deleted) {
+    (void)shard, (void)subject, (void)version, (void)with_deleted;
+    return caller->admin;
+}
+bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,
+                                const struct esk_caller *caller, struct esk_slice subject) {
+    return esk_broker_schema_may_read_version(shard, caller, subject, 0, false);
+}
+bool esk_broker_schema_may_read_id(const struct esk_broker_shard *shard,
+                                   const struct esk_caller *caller,
+                                   const struct esk_schema_view *view) {
+    return esk_broker_schema_may_read(shard, caller, view->subject);
+}
+bool esk_broker_schema_choose(const struct esk_broker_shard *shard, const struct esk_caller *caller,
+                              struct esk_slice wanted, struct esk_schema_view *view) {
+    (void)wanted;
+    return esk_broker_schema_may_read_id(shard, caller, view);
+}
+bool esk_broker_schema_find_guid(const struct esk_broker_shard *shard,
+                                 const struct esk_caller *caller, const uint8_t *guid,
+                                 struct esk_schema_view *view) {
+    (void)shard, (void)caller, (void)guid, (void)view;
+    return false;
+}
+uint32_t esk_broker_schema_id_max(const struct esk_broker_shard *shard) {
+    (void)shard;
+    return 1;
+}
+struct esk_slice esk_broker_schema_unalias(const struct esk_broker_shard *shard,
+                                           struct esk_slice name) {
+    (void)shard;
+    return name;
+}
+void esk_broker_subject_each(struct esk_broker_shard *shard,
                              void (*visit)(void *context, struct esk_slice subject),
-                             void *context) {
+                             void (*done)(void *context), void *context) {
     (void)shard;
     visit(context, esk_slice_text("orders-value"));
+    done(context);
 }
 
 static inline void schema_done(void *context, enum esk_err err) {
