@@ -24,7 +24,7 @@ from harness.kafka_cluster import (
 from harness.kafka_errors import Errors
 from harness.logins import set_password
 from harness.members import commit, committed
-from harness.mirrors import Mirror
+from harness.mirrors import Mirror, by_kind
 from harness.waiting import attempts, until
 from interop.clients import JAVA, driver, jars
 from interop.trials import PARTITIONS, Member
@@ -297,6 +297,8 @@ def test_applications_continue_exactly_after_a_copy_under_kills(kafka, make_clus
     abort_open_transactions(kafka)
     say()
 
+    # The killed application remains a member on Kafka until its session times out.
+    until(lambda: "error" not in by_kind(mirror.promote(dry_run=True)), timeout_s=PATIENCE_S)
     mirror.promote()
     cluster[2].esk("mirror", "verify", "prod")
     assert stored_batches(cluster.leader("counts").kafka(), "counts") == \

@@ -2,6 +2,7 @@
 """What a promotion refuses, what it names, and what remains of a mirror between two stages."""
 import base64
 import contextlib
+import ssl
 import threading
 
 import mirror_test
@@ -10,10 +11,11 @@ from mirror_test import is_writable
 
 from harness import oidc
 from harness.access import Admin
+from harness.certificates import Authority
 from harness.kafka import records_of
 from harness.members import Member, commit, committed, settle
 from harness.mirrors import PATH, Mirror, by_kind, catch_up, gauge, verify
-from harness.scripted_source import Log, ScriptedSource, await_partition, stored
+from harness.scripted_source import APIS, Log, ScriptedSource, await_partition, stored
 from harness.waiting import TIMEOUT_S, until
 
 source = mirror_test.source
@@ -211,3 +213,35 @@ def test_oauthbearer_logs_in_with_a_token_from_the_provider(make_broker, tmp_pat
         mirror.promote()
         assert client.values("orders") == ["a"]
         assert set(provider.forms) == {"grant_type=client_credentials&scope=kafka%20read"}
+
+
+class LoginSource(ScriptedSource):
+    login = None
+
+    def respond(self, api, request):
+        self.login = request.get("AuthBytes", self.login)
+        return super().respond(api, request)
+
+
+def test_oauthbearer_checks_the_provider_and_sends_its_extensions(make_broker, tmp_path,
+                                                                  monkeypatch):
+    monkeypatch.setitem(APIS, 17, ("SaslHandshake", 1))
+    monkeypatch.setitem(APIS, 36, ("SaslAuthenticate", 2))
+    authority = Authority(tmp_path / "tls")
+    pair, context = authority.server(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.certificate, pair.key)
+    with oidc.Provider(context) as provider, contextlib.closing(LoginSource()) as source:
+        provider.authorization = "Basic " + base64.b64encode(b"a:b").decode()
+        provider.grant = {"access_token": "T"}
+        text = ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n"
+                "sasl.oauthbearer.client.id=a\nsasl.oauthbearer.client.secret=b\n"
+                f"sasl.oauthbearer.token.endpoint.url={provider.url}\n"
+                "sasl.oauthbearer.extensions=x=1,y=2\n")
+        (tmp_path / "reader").write_text(text)
+        client = make_broker("--mirror-credentials", str(tmp_path)).client()
+        mirror = Mirror(client, f"127.0.0.1:{source.port}", credentials="reader")
+        mirror.await_warning("https.ca.location")
+        assert provider.forms == []
+        (tmp_path / "reader").write_text(f"{text}https.ca.location={authority.certificate}")
+        mirror.refresh()
+        assert source.login == b"n,,\1auth=Bearer T\1x=1\1y=2\1\1"
