@@ -82,7 +82,9 @@ def test_a_deleted_topic_is_unknown_to_the_request_that_creates_it_again(broker,
 
 
 def test_a_single_broker_reports_its_rack(make_broker):
-    kafka = make_broker("--rack", "zone-a").kafka()
+    single = make_broker("--rack", "zone-a")
+    assert single.client().get("/cluster").json["nodes"][0]["rack"] == "zone-a"
+    kafka = single.kafka()
     assert [broker["Rack"] for broker in kafka.call("Metadata", 12)["Brokers"]] == ["zone-a"]
     create(kafka, "t")
     kafka.produce("t", batch(b"v"))

@@ -98,7 +98,17 @@ def test_a_descriptor_comes_back_as_text_with_the_same_indexes(client, nested, s
                        client.get(path, headers={"User-Agent": "esker/0.4.0"})):
             assert stored.json["schema"] == descriptor(*nested)
     assert register(client, "s", found["schema"], "PROTOBUF").json == registered
+    assert call(client, "GET", "/schemas").json[0]["schema"] == found["schema"]
     assert client.get("/schemas/1").json["schema"] == descriptor(*nested)
+
+
+def test_an_optional_field_of_a_descriptor_keeps_its_one_oneof(client):
+    text = 'syntax = "proto3"; message M { optional int32 x = 1; oneof o { int32 y = 2; } }'
+    register(client, "text", text, "PROTOBUF")
+    path = "/subjects/{}/versions/1?format=serialized"
+    serialized = client.get(path.format("text")).json["schema"]
+    register(client, "descriptor", serialized, "PROTOBUF")
+    assert client.get(path.format("descriptor")).json["schema"] == serialized
 
 
 @pytest.mark.parametrize(("kind", "own_kind", "text", "name"), [
@@ -176,6 +186,9 @@ def test_small_routes_and_fields(client):
     assert register(client, "s", '"float"', id=2, version=1).status == 422
     assert client.get("/schemas/ids/1").status == 200
     assert register(client, "s", '"float"', id=7, version=2).status == 422
+    itself = [{"name": "old", "subject": "s", "version": 1}]
+    assert register(client, "s", '"float"', id=7, version=1, references=itself).status == 422
+    assert client.get("/schemas/ids/1").status == 200
     assert register(client, "s", '"float"', id=7, version=1).json["id"] == 7
     assert client.get("/subjects/s/versions").json == [1, 2]
     client.delete("/subjects/s")
@@ -200,6 +213,11 @@ def test_an_alias_stands_for_its_subject(broker, client):
     assert client.get("/subjects/real/versions").json == [1, 2]
     client.create_topic("orders", schema_validation="id")
     broker.esk("produce", "orders", "--encode", stdin="7\n")
+    assert client.get("/schemas/ids/1/subjects?subject=orders-value").json == ["real"]
+    from_mirror = {"User-Agent": "esker/0.4.0"}
+    assert client.get("/subjects/orders-value/versions", headers=from_mirror).status == 404
+    client.put("/config/far", {"alias": "orders-value"})
+    assert register(client, "far", '"int"').status == 422
     client.put("/config/orders-value", {"alias": ""})
     assert client.get("/subjects/orders-value/versions").status == 404
 
@@ -225,6 +243,21 @@ def test_an_alias_widens_no_right(make_broker):
         app.get("/subjects/mine/versions/1"), app.post("/subjects/mine", {"schema": '"int"'}),
         register(app, "mine", '"int"'),
         app.post("/compatibility/subjects/mine/versions", {"schema": '"int"'}))} == {403}
+
+
+def test_an_alias_neither_opens_a_schema_through_a_topic_nor_escapes_a_deny(make_broker):
+    admin = Admin(make_broker("--auth", "required"))
+    register(admin.http, "hr-value", ADDRESS)
+    admin.http.put("/config/mine-value", {"alias": "hr-value"})
+    admin.http.create_topic("mine")
+    admin.http.produce("mine", "\0\0\0\0\1\2x")
+    path = "/topics/mine/records?decode=schema"
+    assert b"town" in admin.http.get(path).body
+    assert b"town" not in admin.add_user("app", "read:mine").http.get(path).body
+    denied = admin.add_user("denied", "read:hr").http
+    assert denied.get("/subjects/mine-value/versions").status == 200
+    admin.deny("denied", "All", "topic", "mine")
+    assert denied.get("/subjects/mine-value/versions").status == 403
 
 
 @pytest.mark.hooks

@@ -36,6 +36,12 @@ static enum esk_err number_import(struct esk_schema_operation *operation,
 
 bool eski_schema_is_replaced(const struct esk_schema_operation *operation,
                              const struct esk_schemas *schemas, const struct esk_schema *old) {
+    struct esk_schema_link link;
+    for (struct esk_slice links = operation->links; esk_schema_link_next(&links, &link);) {
+        if (link.version == old->version && esk_slice_equal(link.subject, operation->subject)) {
+            return false;
+        }
+    }
     return operation->may_replace && operation->wanted_id != 0 && old->is_deleted &&
            esk_schemas_referrer(schemas, old, true, NULL) == NULL;
 }

@@ -35,11 +35,20 @@ void esk_schema_set_clear(struct esk_schema_set *set) {
     set->refused_count = 0;
 }
 
+/* Reading a topic gives the right to its own subjects, but not to those behind an alias. */
+static bool is_own(const struct esk_schema_set *set, const struct esk_subject *subject,
+                   const struct esk_subject *of_topic, const char *suffix) {
+    return subject == of_topic && subject->name_size == set->topic.size + strlen(suffix) &&
+           memcmp(subject->name, set->topic.data, set->topic.size) == 0 &&
+           strcmp(subject->name + set->topic.size, suffix) == 0;
+}
+
 static bool may_use(struct esk_schema_set *set, const struct esk_schema_view *view) {
     const struct esk_subject *values = eski_topic_subject(set->shard, set->topic, false);
     const struct esk_subject *keys = eski_topic_subject(set->shard, set->topic, true);
     for (const struct esk_schema *at = view->schema; at != NULL; at = at->next_same) {
-        if ((at->subject == values || at->subject == keys) &&
+        if ((is_own(set, at->subject, values, "-value") ||
+             is_own(set, at->subject, keys, "-key")) &&
             !esk_caller_is_denied_subject_itself(
                 set->caller, esk_slice(at->subject->name, at->subject->name_size))) {
             return true;

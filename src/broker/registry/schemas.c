@@ -118,6 +118,11 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (esk_schema_mode_is_read_only(esk_schemas_settings(schemas, subject).mode)) {
         return eski_schema_read_only(operation, error);
     }
+    if (subject != NULL && subject->settings.alias.size > 0) {
+        operation->fault = ESK_SCHEMA_FAULT_NOT_PERMITTED;
+        return esk_fail(error, ESK_ERR_FORBIDDEN,
+                        "an alias names a subject that is an alias itself; name the final subject");
+    }
     const struct esk_mirror *mirror = esk_mirrors_copying_schemas(
         &catalogue->mirrors, esk_broker_has_level(operation->shard->broker, ESK_LEVEL_4));
     if (mirror != NULL) {

@@ -49,7 +49,8 @@ static bool is_boolean(json value, bool which) {
 
 static bool find(const struct pair *pair, enum side side, json object, struct esk_slice name,
                  json *value) {
-    return ++pair->comparison->work < WORK_MAX && object.type == ESK_JSON_OBJECT &&
+    pair->comparison->work += 1 + name.size / 16;
+    return pair->comparison->work < WORK_MAX && object.type == ESK_JSON_OBJECT &&
            eski_json_schema_field(pair->comparison->shapes[side]->schema, &object, name, value);
 }
 
@@ -144,6 +145,7 @@ static json schema_of_other(const struct pair *pair, const struct others *others
     struct esk_slice pattern;
     json value;
     while (++pair->comparison->work < WORK_MAX && esk_json_next_field(&each, &pattern, &value)) {
+        pair->comparison->work += pattern.size / 4;
         if (eski_json_may_match(pattern, name)) {
             return value;
         }
@@ -219,12 +221,13 @@ static bool required_widens(const struct pair *pair, const json properties[2]) {
     esk_map_init(&before);
     for (enum side side = OLDER; side <= NEWER; side++) {
         for (struct esk_json_iterator each = esk_json_each(&required[side]);
-             fits && esk_json_next_element(&each, &name) && name.type == ESK_JSON_STRING;) {
+             fits && pair->comparison->work < WORK_MAX && esk_json_next_element(&each, &name) &&
+             name.type == ESK_JSON_STRING;) {
             bool is_described = find(pair, side, properties[side], name.string, &schema);
             if (is_described && side == OLDER) {
                 esk_map_put(&before, name.string, &before);
             } else if (is_described && esk_map_get(&before, name.string) == NULL) {
-                fits = esk_json_find(&schema, "default", &found);
+                fits = find(pair, side, schema, esk_slice_text("default"), &found);
             }
         }
     }
@@ -394,7 +397,9 @@ static bool is_connect_bytes(const struct pair *pair, enum side side) {
 static bool widens(struct comparison *comparison, struct eski_shape *older,
                    struct eski_shape *newer) {
     const struct pair pair = {comparison, {&older->keywords, &newer->keywords}};
-    comparison->work += 1 + esk_json_count(&older->keywords) + esk_json_count(&newer->keywords);
+    /* The rules of one shape search its keywords about ten times. */
+    comparison->work +=
+        1 + 4 * (esk_json_count(&older->keywords) + esk_json_count(&newer->keywords));
     if (comparison->work >= WORK_MAX || comparison->depth == DEPTH_MAX) {
         return false;
     }

@@ -197,7 +197,7 @@ static unsigned index_of(const struct eski_proto_message *scope,
     unsigned index = 0;
     for (const struct eski_proto_oneof *at = scope->oneofs; at != NULL && at != oneof;
          at = at->next) {
-        index++;
+        index += !at->is_synthetic;
     }
     return index;
 }
@@ -324,6 +324,9 @@ static void put_message(struct esk_buffer *out, unsigned number,
         put_field(&part, 6, message, at, &optionals);
     }
     for (const struct eski_proto_oneof *at = message->oneofs; at != NULL; at = at->next) {
+        if (at->is_synthetic) {
+            continue; /* It is written below. */
+        }
         struct esk_buffer oneof = begin_part();
         put_bytes(&oneof, 1, at->name);
         put_options(&oneof, 2, at->options, NULL, 0, 1);

@@ -212,7 +212,8 @@ static enum esk_err parse_field(struct eski_proto_message *message, struct eski_
     while (eski_proto_next_item(&reader, &item)) {
         read_item(message, field, &item);
     }
-    if (field->is_optional) {
+    if (field->is_optional && field->oneof != NULL) {
+        ((struct eski_proto_oneof *)field->oneof)->is_synthetic = true;
         field->oneof = NULL;
     }
     if (field->type.kind == 0 && field->type.name.size > 0) {

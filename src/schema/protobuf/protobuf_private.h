@@ -90,6 +90,7 @@ struct eski_proto_field {
 
 struct eski_proto_oneof {
     struct eski_proto_oneof *next;
+    bool is_synthetic; /* A descriptor declares it for a proto3 `optional` field. */
     struct esk_slice name;
     struct eski_proto_option *options;
 };

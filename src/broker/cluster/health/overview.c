@@ -32,6 +32,8 @@ static void list_nodes(const struct esk_broker_shard *shard, bool has_room,
         struct esk_node_overview *node = &overview->nodes[i];
         node->member = nodes->count > 0 ? &nodes->all[i] : &single;
         node->id = node->member->id;
+        const char *own_rack = shard->broker->options.rack;
+        node->rack = nodes->count == 0 && own_rack != NULL ? own_rack : node->member->rack;
         node->status = esk_broker_status(shard, node->member->id);
         node->liveness = node->status.liveness;
         node->disk = esk_broker_disk_use(shard->broker, node->id);

@@ -23,6 +23,7 @@ static inline void esk_group_sample_add(struct esk_group_sample *sample, uint64_
 }
 
 struct esk_node_overview {
+    const char *rack; /* Also known for a single broker, which has no member entry. */
     uint32_t id;
     const struct esk_node *member;
     enum esk_liveness liveness;

@@ -80,7 +80,7 @@ static void write_node(struct esk_json_writer *writer, const struct esk_node_ove
     eski_write_text(writer, "state", states[member->state]);
     eski_write_text(writer, "health", healths[node->liveness]);
     write_text_or_null(writer, "name", member->name);
-    write_text_or_null(writer, "rack", member->rack);
+    write_text_or_null(writer, "rack", node->rack);
     write_text_or_null(writer, "address", member->address);
     write_text_or_null(writer, "http", member->http);
     write_text_or_null(writer, "binary", member->binary);

@@ -43,7 +43,9 @@ bool eski_subject_take(struct esk_request *request) {
 bool eski_subject_unalias(struct esk_request *request) {
     struct eski_schema_call *call = esk_request_call(request, sizeof *call);
     struct esk_slice target = esk_broker_schema_unalias(request->broker, call->operation.subject);
-    if (target.data == call->operation.subject.data) {
+    /* A mirror copies a subject's own versions, and a DENY on the alias must stay in effect. */
+    if (target.data == call->operation.subject.data || request->is_from_broker ||
+        esk_authorize_subject(&request->caller, call->operation.subject) == ESK_RULE_DENY) {
         return false;
     }
     memcpy(call->alias_target, target.data, target.size);

@@ -24,6 +24,7 @@ static bool find_id(struct esk_request *request, struct eski_registry_query *que
                            call->number);
         return false;
     }
+    query->subject = esk_broker_schema_unalias(broker, query->subject);
     eski_schema_choose_subject(request, query->subject);
     return true;
 }
