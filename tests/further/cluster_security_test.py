@@ -130,3 +130,21 @@ def test_nothing_new_is_stored_until_every_node_is_upgraded(make_cluster):
     old.restart()
     until(lambda: all("security" in node for node in admin.get("/cluster").json["nodes"]))
     assert admin.post("/admin/keys", expiring).status == 201
+
+
+def test_release_04_sees_no_difference_and_accepts_a_rescue(make_cluster):
+    cluster = make_cluster(0, "--auth", "required", "--listener",
+                           "name=open,protocol=kafka,bind=127.0.0.1:0,auth=off")
+    old, new = cluster.add(program=released_broker("136b56b")), cluster.add()
+    admin = new.client(key=cluster.admin_key)
+
+    def settings():
+        return [node.get("security", "") for node in admin.get("/cluster").json["nodes"]]
+
+    until(lambda: settings() == ["auth=required anonymous-listeners=some"] * 2)
+    assert differing(old) == differing(new) == []
+    set_password(log_in(new.kafka(), rescue(old, cluster.key_file)), "ann", "secret")
+    until(lambda: b"ann" in old.client(key=cluster.admin_key).get("/admin/keys").body)
+    old.program = None
+    old.restart()
+    until(lambda: all(each.endswith(" listener.open=anonymous") for each in settings()))
