@@ -45,7 +45,7 @@ def test_a_node_above_the_threshold_is_relieved_as_soon_as_another_has_room(make
     tight.leave(74 * MIB)
     until(lambda: node_row(cluster[2], 1).get("disk_blocker") == "no_target")
     assert node_row(cluster[2], 1)["disk_total_bytes"] == 200 * MIB
-    assert 60 < node_row(cluster[2], 1)["disk_used_percent"] < 80
+    until(lambda: 60 < node_row(cluster[2], 1)["disk_used_percent"] < 80)
     listing = cluster[2].esk("cluster", "nodes", "--wait").stdout
     assert "DISK%" in listing and "The disk of node 1 stays above 60 %: no other node" in listing
 

@@ -99,7 +99,9 @@ def test_an_upgrade_frees_a_cluster_that_release_0_4_left_blocked(make_disk, mak
         node.kill9()
         node.program = None
         node.start(ready=False).wait_for_event("listening", door="http")
-    lower_the_retention(cluster[1].client(), disks)
+    client = cluster[1].client()
+    write_until(client, "t", 507)
+    lower_the_retention(client, disks)
 
 
 def test_journals_that_cannot_be_converted_stay_until_there_is_room(make_disk, make_broker):

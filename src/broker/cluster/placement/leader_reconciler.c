@@ -28,7 +28,9 @@
  * within one heartbeat. */
 #define CALM_MS 300
 #define REPORTS_MAX 1024
-#define SIZE_STEP_BYTES (1u << 20)
+/* A size is announced again once it has changed by this much plus an eighth. The balancer adds up
+ * these sizes, so many small partitions must not count as empty. */
+#define SIZE_STEP_BYTES (64u << 10)
 
 /* A report to the catalogue that a move is complete, or that this node's replica is lost. */
 struct report {
