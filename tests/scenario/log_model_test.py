@@ -58,6 +58,8 @@ def test_every_reader_agrees_with_the_model(run_seed, seed):
 
 @pytest.mark.parametrize("is_quick", cases([True], [False]))
 def test_the_seeds_take_every_path(run_seed, is_quick):
+    if CHOSEN_SEEDS and len(CHOSEN_SEEDS) < len(SLOW_SEEDS):
+        pytest.skip("so few seeds need not take every path")
     seeds = CHOSEN_SEEDS or (QUICK_SEEDS if is_quick else SLOW_SEEDS)
     for seed in seeds:
         if seed not in paths_by_seed:
