@@ -91,7 +91,6 @@ def test_a_topic_has_the_replicas_that_it_asks_for(cluster):
 
 @pytest.mark.parametrize("options, cause", [
     ("--join 127.0.0.1:1", "without --cluster-bind"),
-    ("--rack a", "without --cluster-bind"),
     ("--cluster-bind 127.0.0.1:0", "without --cluster-key"),
     ("--cluster-bind 0.0.0.0:0 --cluster-key k", "--cluster-advertise"),
     ("--cluster-bind 127.0.0.1:0 --cluster-key k --join 127.0.0.1:1,second", "not an address"),

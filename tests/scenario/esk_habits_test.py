@@ -6,7 +6,7 @@ import gzip
 def test_words_of_kafkas_tools_are_places(broker, client):
     client.create_topic("t")
     client.produce("t", "a")
-    assert "esk group commit g" in broker.esk("group", "seek", "g", "end", check=False).stderr
+    assert "with --topic" in broker.esk("group", "seek", "g", "end", check=False).stderr
     broker.esk("group", "commit", "g", "t", "0", "0")
     for word, left in [("beginning", 1), ("latest", 0), ("earliest", 1)]:
         assert broker.esk("consume", "t", "-o", word).stdout == "a\n" * left

@@ -308,7 +308,7 @@ def test_misspelt_settings_are_named(orders):
     ("GET", "/groups/g/consume?partition=0&topic=nope", 404),
     ("GET", "/groups/g/consume?partition=7&topic=orders", 404),
     ("GET", "/", 404), ("GET", "/nothing", 404), ("GET", "/topics/orders/nothing", 404),
-    ("GET", "/topics/orders/config/more", 404),
+    ("GET", "/topics/orders/config/retention_ms/more", 404),
 ])
 def test_wrong_paths_and_parameters(unchanged, method, path, status):
     refused(unchanged.request(method, path), status)
