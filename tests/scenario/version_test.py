@@ -48,7 +48,7 @@ def test_the_node_list_follows_an_upgrade_and_remembers_stopped_nodes(cluster, c
     cluster[3].restart()
     expected = [(VERSION, commit)] * 2 + [(VERSION, "f" * 12)]
     cluster.until(lambda: builds(cluster[1]) == expected)
-    assert re.search(rf"{VERSION} +f{{12}}\n", cluster[1].esk("cluster", "nodes").stdout)
+    assert re.search(rf"{VERSION} +f{{12}} ", cluster[1].esk("cluster", "nodes").stdout)
     assert cluster[3].stop() == 0
     assert builds(cluster[1].restart()) == expected
 
