@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs ruff, mypy, clang-format and clang-tidy on the whole tree, after the release build.
+"""Runs the linters of all languages and mypy, after the release build.
 
 clang-tidy takes minutes, so a pass is remembered in the user's cache directory. The key covers the
 contents of the source and of all its headers, the flags, the checks and the version of clang-tidy.
@@ -13,6 +13,8 @@ import pathlib
 import shlex
 import subprocess
 import sys
+
+from lint_languages import check_languages
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "release"
@@ -106,4 +108,4 @@ def check_tidy() -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(0 if check_python() & check_format() & check_tidy() else 1)
+    sys.exit(0 if check_python() & check_languages() & check_format() & check_tidy() else 1)

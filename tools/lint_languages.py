@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs Biome, ShellCheck, `go vet` and clippy on the files that `unlinted.txt` does not list.
+
+Each linter takes files of one language and returns its findings. A linter is needed only once a
+file of its language is not listed.
+"""
+import pathlib
+import subprocess
+from collections.abc import Callable
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+BIOME = "@biomejs/biome@2.6.12"
+
+Files = list[pathlib.Path]
+
+
+def run(folder: pathlib.Path, *command: str | pathlib.Path) -> tuple[bool, str]:
+    """Returns whether the command succeeded, and its output."""
+    try:
+        done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, check=False)
+    except FileNotFoundError:
+        raise SystemExit(f"{command[0]} is needed to lint new files; install it") from None
+    return done.returncode == 0, done.stdout
+
+
+def findings_of(folder: pathlib.Path, *command: str | pathlib.Path) -> list[str]:
+    has_passed, output = run(folder, *command)
+    return [] if has_passed else [output]
+
+
+def biome(files: Files) -> list[str]:
+    return findings_of(files[0].parent, "npx", "--yes", BIOME, "lint", "--error-on-warnings", *files)
+
+
+def shellcheck(files: Files) -> list[str]:
+    return findings_of(ROOT, "shellcheck", *files)
+
+
+def findings_in_projects(files: Files, manifest: str, *command: str) -> list[str]:
+    """Runs a linter that takes whole projects, and keeps its findings about `files`. If it fails
+    without naming any source file, its whole output is the finding."""
+    findings = []
+    projects = {next(folder for folder in file.parents if (folder / manifest).exists())
+                for file in files}
+    for project in sorted(projects):
+        has_passed, output = run(project, *command)
+        places = {line: project / line.removeprefix("vet: ").partition(":")[0]
+                  for line in output.splitlines()}
+        findings += [f"{project}: {line}" for line, place in places.items() if place in files]
+        if not has_passed and all(place.suffix != files[0].suffix for place in places.values()):
+            findings.append(output)
+    return findings
+
+
+def go_vet(files: Files) -> list[str]:
+    return findings_in_projects(files, "go.mod", "go", "vet", "./...")
+
+
+def clippy(files: Files) -> list[str]:
+    return findings_in_projects(files, "Cargo.toml", "cargo", "clippy", "--quiet", "--all-targets",
+                                "--all-features", "--message-format=short",
+                                f"--target-dir={ROOT / 'build' / 'clippy'}")
+
+
+LINTERS: dict[str, Callable[[Files], list[str]]] = {
+    ".js": biome, ".mjs": biome, ".sh": shellcheck, ".go": go_vet, ".rs": clippy}
+
+
+def new_files() -> Files:
+    unlinted = set((ROOT / "tools" / "unlinted.txt").read_text().splitlines())
+    names = subprocess.check_output(["git", "ls-files", "--cached", "--others",
+                                     "--exclude-standard"], cwd=ROOT, text=True).splitlines()
+    return [ROOT / name for name in names if name not in unlinted and (ROOT / name).exists()]
+
+
+def lint(files: Files) -> list[str]:
+    return [finding for suffix, linter in LINTERS.items()
+            if (chosen := [file for file in files if file.suffix == suffix])
+            for finding in linter(chosen)]
+
+
+def check_languages() -> bool:
+    findings = lint(new_files())
+    for finding in findings:
+        print(finding)
+    return not findings
