@@ -30,7 +30,8 @@ def findings_of(folder: pathlib.Path, *command: str | pathlib.Path) -> list[str]
 
 
 def biome(files: Files) -> list[str]:
-    return findings_of(files[0].parent, "npx", "--yes", BIOME, "lint", "--error-on-warnings", *files)
+    command = ["npx", "--yes", BIOME, "lint", "--error-on-warnings"]
+    return findings_of(files[0].parent, *command, *files)
 
 
 def shellcheck(files: Files) -> list[str]:
