@@ -25,7 +25,10 @@ struct esk_mirror_step {
     bool is_forced;          /* The operator accepts what that promotion leaves behind. */
     const struct esk_map *source_topics; /* Its keys are the names of the source's topics. */
     struct esk_mirror_patterns *topic_patterns;
-    bool has_lost_topics; /* The mirror follows some topics, and the source has none of them. */
+    bool has_lost_topics;  /* The mirror follows some topics, and the source has none of them. */
+    bool has_new_topics;   /* The round is about to create copies. */
+    bool has_acl_error;    /* The last copying of ACLs has failed. */
+    bool may_lack_denials; /* It has failed before the source's DENYs were in force. */
     /* Reports something that cannot be copied. Each round replaces the warnings of the last. */
     void (*warn)(struct esk_mirror_step *step, enum esk_mirror_warning kind, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));

@@ -8,6 +8,7 @@
 #include "broker/source/source.h"
 #include "broker/topics/topics.h"
 #include "catalogue/acls.h"
+#include "catalogue/mirror_copies.h"
 
 #include <stdlib.h>
 
@@ -193,12 +194,32 @@ static void name_kept_acls(const struct esk_mirror *mirror, struct esk_buffer *t
     }
 }
 
+/* Adds the names under which a DENY hides some subject; see decide_subject in authorizer.c. */
+static void add_subjects(const struct esk_schemas *schemas, struct esk_acl_names *subjects,
+                         struct esk_acl_names *topics) {
+    for (struct esk_link *at = schemas->versions.next; at != &schemas->versions; at = at->next) {
+        const struct esk_subject *subject = ESK_CONTAINER(at, struct esk_schema, link)->subject;
+        const struct esk_slice name =
+            esk_subject_unretained(esk_slice(subject->name, subject->name_size));
+        const uint8_t *hyphen = memrchr(name.data, '-', name.size);
+        const size_t size = hyphen != NULL ? (size_t)(hyphen - name.data) : 0;
+        const struct esk_slice suffix = esk_slice(name.data + size, name.size - size);
+        esk_acl_names_add(subjects, name);
+        esk_acl_names_add(topics, name);
+        if (esk_slice_equal(suffix, esk_slice_text("-key")) ||
+            esk_slice_equal(suffix, esk_slice_text("-value"))) {
+            esk_acl_names_add(topics, esk_slice(name.data, size));
+        }
+    }
+}
+
 /* Lists one entry's worth of the copied ACLs that match no remaining topic, and counts them. The
- * clients of promoted topics still need the ACLs on groups and other resources. */
+ * clients of promoted topics still need the ACLs on groups and other resources. Schemas stay, and
+ * so does each DENY that hides one. */
 static size_t list_unused_acls(const struct esk_catalogue *catalogue,
                                const struct esk_mirror *mirror, enum esk_acl_permission permission,
                                struct esk_buffer *list) {
-    struct esk_acl_names topics = {0};
+    struct esk_acl_names topics = {0}, subjects = {0};
     struct esk_slice name, stored;
     struct esk_acl acl;
     size_t count = 0;
@@ -206,9 +227,14 @@ static size_t list_unused_acls(const struct esk_catalogue *catalogue,
     for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, &name, &value);) {
         esk_acl_names_add(&topics, name);
     }
+    if (permission == ESK_ACL_DENY) {
+        add_subjects(&catalogue->schemas, &subjects, &topics);
+    }
     for (size_t at = 0;
          list->size < ESK_ACL_ENTRY_BYTES && esk_map_next(&mirror->acls, &at, &stored, &value);) {
         if (esk_stored_acl_decode(stored, &acl) && acl.permission == permission &&
+            (acl.resource != ESK_RESOURCE_SUBJECT ||
+             esk_acl_names_match(&subjects, &acl).count == 0) &&
             (acl.resource == ESK_RESOURCE_TOPIC ? esk_acl_names_match(&topics, &acl).count == 0
                                                 : mirror->promoted_count == 0)) {
             esk_buffer_append(list, stored.data, stored.size);
@@ -216,6 +242,7 @@ static size_t list_unused_acls(const struct esk_catalogue *catalogue,
         }
     }
     esk_acl_names_fini(&topics);
+    esk_acl_names_fini(&subjects);
     return count;
 }
 

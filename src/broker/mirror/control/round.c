@@ -34,6 +34,7 @@ static const struct {
     void (*copy)(struct esk_mirror_step *step);
 } steps[] = {
     {ALWAYS, .run = eski_round_read_metadata},
+    {WITH_METADATA, .run = eski_round_find_new_topics},
     /* A DENY must be in force before its topic is readable. */
     {WITH_METADATA, .copy = esk_mirror_copy_acls},
     {WITH_METADATA, .run = eski_round_copy_topics},
@@ -46,10 +47,11 @@ static const struct {
     {WITH_METADATA, .run = eski_round_copy_commits},
     {WITH_METADATA, .run = eski_round_find_consumers},
     {WITH_METADATA, .copy = esk_mirror_copy_schemas},
-    {IN_PROMOTION, .copy = esk_mirror_copy_acls},
-    {IN_PROMOTION, .run = eski_round_find_open_names},
     /* The source must have no new topics, partitions or records by now. */
     {IN_PROMOTION, .run = eski_round_read_metadata},
+    {IN_PROMOTION, .run = eski_round_find_new_topics},
+    {IN_PROMOTION, .copy = esk_mirror_copy_acls},
+    {IN_PROMOTION, .run = eski_round_find_open_names},
     {IN_PROMOTION, .run = eski_round_copy_topics},
     {IN_PROMOTION, .run = eski_round_read_ends},
     {IN_PROMOTION, .run = eski_round_overwrite_commits},

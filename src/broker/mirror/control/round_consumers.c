@@ -40,6 +40,16 @@ static void check_commits(struct eski_round *round, struct esk_slice group) {
     }
 }
 
+/* A rebalance hides the assignments, and the mirror reads no commits outside its patterns. */
+static void check_rebalance(struct eski_round *round, struct esk_slice group) {
+    if (round->step.is_final && !esk_mirror_patterns_match(&round->group_patterns, group)) {
+        eski_round_object(round, ESK_WARN_SOURCE_READ,
+                          "group '%.*s' is rebalancing on the source, and may consume these "
+                          "topics; try again, exclude the group",
+                          ESKI_NAME(group));
+    }
+}
+
 /* Every version of the consumer protocol's assignment begins with the same list of partitions. */
 static void check_assignment(struct eski_round *round, struct esk_slice group,
                              struct esk_slice assignment) {
@@ -63,11 +73,14 @@ static void read_classic(struct eski_round *round,
                          const struct esk_kafka_describe_groups_response *response) {
     for (int32_t g = 0; g < response->groups.count; g++) {
         const __auto_type group = &response->groups.items[g];
-        bool is_known =
-            is_word(group->protocol_type, "consumer") && is_word(group->group_state, "Stable");
+        bool consumes = is_word(group->protocol_type, "consumer");
+        bool is_known = consumes && is_word(group->group_state, "Stable");
         check_error(round, group->group_id, group->error_code);
         if (group->members.count > 0 && !is_known) {
             check_commits(round, group->group_id);
+        }
+        if (group->members.count > 0 && !is_known && consumes) {
+            check_rebalance(round, group->group_id);
         }
         for (int32_t m = 0; is_known && m < group->members.count; m++) {
             check_assignment(round, group->group_id, group->members.items[m].member_assignment);

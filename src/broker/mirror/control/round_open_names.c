@@ -92,6 +92,9 @@ void eski_round_find_open_names(struct eski_round *round) {
         }
         return;
     }
+    if (round->step.has_acl_error) {
+        return; /* The source may have ACLs that are missing here. */
+    }
     struct probe *probe = eski_round_allocate(round, 1, sizeof(*probe));
     int32_t node = round->metadata->brokers.items[0].node_id;
     snprintf(probe->node, sizeof probe->node, "%d", node);

@@ -89,6 +89,8 @@ void eski_round_send(struct eski_round *round, struct eski_round_call *call);
 const eski_source_topic *eski_round_original(const struct eski_round *round, uint64_t topic_id);
 
 void eski_round_read_metadata(struct eski_round *round);
+/* Also ends a mirror that has promoted topics and nothing left to copy. */
+void eski_round_find_new_topics(struct eski_round *round);
 void eski_round_copy_topics(struct eski_round *round);
 void eski_round_read_ends(struct eski_round *round);
 void eski_round_await_copy(struct eski_round *round);

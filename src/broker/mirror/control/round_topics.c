@@ -79,6 +79,66 @@ static bool needs_copy(struct eski_round *round, const eski_source_topic *origin
     return reason == NULL;
 }
 
+struct ending {
+    struct esk_change change;
+    struct eski_round *round;
+};
+
+static enum esk_err decide_ending(struct esk_change *change, const struct esk_catalogue *catalogue,
+                                  struct esk_catalogue_change *entry, struct esk_error *error) {
+    const struct eski_round *round = ESK_CONTAINER(change, struct ending, change)->round;
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
+    (void)error;
+    if (mirror != NULL && mirror->payload == round->mirror.payload &&
+        esk_mirror_is_switched(mirror)) {
+        *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SWITCHED,
+                                               .mirror_switched = {round->step.mirror_id,
+                                                                   ESK_MIRROR_PROMOTED, true,
+                                                                   esk_slice_text("")}};
+    }
+    return ESK_OK;
+}
+
+static void ended(struct esk_change *change, enum esk_err err) {
+    struct eski_round *round = ESK_CONTAINER(change, struct ending, change)->round;
+    if (err != ESK_OK) {
+        eski_round_fail(round, ESK_ERR_UNAVAILABLE, "%s", change->error.text);
+    }
+    eski_round_release(round);
+}
+
+/* The last promotion usually ends a mirror. It has not if release 0.4 promoted the topics by name,
+ * or if the last unpromoted copy was deleted. */
+void eski_round_find_new_topics(struct eski_round *round) {
+    const struct esk_catalogue *catalogue = &round->step.shard->catalogue;
+    const struct esk_mirror *mirror =
+        esk_mirrors_find_id(&catalogue->mirrors, round->step.mirror_id);
+    bool has_work = false;
+    struct esk_slice name;
+    void *original;
+    round->step.has_new_topics = false;
+    if (mirror == NULL || round->mirror.settings.phase != ESK_MIRROR_FOLLOWING) {
+        return;
+    }
+    for (size_t at = 0; esk_map_next(&round->source_topics, &at, &name, &original);) {
+        const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
+        if ((topic == NULL || topic->mirror_id != round->step.mirror_id) &&
+            !is_internal(original) && esk_map_get(&mirror->retired, name) == NULL &&
+            esk_mirror_patterns_match_topic(&round->topic_patterns, name)) {
+            has_work = true;
+            round->step.has_new_topics |= topic == NULL;
+        }
+    }
+    if (!has_work && !round->step.is_final && esk_mirror_is_switched(mirror)) {
+        struct ending *ending = eski_round_allocate(round, 1, sizeof(*ending));
+        *ending = (struct ending){
+            {.decide = decide_ending, .done = ended, .reach = ESK_REACH_THIS_NODE}, round};
+        round->holds++;
+        esk_change_submit(round->step.shard, &ending->change);
+    }
+}
+
 /* A promotion that names the last topics ends the mirror, so it must look at all the others. */
 static void check_unchosen(struct eski_round *round) {
     const struct esk_catalogue *catalogue = &round->step.shard->catalogue;
@@ -107,6 +167,11 @@ static bool is_copied(struct eski_round *round, const eski_source_topic *origina
         return esk_topic_is_following(topic) && eski_round_original(round, topic->first_group);
     }
     if (!needs_copy(round, original)) {
+        return false;
+    }
+    if (round->step.may_lack_denials) {
+        round->step.warn(&round->step, ESK_WARN_TOPIC,
+                         "topic '%.*s' is not copied until the source's ACLs are", ESKI_NAME(name));
         return false;
     }
     if (original->error_code != 0) {

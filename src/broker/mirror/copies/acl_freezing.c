@@ -28,21 +28,37 @@ static struct esk_acl_name_range topics_of(struct esk_acl_names *topics,
                                                : (struct esk_acl_name_range){0};
 }
 
-static struct esk_acl_names list_promoted(const struct esk_catalogue *catalogue,
+static bool is_about_to_follow(const struct esk_mirror_step *step, const struct esk_mirror *mirror,
+                               struct esk_slice name) {
+    return esk_map_get(step->source_topics, name) != NULL &&
+           esk_catalogue_find(&step->shard->catalogue, name) == NULL &&
+           esk_map_get(&mirror->retired, name) == NULL &&
+           esk_topic_name_check(name, NULL) == ESK_OK &&
+           esk_mirror_patterns_match_topic(step->topic_patterns, name);
+}
+
+/* Lists the promoted topics of all mirrors, because each mirror reads all ACLs of its source. */
+static struct esk_acl_names list_promoted(const struct esk_mirror_step *step,
                                           const struct esk_mirror *mirror) {
+    const struct esk_catalogue *catalogue = &step->shard->catalogue;
     struct esk_acl_names names = {0};
     struct esk_slice name;
     void *value;
-    for (size_t at = 0;
-         mirror->promoted_count > 0 && esk_map_next(&catalogue->by_name, &at, &name, &value);) {
+    for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, &name, &value);) {
         const struct esk_topic *topic = value;
-        if (topic->mirror_id == mirror->settings.id && !esk_topic_is_following(topic)) {
+        if (topic->mirror_id != 0 && !esk_topic_is_following(topic)) {
             esk_acl_names_add(&names, name);
         }
     }
-    /* An application may create such a topic again. */
-    for (size_t at = 0; esk_map_next(&mirror->retired, &at, &name, &value);) {
-        esk_acl_names_add(&names, name);
+    /* An application may create such a topic again. If this mirror copies it again, it follows. */
+    for (size_t i = 0; i < catalogue->mirrors.count; i++) {
+        for (size_t at = 0; esk_map_next(&catalogue->mirrors.all[i].retired, &at, &name, &value);) {
+            const struct esk_topic *topic = esk_catalogue_find(catalogue, name);
+            if (topic != NULL ? topic->mirror_id != step->mirror_id
+                              : !is_about_to_follow(step, mirror, name)) {
+                esk_acl_names_add(&names, name);
+            }
+        }
     }
     return names;
 }
@@ -61,10 +77,7 @@ static struct esk_acl_names list_following(const struct esk_mirror_step *step,
         }
     }
     for (size_t at = 0; esk_map_next(step->source_topics, &at, &name, &value);) {
-        if (esk_catalogue_find(catalogue, name) == NULL &&
-            esk_map_get(&mirror->retired, name) == NULL &&
-            esk_topic_name_check(name, NULL) == ESK_OK &&
-            esk_mirror_patterns_match_topic(step->topic_patterns, name)) {
+        if (is_about_to_follow(step, mirror, name)) {
             esk_acl_names_add(&names, name);
         }
     }
@@ -124,7 +137,7 @@ static void name_local_acls(struct eski_wanted_acls *acls, struct esk_acl_names 
 }
 
 void eski_acls_freeze(struct eski_wanted_acls *acls, const struct esk_mirror *mirror) {
-    struct esk_acl_names promoted = list_promoted(&acls->step->shard->catalogue, mirror);
+    struct esk_acl_names promoted = list_promoted(acls->step, mirror);
     struct esk_slice stored;
     struct esk_acl acl;
     void *value;
@@ -144,7 +157,7 @@ void eski_acls_freeze(struct eski_wanted_acls *acls, const struct esk_mirror *mi
 size_t eski_acls_list_replacements(struct eski_wanted_acls *acls, const struct esk_mirror *mirror,
                                    struct esk_buffer *list) {
     const struct esk_catalogue *catalogue = &acls->step->shard->catalogue;
-    struct esk_acl_names promoted = list_promoted(catalogue, mirror);
+    struct esk_acl_names promoted = list_promoted(acls->step, mirror);
     struct esk_slice stored;
     struct esk_acl acl;
     size_t count = 0;

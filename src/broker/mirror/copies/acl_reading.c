@@ -176,9 +176,10 @@ static void read_acl(struct reading *reading, const struct esk_acl *acl, bool is
     struct esk_mirror_step *step = acls->step;
     struct esk_error error;
     is_marked &= acl->permission == ESK_ACL_ALLOW && esk_acl_check(acl, NULL) == ESK_OK;
+    bool is_grant = is_marked || (acls->source == ESKI_SOURCE_OLD_ESKER && looks_like_grant(acl));
     if (!is_marked && check_acl(acls, acl, &error) != ESK_OK) {
         omit(reading, acl, error.text);
-    } else if (!is_marked && (acls->source != ESKI_SOURCE_OLD_ESKER || !looks_like_grant(acl))) {
+    } else if (!is_grant) {
         eski_acls_put(&acls->wanted, acl);
         check_user(step, acl);
     } else if (!has_grant(step, acl)) {
@@ -188,7 +189,7 @@ static void read_acl(struct reading *reading, const struct esk_acl *acl, bool is
                              : "it may be the grant of an API key; upgrade the source to release "
                                "0.5, which tells them apart");
     }
-    if (is_marked) {
+    if (is_grant || (acl->permission == ESK_ACL_ALLOW && names_key_id(acl))) {
         eski_acls_put(&acls->grants, acl);
     }
 }

@@ -33,18 +33,32 @@ struct copy {
     struct esk_change change;
     struct esk_buffer list;
     bool is_cancelled;
+    bool has_denials; /* Nothing that the source denies is allowed by a copied ACL. */
 };
 
 /* Returns NULL if the mirror no longer copies ACLs. */
 static const struct esk_mirror *mirror_of(const struct esk_mirror_step *step) {
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&step->shard->catalogue.mirrors, step->mirror_id);
-    return mirror != NULL && mirror->settings.acls && !esk_mirror_is_switched(mirror) ? mirror
-                                                                                      : NULL;
+    if (mirror == NULL || !mirror->settings.acls) {
+        return NULL;
+    }
+    bool resumes = step->has_new_topics && mirror->settings.phase == ESK_MIRROR_FOLLOWING;
+    return resumes || !esk_mirror_is_switched(mirror) ? mirror : NULL;
+}
+
+static size_t count_frozen(const struct esk_mirrors *mirrors) {
+    size_t count = 0;
+    for (size_t i = 0; i < mirrors->count; i++) {
+        count += mirrors->all[i].promoted_count + mirrors->all[i].retired.count;
+    }
+    return count;
 }
 
 static void finish(struct copy *copy, enum esk_err err) {
     struct esk_mirror_step *step = copy->step;
+    step->has_acl_error = err != ESK_OK;
+    step->may_lack_denials = err != ESK_OK && !copy->has_denials;
     esk_source_release(&copy->call);
     esk_source_release(&copy->probe);
     esk_map_fini(&copy->acls.wanted);
@@ -100,7 +114,7 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
     if (mirror == NULL) {
         return ESK_OK;
     }
-    if (mirror->promoted_count + mirror->retired.count != copy->frozen_count) {
+    if (count_frozen(&catalogue->mirrors) != copy->frozen_count) {
         return esk_fail(error, ESK_ERR_UNAVAILABLE, "topics were switched meanwhile; try again");
     }
     size_t count = eski_acls_list_replacements(&copy->acls, mirror, &copy->list);
@@ -130,6 +144,7 @@ static void write_next(struct copy *copy);
 static void on_written(struct esk_change *change, enum esk_err err) {
     struct copy *copy = ESK_CONTAINER(change, struct copy, change);
     if (err != ESK_OK || copy->list.size == 0) {
+        copy->has_denials = err == ESK_OK;
         copy->step->error = err != ESK_OK ? change->error : copy->acls.refusal;
         finish(copy, err != ESK_OK ? err : copy->acls.refusal.code);
     } else {
@@ -208,7 +223,7 @@ static void compare(struct copy *copy, enum eski_acl_source source) {
     copy->acls.source = source;
     eski_acls_read(&copy->acls, copy->call.response);
     if (mirror != NULL) {
-        copy->frozen_count = mirror->promoted_count + mirror->retired.count;
+        copy->frozen_count = count_frozen(&copy->step->shard->catalogue.mirrors);
         eski_acls_freeze(&copy->acls, mirror);
         keep_if_lost(copy, mirror);
     }
@@ -226,6 +241,8 @@ static void on_described(struct esk_source_call *call) {
     const struct esk_kafka_describe_acls_response *response = call->response;
     enum esk_err err = check_response(copy, &copy->step->error);
     if (err != ESK_OK) {
+        copy->has_denials =
+            response != NULL && response->error_code == ESK_KAFKA_ERR_SECURITY_DISABLED;
         finish(copy, err);
     } else if (response->unknown_tags != NULL &&
                response->unknown_tags->tag == ESK_MIRROR_ACL_TAG) {

@@ -21,7 +21,7 @@ struct eski_wanted_acls {
     struct esk_mirror_step *step;
     enum eski_acl_source source;
     struct esk_map wanted;
-    struct esk_map grants;    /* Known to be grants, so they are not kept for promoted topics. */
+    struct esk_map grants;    /* May belong to API keys, so promoted topics do not keep them. */
     struct esk_error refusal; /* Set if a DENY is lost. */
 };
 

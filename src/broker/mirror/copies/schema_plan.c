@@ -113,6 +113,19 @@ static bool is_frozen(const struct eski_schema_plan *plan,
            has_local_version(plan, subject);
 }
 
+/* The subject of a promoted topic that is missing here has been deleted here, or was never used. */
+static bool is_purged(const struct eski_schema_plan *plan, struct esk_slice subject) {
+    const struct esk_subject *local = esk_schemas_subject(&plan->catalogue->schemas, subject);
+    return (local == NULL || local->count == 0) &&
+           eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject);
+}
+
+/* A version stays live as long as a live version refers to it. */
+static bool is_needed(const struct eski_schema_plan *plan, const struct esk_schema *local) {
+    return !local->is_deleted &&
+           esk_schemas_referrer(&plan->catalogue->schemas, local, false, NULL) != NULL;
+}
+
 /* --- Creating versions --- */
 
 static struct esk_slice retained_name(struct esk_slice subject, struct esk_buffer *name) {
@@ -296,7 +309,8 @@ static enum esk_err plan_copy(struct eski_schema_plan *plan, const struct esk_sc
         return is_frozen(plan, version->subject) ? leave_out(plan, version, entry, error)
                                                  : replace(plan, local, version, entry, error);
     }
-    return local->is_deleted != version->is_live || is_frozen(plan, version->subject)
+    return local->is_deleted != version->is_live || is_frozen(plan, version->subject) ||
+                   is_needed(plan, local)
                ? ESK_OK
                : set_state(plan, local, version->is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED,
                            entry);
@@ -326,7 +340,7 @@ enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
                    ? ESK_OK
                    : set_state(plan, local, is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED, entry);
     }
-    if (has_local_version(plan, version->subject)) {
+    if (has_local_version(plan, version->subject) || is_purged(plan, version->subject->name)) {
         return leave_out(plan, version, entry, error);
     }
     return local == NULL ? copy_version(plan, version, false, entry, error)
@@ -384,7 +398,7 @@ static enum esk_err count_subject(const struct eski_schema_plan *plan,
         if (subject->is_read ? version->is_listed : subject->is_listed) {
             counts->highest_id = id > counts->highest_id ? id : counts->highest_id;
             counts->versions += is_live;
-        } else if (is_live &&
+        } else if (is_live && !is_needed(plan, local) &&
                    !eski_subject_is_promoted(plan->catalogue, plan->mirror_id, subject->name)) {
             counts->highest_lost_id = id > counts->highest_lost_id ? id : counts->highest_lost_id;
             counts->versions++;

@@ -241,6 +241,7 @@ enum esk_err eski_mirror_promote_read(struct esk_request *request,
     err =
         err ? err : read_flag(body, "dry_run", &eski_mirror_operation(request)->is_dry_run, error);
     err = err ? err : read_flag(body, "force", &eski_mirror_operation(request)->is_forced, error);
+    request->skips_audit = err == ESK_OK && eski_mirror_operation(request)->is_dry_run;
     if (err != ESK_OK || choice.size == 0) {
         return err;
     }
