@@ -66,8 +66,8 @@ static void add_listener(struct esk_buffer *out, const struct esk_listener_plan 
     const size_t start = out->size;
     for (size_t i = 0; i < ATTRIBUTE_COUNT; i++) {
         if (is_mixed[i] && words[i] != NULL && out->size == start) {
-            esk_buffer_format(out, ESK_LISTENER_SECURITY_START "%s=%s", plan->settings.name,
-                              words[i]);
+            esk_buffer_format(out, ESK_LISTENER_SECURITY_START "%s=%s,%s", plan->settings.name,
+                              esk_protocol_names[plan->protocol], words[i]);
         } else if (is_mixed[i] && words[i] != NULL) {
             esk_buffer_format(out, ",%s", words[i]);
         }

@@ -147,4 +147,4 @@ def test_release_04_sees_no_difference_and_accepts_a_rescue(make_cluster):
     until(lambda: b"ann" in old.client(key=cluster.admin_key).get("/admin/keys").body)
     old.program = None
     old.restart()
-    until(lambda: all(each.endswith(" listener.open=anonymous") for each in settings()))
+    until(lambda: all(each.endswith(" listener.open=kafka,anonymous") for each in settings()))

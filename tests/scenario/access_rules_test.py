@@ -62,7 +62,7 @@ def test_nodes_compare_each_listener(make_cluster):
     def settings():
         return [node.get("security", "") for node in first.admin().get("/cluster").json["nodes"]]
 
-    until(lambda: ["listener.inside=anonymous" in each for each in settings()] == [True, True])
+    until(lambda: ["listener.inside=http,anonymous" in each for each in settings()] == [True, True])
     assert not differs(first)
     cluster.add(*listeners("outside"))
     until(lambda: differs(first))

@@ -138,31 +138,35 @@ static bool may_be_inlined(const struct esk_schema_operation *operation,
                                          NULL) == ESK_OK;
 }
 
-/* Collects the subject's versions that may equal the new schema, newest first. */
+/* Collects the subject's versions that may equal the new schema, newest first. A look-up skips
+ * those that the caller may not read, because they would hide a readable match. */
 static void collect_own(struct esk_schema_operation *operation, const struct esk_subject *subject) {
+    const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
+    struct esk_u64_map known = {0};
     bool newest_only =
         operation->act == ESK_SCHEMA_REGISTER && !operation->any_version && !is_import(operation);
     for (uint32_t i = subject != NULL ? subject->count : 0; i-- > 0;) {
         struct esk_schema *schema = subject->versions[i];
         /* A repeated import finds its version even if that version has since been deleted, unless
          * it replaces that version. */
-        bool with_deleted =
-            operation->with_deleted ||
-            (is_import(operation) && operation->wanted_version == schema->version &&
-             !eski_schema_is_replaced(operation, &operation->shard->catalogue.schemas, schema));
+        bool with_deleted = operation->with_deleted ||
+                            (is_import(operation) && operation->wanted_version == schema->version &&
+                             !eski_schema_is_replaced(operation, schemas, schema));
         if ((schema->is_deleted && !with_deleted) ||
             (is_import(operation) && !is_as_wanted(operation, schema))) {
             continue;
         }
-        if (may_be_inlined(operation, schema)) {
-            add(&operation->work->inlined, &operation->shard->catalogue.schemas, schema);
-        } else if (may_be_same(operation, schema)) {
-            add(&operation->work->own, &operation->shard->catalogue.schemas, schema);
+        bool is_inlined = may_be_inlined(operation, schema);
+        if ((is_inlined || may_be_same(operation, schema)) &&
+            (operation->act != ESK_SCHEMA_LOOK_UP ||
+             eski_schema_is_readable(schemas, operation->caller, schema, &known))) {
+            add(is_inlined ? &operation->work->inlined : &operation->work->own, schemas, schema);
         }
         if (newest_only) {
             break;
         }
     }
+    esk_u64_map_fini(&known);
 }
 
 enum esk_err eski_schema_collect(struct esk_schema_operation *operation) {

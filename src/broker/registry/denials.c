@@ -72,15 +72,20 @@ enum esk_err eski_schema_check_references(struct esk_schema_operation *operation
                           esk_authorize_cluster(caller, ESK_ACL_ALTER, NULL) == ESK_OK)) {
         return err;
     }
+    const struct esk_schemas *schemas = &operation->shard->catalogue.schemas;
+    struct esk_u64_map known = {0};
+    struct esk_slice links = operation->links;
     struct esk_schema_link link;
-    for (struct esk_slice links = operation->links; esk_schema_link_next(&links, &link);) {
-        if (!esk_broker_schema_may_read_version(operation->shard, caller, link.subject,
-                                                link.version, true)) {
-            return esk_fail(
-                &operation->error, ESK_ERR_FORBIDDEN,
-                "the user needs a grant or an ACL to read the referenced subject '%.*s'",
-                (int)link.subject.size, (const char *)link.subject.data);
+    while (err == ESK_OK && esk_schema_link_next(&links, &link)) {
+        const struct esk_schema *schema =
+            esk_subject_version(esk_schemas_subject(schemas, link.subject), link.version, true);
+        if (schema != NULL ? !eski_schema_is_readable(schemas, caller, schema, &known)
+                           : !esk_caller_may_read_subject(caller, link.subject)) {
+            err = esk_fail(&operation->error, ESK_ERR_FORBIDDEN,
+                           "the user needs a grant or an ACL to read the referenced subject '%.*s'",
+                           (int)link.subject.size, (const char *)link.subject.data);
         }
     }
-    return ESK_OK;
+    esk_u64_map_fini(&known);
+    return err;
 }

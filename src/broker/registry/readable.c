@@ -16,12 +16,28 @@ struct search {
     const struct esk_caller *caller;
     struct esk_buffer steps;
     struct esk_u64_map seen;
+    struct esk_u64_map *known; /* Maps versions to &readable_mark or &hidden_mark; may be NULL. */
     const struct esk_schema *found;
 };
+
+static char readable_mark, hidden_mark;
+
+static void remember(struct search *search, const struct esk_schema *schema) {
+    if (search->known != NULL) {
+        esk_u64_map_put(search->known, (uintptr_t)schema,
+                        search->found != NULL ? &readable_mark : &hidden_mark);
+    }
+}
 
 static void visit(struct search *search, struct step step) {
     const struct esk_subject *subject = step.at->subject;
     if (search->found != NULL || esk_u64_map_get(&search->seen, (uintptr_t)step.at) != NULL) {
+        return;
+    }
+    const char *mark =
+        search->known != NULL ? esk_u64_map_get(search->known, (uintptr_t)step.at) : NULL;
+    if (mark != NULL) {
+        search->found = mark == &readable_mark ? step.candidate : NULL;
         return;
     }
     enum esk_rule rule =
@@ -51,6 +67,17 @@ static const struct esk_schema *finish(struct search *search) {
             visit(search, (struct step){ESK_CONTAINER(at, struct esk_schema_edge, link)->from,
                                         step.candidate});
         }
+        if (search->found != NULL) {
+            remember(search, step.at);
+            remember(search, step.candidate);
+        }
+    }
+    /* A search that has failed has shown that all the versions on its way are hidden. */
+    for (size_t next = 0; next < search->steps.size && search->found == NULL;
+         next += sizeof(struct step)) {
+        struct step step;
+        memcpy(&step, search->steps.data + next, sizeof step);
+        remember(search, step.at);
     }
     esk_buffer_fini(&search->steps);
     esk_u64_map_fini(&search->seen);
@@ -71,17 +98,21 @@ const struct esk_schema *eski_schema_find_readable_id(const struct esk_schemas *
     return finish(&search);
 }
 
+bool eski_schema_is_readable(const struct esk_schemas *schemas, const struct esk_caller *caller,
+                             const struct esk_schema *schema, struct esk_u64_map *known) {
+    struct search search = {.schemas = schemas, .caller = caller, .known = known};
+    add_candidate(&search, schema);
+    return finish(&search) != NULL;
+}
+
 bool esk_broker_schema_may_read_version(const struct esk_broker_shard *shard,
                                         const struct esk_caller *caller, struct esk_slice subject,
                                         uint32_t version, bool with_deleted) {
-    struct search search = {.schemas = &shard->catalogue.schemas, .caller = caller};
+    const struct esk_schemas *schemas = &shard->catalogue.schemas;
     const struct esk_schema *schema =
-        esk_subject_version(esk_schemas_subject(search.schemas, subject), version, with_deleted);
-    if (schema == NULL) {
-        return esk_caller_may_read_subject(caller, subject);
-    }
-    add_candidate(&search, schema);
-    return finish(&search) != NULL;
+        esk_subject_version(esk_schemas_subject(schemas, subject), version, with_deleted);
+    return schema != NULL ? eski_schema_is_readable(schemas, caller, schema, NULL)
+                          : esk_caller_may_read_subject(caller, subject);
 }
 
 bool esk_broker_schema_may_read(const struct esk_broker_shard *shard,

@@ -251,6 +251,22 @@ static int check_topic(const char *name, bool is_prefix) {
                            name, error.text);
 }
 
+/* Refuses a principal of a type that no client has, because its ACL would match nobody. */
+static int check_principals(const struct esk_arguments *arguments, const char *option) {
+    const struct esk_tool_value *names = esk_arguments_value(arguments, option);
+    for (uint32_t i = 0; i < names->count; i++) {
+        const char *name = names->texts[i], *colon = strchr(name, ':');
+        if (colon != NULL && strncmp(name, "User:", 5) != 0 && strncmp(name, "Group:", 6) != 0) {
+            return esk_print_error(ESK_EXIT_USAGE,
+                                   "--%s '%s' matches nobody, because the type must be User or "
+                                   "Group, with a capital letter; write '%s%s'",
+                                   option, name,
+                                   strncasecmp(name, "group", 5) == 0 ? "Group" : "User", colon);
+        }
+    }
+    return ESK_EXIT_DONE;
+}
+
 /* Other names may contain any character, so a list or a pattern among them gets only a warning. */
 static int check_names(const struct esk_arguments *arguments) {
     static const char *const others[][2] = {{"group", ","},
@@ -263,7 +279,8 @@ static int check_names(const struct esk_arguments *arguments) {
     const struct esk_tool_value *topics = esk_arguments_value(arguments, "topic");
     const bool is_prefix =
         strcasecmp(esk_arguments_text(arguments, "resource-pattern-type"), "prefixed") == 0;
-    int code = ESK_EXIT_DONE;
+    int code = check_principals(arguments, "allow-principal");
+    code = code != ESK_EXIT_DONE ? code : check_principals(arguments, "deny-principal");
     for (uint32_t i = 0; i < topics->count && code == ESK_EXIT_DONE; i++) {
         code = check_topic(topics->texts[i], is_prefix);
     }

@@ -39,6 +39,7 @@ struct esk_login {
     struct esk_slice secret; /* Empty if the client has sent none. */
     const char *mechanism;   /* A static name for the audit trail; NULL if there is no secret. */
     bool has_user;
+    bool is_refused_token; /* Internal: *error says why, and stays if the password is wrong too. */
     struct esk_slice user;
     /* The user that a token must name (the authzid of RFC 7628), or empty. It is not copied. */
     struct esk_slice acts_as;

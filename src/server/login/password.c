@@ -33,6 +33,9 @@ static const struct esk_scram_verifier of_unknown_user[ESK_SCRAM_HASHES] = {
     {.iterations = ESK_SCRAM_ITERATIONS_MIN, .salt_bytes = 16}};
 
 static enum esk_err refuse(const struct esk_login *login) {
+    if (login->is_refused_token) {
+        return ESK_ERR_UNAUTHENTICATED;
+    }
     return esk_fail(login->error, ESK_ERR_UNAUTHENTICATED,
                     "the key is unknown or was revoked, or the user or password is wrong");
 }
@@ -83,6 +86,34 @@ static void on_checked(struct esk_mail *mail) {
     free(waiting);
 }
 
+static bool is_password(const struct esk_scram_verifier *verifiers, struct esk_slice text) {
+    bool matches = false;
+    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES && !matches; hash++) {
+        matches = esk_scram_is_password(hash, &verifiers[hash], text);
+    }
+    return matches;
+}
+
+/* HTTP Basic converts ISO-8859-1 to UTF-8, but a client of Kafka's API may have derived a verifier
+ * from the unconverted bytes. */
+static bool is_latin1_password(const struct esk_scram_verifier *verifiers, struct esk_slice text) {
+    uint8_t *bytes = esk_alloc(text.size + 1);
+    size_t size = 0;
+    bool is_latin1 = true;
+    for (size_t i = 0; i < text.size && is_latin1; i++) {
+        uint8_t byte = text.data[i];
+        if (byte >= 0x80) {
+            is_latin1 = (byte & 0xfe) == 0xc2 && ++i < text.size && (text.data[i] & 0xc0) == 0x80;
+            byte = is_latin1 ? (uint8_t)(byte << 6 | (text.data[i] & 0x3f)) : 0;
+        }
+        bytes[size++] = byte;
+    }
+    bool matches = is_latin1 && size < text.size && is_password(verifiers, esk_slice(bytes, size));
+    esk_secret_wipe(bytes, size);
+    free(bytes);
+    return matches;
+}
+
 /* Asks the throttle again, so that guesses that arrived together do not all occupy the worker. */
 static enum esk_err check(const struct waiting_login *waiting) {
     const struct esk_login *login = &waiting->login;
@@ -98,10 +129,9 @@ static enum esk_err check(const struct waiting_login *waiting) {
     if (eski_digests_have(&logins->mistakes, &mistake)) {
         return refuse(login);
     }
-    bool matches = eski_digests_have(&logins->passwords, &digest);
-    for (unsigned hash = 0; hash < ESK_SCRAM_HASHES && !matches; hash++) {
-        matches = esk_scram_is_password(hash, &waiting->verifiers[hash], login->secret);
-    }
+    bool matches = eski_digests_have(&logins->passwords, &digest) ||
+                   is_password(waiting->verifiers, login->secret) ||
+                   is_latin1_password(waiting->verifiers, login->secret);
     eski_throttle_record(&logins->throttle, &waiting->source, matches, now_ns);
     if (!matches) {
         eski_digests_add(&logins->mistakes, &mistake);
@@ -127,6 +157,9 @@ static void send_to_worker(const struct esk_login *login, const struct eski_logi
     memcpy(user, login->user.data, login->user.size);
     memcpy(waiting->verifiers, verifiers, sizeof waiting->verifiers);
     waiting->login = *login;
+    if (login->is_refused_token) {
+        waiting->error = *login->error;
+    }
     waiting->login.error = &waiting->error;
     waiting->login.secret.data = waiting->texts;
     waiting->login.user.data = user;

@@ -3,7 +3,6 @@
 #include "server/login/login_private.h"
 
 #include "base/time_units.h"
-#include "broker/access/keys.h"
 #include "broker/core/shards.h"
 #include "identity/oidc.h"
 
@@ -48,11 +47,11 @@ static enum esk_err admit(const struct esk_login *login, const struct esk_jwt *j
     return err;
 }
 
-/* A password in HTTP Basic may look like a token, so a refused token is tried as a password. */
+/* A password in HTTP Basic may look like a token, so a refused token is tried as a password.
+ * That happens for unknown users too, so that the response does not reveal who exists. */
 static enum esk_err try_as_password(struct esk_login *login, enum esk_err err) {
-    struct esk_key *key;
-    login->has_user = err == ESK_ERR_UNAUTHENTICATED && login->user.size > 0 &&
-                      esk_broker_key_find(login->shard, login->user, &key, NULL) == ESK_OK;
+    login->has_user = err == ESK_ERR_UNAUTHENTICATED && login->user.size > 0;
+    login->is_refused_token = login->has_user;
     return login->has_user ? eski_login_password(login) : err;
 }
 

@@ -116,7 +116,8 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
         esk_kafka_close_after_response(call, error.text);
         esk_kafka_answer(call, NULL);
     } else if (api->grant == ESK_KAFKA_ADMIN &&
-               esk_need_check_cluster(call->need, call->caller, &error) != ESK_OK) {
+               (esk_need_check_cluster(call->need, call->caller, &error) != ESK_OK ||
+                esk_need_check_login(call->need, call->broker, call->caller, &error) != ESK_OK)) {
         refuse_cluster_operation(request, error.text);
     } else {
         api->handler(call);

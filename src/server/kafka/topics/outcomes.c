@@ -35,8 +35,12 @@ struct eski_outcome eski_outcome_refused(struct esk_kafka_call *call, int16_t co
 
 struct eski_outcome eski_require_cluster(struct esk_kafka_call *call) {
     struct esk_error error;
-    struct eski_outcome outcome =
-        eski_outcome_of(call, esk_need_check_cluster(call->need, call->caller, &error), &error, 0);
+    enum esk_err err = esk_need_check_cluster(call->need, call->caller, &error);
+    /* The APIs that alter configs need a login for the cluster's, but not for a topic's. */
+    if (err == ESK_OK && (call->need->login || call->need->cluster == ESK_ACL_ALTER_CONFIGS)) {
+        err = esk_caller_check_login(call->broker, call->caller, &error);
+    }
+    struct eski_outcome outcome = eski_outcome_of(call, err, &error, 0);
     if (outcome.code != 0) {
         outcome.code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
     }

@@ -116,7 +116,8 @@ static void add_topic_partition(struct aborting *aborting, const asked_marker *m
     struct esk_kafka_call *call = aborting->call;
     uint32_t partition = (uint32_t)result->partition_index;
     struct esk_topic_view topic;
-    if (esk_need_check_cluster(call->need, call->caller, NULL) != ESK_OK) {
+    if (esk_need_check_cluster(call->need, call->caller, NULL) != ESK_OK ||
+        esk_need_check_login(call->need, call->broker, call->caller, NULL) != ESK_OK) {
         (void)esk_kafka_fail(call, ESK_ERR_FORBIDDEN, NULL);
         result->error_code = ESK_KAFKA_ERR_CLUSTER_AUTHORIZATION_FAILED;
     } else if (!esk_broker_topic_find(call->broker, name, &topic) ||

@@ -210,12 +210,21 @@ static void wipe(struct esk_request *request) {
 }
 
 void eski_respond_existing(struct esk_request *request, uint64_t key_id) {
+    char id[ESK_KEY_ID_BYTES];
+    struct esk_key *key;
+    esk_key_id_format(key_id, id);
+    if (esk_broker_key_find(request->broker, esk_slice_text(id), &key, NULL) == ESK_OK &&
+        esk_key_has_expired(key, esk_wall_ms(esk_request_options(request)->platform))) {
+        esk_request_warn(request, "the key %s has this name, but has expired; replace or revoke it",
+                         id);
+    }
     request->skips_audit = true;
     struct esk_json_writer writer = esk_respond_begin(request);
     esk_json_open_object(&writer);
     write_id(&writer, "key_id", key_id);
     esk_json_write_key(&writer, "name");
     esk_json_write_string(&writer, request->target);
+    eski_write_warning(&writer, request);
     esk_json_close_object(&writer);
     esk_respond(request, 200);
 }

@@ -31,7 +31,8 @@ static void respond_name(struct esk_request *request, const char *key, const cha
     esk_respond(request, 200);
 }
 
-/* Responds with those of the level, `normalize` and the alias that are set. */
+/* Responds with those of the level, `normalize` and the alias that are set. An alias is left
+ * out if the caller may not read its target. */
 static void respond_config(struct esk_request *request, const char *level_key,
                            struct esk_schema_settings settings) {
     const struct eski_schema_call *call = esk_request_call(request, sizeof *call);
@@ -48,7 +49,7 @@ static void respond_config(struct esk_request *request, const char *level_key,
         esk_json_write_key(&writer, "validateFields");
         esk_json_write_bool(&writer, false);
     }
-    if (settings.alias.size > 0) {
+    if (settings.alias.size > 0 && esk_caller_may_read_subject(&request->caller, settings.alias)) {
         esk_json_write_key(&writer, "alias");
         esk_json_write_string(&writer, settings.alias);
     }
