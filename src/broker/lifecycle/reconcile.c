@@ -7,6 +7,7 @@
 
 #include "partition/gap.h"
 #include "partition/span.h"
+#include "partition/transactions.h"
 #include "queues/window.h"
 
 #include <stdlib.h>
@@ -16,6 +17,15 @@
 #define COMMITS_PER_ENTRY 1000
 
 /* --- Choosing the offset and epoch at which each partition's log resumes --- */
+
+/* An intact snapshot may list aborted transactions beyond the end of a truncated log. A following
+ * mirror needs no such bound, because it copies the same records to those offsets. */
+static uint64_t markers_end_offset(const struct eski_reconciled_log *row) {
+    const struct esk_aborted *aborted = esk_partition_aborted(row->partition);
+    return aborted->count == 0 || row->topic->config.mirror_phase == ESK_MIRROR_FOLLOWING
+               ? 0
+               : aborted->ranges[aborted->count - 1].marker_offset + 1;
+}
 
 static void list_logs(struct eski_reconciliation *work) {
     const struct esk_catalogue *catalogue = &work->broker->shards[0].catalogue;
@@ -30,6 +40,7 @@ static void list_logs(struct eski_reconciliation *work) {
             row.rebuilt = esk_partition_rebuilt_transactions(row.partition);
             row.log.start_offset = esk_partition_start_offset(row.partition);
             row.log.end_offset = esk_partition_end_offset(row.partition);
+            row.log.markers_end_offset = markers_end_offset(&row);
             esk_buffer_append(&rows, &row, sizeof(row));
         }
     }

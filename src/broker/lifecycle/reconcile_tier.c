@@ -17,7 +17,9 @@ static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_re
     int32_t epoch = manifest->items.at[manifest->items.count - 1].last_epoch;
     log->start_offset = stored->start_offset;
     log->end_offset = stored->end_offset > log->end_offset ? stored->end_offset : log->end_offset;
-    log->markers_end_offset = stored->markers_end_offset;
+    if (stored->markers_end_offset > log->markers_end_offset) {
+        log->markers_end_offset = stored->markers_end_offset;
+    }
     log->highest_epoch = epoch > log->highest_epoch ? epoch : log->highest_epoch;
 }
 
