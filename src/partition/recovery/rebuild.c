@@ -5,6 +5,7 @@
  * committed ones. Blocks. */
 #include "partition/gap.h"
 #include "partition/log/gaps.h"
+#include "partition/log/name.h"
 #include "partition/log/tier.h"
 #include "partition/producers/producer_state.h"
 #include "partition/recovery/recovery.h"
@@ -82,11 +83,21 @@ static void note_removal_below(struct scan *scan, uint64_t offset) {
     }
 }
 
+/* Offsets are also missing after damage, and a mirror's fillers also stand for records that its
+ * source has lost. Only in a compacted topic do the fillers show the source's compaction. */
+static bool shows_compaction(const struct scan *scan, const struct esk_batch_header *header) {
+    bool is_empty = header->record_count == 0;
+    if (scan->segment->revision > 0) {
+        return is_empty || (uint64_t)header->base_offset > scan->next_offset;
+    }
+    return is_empty && (scan->partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
+}
+
 static void take_batch(void *context, const struct esk_batch_header *header,
                        struct esk_slice batch) {
     struct scan *scan = context;
     uint64_t offset = (uint64_t)header->base_offset;
-    if (offset > scan->next_offset || header->record_count == 0) {
+    if (shows_compaction(scan, header)) {
         note_removal_below(scan, offset);
     }
     scan->next_offset = esk_batch_end_offset(header);
@@ -129,6 +140,17 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
                : larger(start, partition->segments[count - 2]->base_offset);
 }
 
+static void warn_of_damage(const struct esk_partition *partition, const struct esk_error *error) {
+    const struct esk_shard *shard = partition->shard;
+    const struct eski_partition_name name =
+        eski_partition_name_in(shard, shard->options.salvage->naming_context, partition->group_id);
+    ESK_LOG(shard->options.log, ESK_LOG_WARN, "rebuild-skipped-damage",
+            "transactions were rebuilt without a segment's damaged batches; a transaction whose "
+            "marker was among them may get the wrong outcome",
+            esk_field_text("topic", name.topic), esk_field_u64("partition", name.partition),
+            esk_field_text("detail", error->text));
+}
+
 enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_error *error) {
     struct eski_producers *producers = &partition->producers;
     struct scan scan = {partition, .known_offset = transactions_end(&producers->transactions)};
@@ -145,8 +167,8 @@ enum esk_err eski_rebuild_producers(struct esk_partition *partition, struct esk_
             err = esk_segment_visit_batches(partition->shard->options.storage, partition->group_id,
                                             &summary, take_batch, &scan, error);
         }
-        if (err == ESK_ERR_CORRUPT) { /* The unread batches were not removed by compaction. */
-            scan.next_offset = segment->end_offset;
+        if (err == ESK_ERR_CORRUPT) {
+            warn_of_damage(partition, error);
             err = ESK_OK;
         }
         if (segment->revision > 0 && scan.next_offset < segment->end_offset) {

@@ -34,6 +34,10 @@ enum esk_err eski_scan_begin(struct eski_scan *scan, const struct esk_storage *s
  * if pace->stop is set. */
 enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
                             struct esk_batch_header *header, struct esk_error *error);
+/* After ESK_ERR_CORRUPT, returns the next intact batch like eski_scan_next, or an empty slice if
+ * there is none or the file cannot be read. */
+void eski_scan_resume(struct eski_scan *scan, struct esk_slice *batch,
+                      struct esk_batch_header *header);
 void eski_scan_end(struct eski_scan *scan); /* Closes the segment. */
 void eski_scan_fini(struct eski_scan *scan);
 

@@ -205,6 +205,47 @@ enum esk_err eski_scan_next(struct eski_scan *scan, struct esk_slice *batch,
     return ESK_OK;
 }
 
+/* --- Resuming after damage --- */
+
+static void move_to(struct eski_scan *scan, uint64_t position) {
+    uint64_t ahead = position - scan->cursor.position;
+    if (position >= scan->cursor.position && ahead <= scan->held - scan->at) {
+        scan->at += ahead;
+    } else {
+        scan->held = scan->at = 0;
+    }
+    scan->cursor.position = position;
+}
+
+static bool has_header(struct eski_scan *scan) {
+    return scan->cursor.position + ESK_BATCH_HEADER_BYTES <= scan->cursor.end_position &&
+           fill(scan, ESK_BATCH_HEADER_BYTES, NULL) == ESK_OK;
+}
+
+void eski_scan_resume(struct eski_scan *scan, struct esk_slice *batch,
+                      struct esk_batch_header *header) {
+    uint64_t start = scan->cursor.position;
+    esk_index_fini(&scan->index); /* Its checksums cover runs of batches. */
+    if (eski_scan_next(scan, batch, header, NULL) == ESK_OK || !has_header(scan)) {
+        return;
+    }
+    scan->cursor.allows_gaps = true;
+    /* The declared length is tried first, because a record's value may itself be a batch. */
+    if (esk_batch_parse_stored(scan->buffer + scan->at, scan->cursor.end_position - start,
+                               header) == NULL) {
+        move_to(scan, start + header->size_bytes);
+        if (eski_scan_next(scan, batch, header, NULL) == ESK_OK) {
+            return;
+        }
+    }
+    for (move_to(scan, start + 1); has_header(scan); move_to(scan, scan->cursor.position + 1)) {
+        if (scan->buffer[scan->at + ESK_BATCH_AT_MAGIC] == ESK_BATCH_MAGIC &&
+            eski_scan_next(scan, batch, header, NULL) == ESK_OK) {
+            return;
+        }
+    }
+}
+
 /* --- Building the key map --- */
 
 /* Adds a batch's keys to the map. If the map fills up, sets *full, and sets *map_end to the record

@@ -46,11 +46,21 @@ enum esk_err esk_segment_visit_batches(
     struct esk_slice batch;
     struct esk_batch_header header;
     enum esk_err err = eski_scan_begin(&scan, storage, group_id, &input, &pace, error);
-    while (err == ESK_OK && (err = eski_scan_next(&scan, &batch, &header, error)) == ESK_OK &&
-           batch.size > 0) {
+    bool is_damaged = false;
+    while (err == ESK_OK) {
+        err = eski_scan_next(&scan, &batch, &header, error);
+        if (err == ESK_ERR_CORRUPT) {
+            is_damaged = true;
+            err = ESK_OK;
+            eski_scan_resume(&scan, &batch, &header);
+        }
+        if (batch.size == 0) {
+            break;
+        }
         visit(context, &header, batch);
     }
     eski_scan_fini(&scan);
+    err = err == ESK_OK && is_damaged ? ESK_ERR_CORRUPT : err;
     return err == ESK_ERR_NOT_FOUND || err == ESK_ERR_VERSION ? ESK_ERR_CORRUPT : err;
 }
 

@@ -19,7 +19,7 @@ enum esk_err esk_segment_find_end(const struct esk_storage *storage, uint64_t gr
                                   uint64_t base_offset, struct esk_segment_end *end,
                                   struct esk_error *error);
 
-/* Calls `visit` for each batch of the segment. Returns ESK_ERR_CORRUPT at the first damage. */
+/* Calls `visit` for each intact batch of the segment. Returns ESK_ERR_CORRUPT if it skipped any. */
 enum esk_err esk_segment_visit_batches(
     const struct esk_storage *storage, uint64_t group_id, const struct esk_segment_summary *summary,
     void (*visit)(void *context, const struct esk_batch_header *header, struct esk_slice batch),
