@@ -9,7 +9,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka import Producer as Librdkafka
 
 from harness.broker import pause
-from harness.kafka import KafkaClient, frame
+from harness.kafka import KafkaClient, batch, frame
 from harness.kafka_errors import Errors
 from harness.recovery import offset_partition
 from harness.transactions import Producer, committed_values, stable_offset_of
@@ -60,6 +60,27 @@ def test_a_paused_node_drops_the_requests_of_clients_that_left(cluster):
     cluster.settle()
     paused.client().produce("t", "kept")
     assert other.client().values("t") == ["kept"]
+
+
+@pytest.mark.slow
+def test_a_paused_node_stores_the_records_that_needed_no_response(cluster):
+    cluster[1].client().create_topic("t", replicas=1)
+    paused = cluster.settle().leader("t")
+    other = next(node for node in cluster if node is not paused).kafka()
+    kafka = paused.kafka()
+    kafka.produce("t", batch("first"))
+    pause(paused.process)
+    try:
+        for acks, value in (0, "second"), (1, "given up"), (0, "third"):
+            kafka.send("Produce", 9, Acks=acks, TimeoutMs=30000, TopicData=[
+                {"Name": "t", "PartitionData": [{"Index": 0, "Records": batch(value)}]}])
+        kafka.close()
+        until(lambda: len(other.call("Metadata", 9, Topics=[])["Brokers"]) == 2)
+    finally:
+        paused.process.send_signal(signal.SIGCONT)
+    cluster.settle()
+    until(lambda: "third" in paused.client().values("t"))
+    assert paused.client().values("t") == ["first", "second", "third"]
 
 
 @pytest.mark.parametrize("records", [["paid"], ["paid", "too"]])

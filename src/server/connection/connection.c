@@ -3,6 +3,7 @@
  * state changes. It then either finishes (output is sent and input is drained for a while) or is
  * aborted. The struct is freed with its last reference. */
 #include "server/connection/listener_private.h"
+#include "server/connection/pause.h"
 #include "server/connection/tls_private.h"
 
 #include "base/assert.h"
@@ -149,9 +150,12 @@ static bool was_left_during_pause(struct esk_connection *connection) {
 }
 
 static void serve(struct esk_connection *connection) {
-    if (was_left_during_pause(connection)) {
-        connection->is_aborted = true;
-        return;
+    if (!connection->was_left_during_pause && was_left_during_pause(connection)) {
+        connection->was_left_during_pause = connection->peer_finished = true;
+        if (!connection->outlives_pauses) {
+            connection->is_aborted = true;
+            return;
+        }
     }
     if (connection->output_bytes && connection->writable) {
         flush(connection);
@@ -301,6 +305,14 @@ void esk_connection_consume(struct esk_connection *connection, size_t size) {
 
 void esk_connection_want_input(struct esk_connection *connection, bool wanted) {
     connection->wants_input = wanted;
+}
+
+void esk_connection_outlive_pauses(struct esk_connection *connection) {
+    connection->outlives_pauses = true;
+}
+
+bool esk_connection_was_left_during_pause(const struct esk_connection *connection) {
+    return connection->was_left_during_pause;
 }
 
 bool esk_connection_input_ending(const struct esk_connection *connection) {

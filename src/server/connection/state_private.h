@@ -140,6 +140,7 @@ struct esk_connection {
     bool is_aborted;
     bool is_closed;
     bool is_overflow;
+    bool outlives_pauses, was_left_during_pause; /* See pause.h. */
 
     /* The unconsumed input. While `serve` runs after a read, it points into the shard's window.
      * Otherwise it points into `kept`, an owned copy of just the bytes that `serve` left. */

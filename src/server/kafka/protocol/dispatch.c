@@ -5,12 +5,14 @@
 
 #include "base/assert.h"
 #include "server/connection/description.h"
+#include "server/connection/pause.h"
 
 /* Memory limit for one decoded request; enough for a Fetch of about 200,000 partitions. */
 #define DECODED_BYTES_MAX (16u << 20)
 /* Limit on the total entries in a request's arrays. An entry may be one byte on the wire, but costs
  * a handler a few hundred bytes and about 1 us. */
 #define ENTRIES_MAX 200000
+#define PRODUCE_KEY 0
 
 static size_t count_entries(const struct esk_kafka_layout *layout, const uint8_t *body) {
     size_t count = 0;
@@ -81,6 +83,17 @@ static void refuse_cluster_operation(struct eski_kafka_request *request, const c
     esk_kafka_answer(call, response);
 }
 
+/* Returns whether the client gave the request up during a pause of this node, and may have repeated
+ * it elsewhere. A producer with acks=0 awaits no response, so it gives nothing up by leaving. */
+static bool is_given_up(const struct eski_kafka_request *request) {
+    if (!esk_connection_was_left_during_pause(request->client->session.connection)) {
+        return false;
+    }
+    const struct esk_kafka_produce_request *produce =
+        request->key == PRODUCE_KEY ? request->call.request : NULL;
+    return produce == NULL || produce->acks != 0;
+}
+
 void eski_kafka_dispatch(struct eski_kafka_request *request) {
     struct eski_kafka_client *client = request->client;
     struct esk_kafka_call *call = &request->call;
@@ -114,6 +127,8 @@ void eski_kafka_dispatch(struct eski_kafka_request *request) {
     if (err != ESK_OK) {
         request->is_failed = true;
         esk_kafka_close_after_response(call, error.text);
+        esk_kafka_answer(call, NULL);
+    } else if (is_given_up(request)) {
         esk_kafka_answer(call, NULL);
     } else if (api->grant == ESK_KAFKA_ADMIN &&
                (esk_need_check_cluster(call->need, call->caller, &error) != ESK_OK ||

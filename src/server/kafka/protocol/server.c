@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "platform/fair_queue.h"
 #include "server/connection/listener.h"
+#include "server/connection/pause.h"
 #include "server/connection/server_name.h"
 #include "server/login/login.h"
 
@@ -26,6 +27,7 @@ static void on_opened(struct esk_connection *connection) {
     struct eski_kafka_client *client = eski_kafka_client_create(shard, connection);
     struct esk_peer peer = esk_connection_peer(connection);
     esk_connection_set_data(connection, client);
+    esk_connection_outlive_pauses(connection);
     esk_connection_set_deadline(connection, ADMISSION_MS);
     esk_counter_add(&shard->connections, 1);
     /* Connections beyond the connection limit are reserved for health checks and administration
