@@ -40,6 +40,17 @@ def test_active_producers_are_kept_and_the_largest_client_retries(make_broker):
     greedy.close()
 
 
+def test_restarts_do_not_let_one_client_take_all_room(make_broker):
+    broker = make_broker("--memory", "32MiB", "--shards", "1")
+    broker.client().create_topic("t", partitions=100)
+    for _ in range(4):
+        greedy = KafkaClient(broker.door("kafka"), client_id="greedy")
+        assert any(write_everywhere(greedy, range(100)) != {Errors.NONE} for _ in range(100))
+        greedy.close()
+        broker.restart()
+    assert write_everywhere(broker.kafka(), range(10)) == {Errors.NONE}
+
+
 @pytest.mark.slow
 def test_112_producers_on_1000_partitions_fit_into_512_mib(make_broker):
     broker = make_broker("--memory", "512MiB")

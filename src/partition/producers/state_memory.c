@@ -18,6 +18,8 @@
 /* A client gets no further states once it holds this many times the free room. The client that
  * holds the most is therefore refused first, and one client alone leaves a tenth to the others. */
 #define HELD_PER_FREE 9
+/* Whatever is counted against a client without proof, it may hold the free room divided by this. */
+#define FREE_PER_ASSURED 4
 #define REFUSAL_SLOTS 1024
 /* How long a refused batch may take to be retried. */
 #define REFUSAL_MS 60000
@@ -210,12 +212,36 @@ struct esk_limit_usage eski_producer_state_usage(struct eski_producer_index *ind
 
 /* --- Refusing producers that are new to a partition --- */
 
+static size_t held_by(const struct eski_producer_index *index, uint64_t client_id) {
+    const struct eski_state_client *client = esk_u64_map_get(&index->clients, client_id);
+    return client != NULL ? client->state_count : 0;
+}
+
+static bool has_client_above(const struct eski_producer_index *index, size_t held) {
+    size_t position = 0;
+    for (void *row; esk_u64_map_next(&index->clients, &position, NULL, &row);) {
+        const struct eski_state_client *client = row;
+        if (client->id != 0 && client->state_count > held) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Client ids are not stored, so replicated and reloaded states without a user belong to client 0.
+ * They count against the client that holds the most. Otherwise that client could take nine tenths
+ * of the remaining room at each node and after each restart. */
 static bool has_room_for(struct eski_producer_index *index, uint64_t client_id) {
     age_states(index);
-    const struct eski_state_client *client = esk_u64_map_get(&index->clients, client_id);
+    size_t held = held_by(index, client_id);
+    size_t unattributed = client_id != 0 ? held_by(index, 0) : 0;
     size_t most = states_max(index);
     size_t room = most > index->used_state_count ? most - index->used_state_count : 0;
-    return (client != NULL ? client->state_count : 0) < HELD_PER_FREE * room;
+    if (held >= HELD_PER_FREE * room) {
+        return false;
+    }
+    return held + unattributed < HELD_PER_FREE * room || held * FREE_PER_ASSURED < room ||
+           has_client_above(index, held);
 }
 
 /* A partition accepts any sequence from an unknown producer. If room became free between two
