@@ -59,6 +59,9 @@ enum esk_tool_command_id {{
 {codes}    ESK_TOOL_COMMAND_COUNT,
 }};
 
+/* The initializers of an array of the commands' functions, by enum esk_tool_command_id. */
+#define ESK_TOOL_FUNCTIONS{functions}
+
 #define ESK_TOOL_GLOBAL_COUNT {globals}
 #define ESK_TOOL_OPTIONS_MAX {most} /* of a command, with the global ones */
 
@@ -212,8 +215,9 @@ def load(text):
         check_option(entry, names, letters)
     for command in commands:
         name = command.get("name", "?")
-        if not COMMAND_FIELDS <= set(command) <= COMMAND_FIELDS | {"option", "passes_on"}:
-            raise Invalid(f"{name}: fields of a command must be {', '.join(COMMAND_FIELDS)}")
+        required = COMMAND_FIELDS | {"passes_on" if command.get("passes_on") else "function"}
+        if not required <= set(command) <= required | {"option"}:
+            raise Invalid(f"{name}: fields of a command must be {', '.join(sorted(required))}")
         words = re.fullmatch(r"([a-z]+)( [a-z-]+)?", name)
         if not words or name in seen or words[1] in seen:
             raise Invalid(f"{name}: not a new name of one word or two")
@@ -353,6 +357,8 @@ def render(global_options, commands):
     return {
         "esk/command_table.h": HEADER.format(
             codes="".join(f"    {code(command)},\n" for command in commands),
+            functions="".join(f" \\\n    [{code(command)}] = {command['function']},"
+                              for command in commands if "function" in command),
             globals=len(global_options), most=most),
         "esk/command_table.c": SOURCE.format(
             globals="".join(option_row(entry) for entry in global_options), options=arrays,

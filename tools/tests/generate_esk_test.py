@@ -17,7 +17,7 @@ def lines(head, fields):
 
 def command(**changes):
     return lines("command", {"name": '"topic create"', "arguments": '"TOPIC"',
-                             "summary": '"Make one."', "detail": '""',
+                             "summary": '"Make one."', "detail": '""', "function": '"run"',
                              "examples": '["esk topic create a"]', **changes})
 
 
@@ -48,6 +48,7 @@ def test_a_good_table_is_rendered():
     (command(name='"topic create now"'), "one word or two"),
     (command(arguments='"topic"'), "arguments topic"),
     (command(summary=None), "fields of a command"),
+    (command(function=None), "fields of a command"),
     (command() + option() + option(), "new name in small letters"),
     (command() + option(name='"help"'), "new name in small letters"),
     (command() + option(letter='"h"'), "new letter"),
