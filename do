@@ -19,6 +19,7 @@ usage: ./do COMMAND
   faults [N [NAME]]  Kafka's clients against three nodes, under each fault N times (10); as root
   soak MINUTES [SEED] the same faults in random order, with a check for leaks; as root
   format             format all C sources
+  generate           update the pages, alert rules and dashboard that come from definitions/
   bare [SUITE...]    try run and test in bare systems: Debian 12 and 13 by default; as root
   install [PREFIX]   install programs, manuals, completion, libesker; below /usr/local by default
   uninstall [PREFIX] remove what install put there; data and configuration stay
@@ -214,6 +215,12 @@ format)
         exit 1
     fi
     c_sources | xargs clang-format -i
+    ;;
+generate)
+    packages build
+    compile release esk_generated
+    cp -r "$root/build/release/generated/docs" "$root/build/release/generated/monitoring" "$root"
+    cp "$root/monitoring/prometheus-rules.yml" "$root/packaging/helm/esker/files"
     ;;
 bare)
     exec sh "$root/tools/try_bare.sh" "$@"

@@ -294,7 +294,7 @@ def test_the_chart_s_objects_refer_to_each_other(render):
     assert {item["metadata"]["labels"]["release"] for item in (monitor, rules)} == {"watch"}
     assert rules["spec"] == importlib.import_module("yaml").safe_load(
         (ROOT / "monitoring/prometheus-rules.yml").read_text()), (
-        "run: cp monitoring/prometheus-rules.yml packaging/helm/esker/files")
+        "run ./do generate")
 
 
 def test_node_ports_can_have_dns_names(render):

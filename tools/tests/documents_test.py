@@ -14,4 +14,4 @@ def test_the_generated_pages_are_current():
     old = [page.name for page in pages
            if not (ROOT / "docs" / page.relative_to(MADE)).is_file()
            or (ROOT / "docs" / page.relative_to(MADE)).read_bytes() != page.read_bytes()]
-    assert not old, f"cp -r {MADE} {ROOT}"
+    assert not old, "run ./do generate"

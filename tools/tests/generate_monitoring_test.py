@@ -16,7 +16,7 @@ TABLE = "".join((ROOT / "definitions" / f"{name}.toml").read_text()
 def test_the_files_in_the_tree_are_current():
     for name, text in generate_monitoring.render(TABLE).items():
         assert (ROOT / "monitoring" / name).read_text() == text, \
-            "python3 tools/generate_monitoring.py --out . definitions/metrics.toml"
+            "run ./do generate"
 
 
 @pytest.mark.parametrize("right, wrong, part", [
