@@ -91,6 +91,8 @@ tools keep working. The settings do not change the broker's behaviour.
 class Setting:
     """A row of the table, whose head explains the fields."""
     name: str
+    level: int
+    mirrored: str
     type: str
     default: int | float | str
     about: str
@@ -111,6 +113,9 @@ class Setting:
     def __post_init__(self) -> None:
         if self.type not in C_TYPES or not re.fullmatch(r"[a-z][a-z0-9_]*", self.name):
             raise ValueError(f"{self.name}: an unknown type, or no name for a field")
+        if self.level < 1 or self.mirrored not in ("always", "never", "unless_default"):
+            raise ValueError(f"{self.name}: `level` must be 1 or more, and `mirrored` must be "
+                             "always, never or unless_default")
         if self.type == "flag":
             self.choices = ["false", "true"]
         if self.choices:
@@ -157,9 +162,10 @@ class Setting:
             "allowed": self.words or self.allowed(*self.accepted), "min": self.min,
             "max": self.max, "accepted_min": self.accepted[0], "accepted_max": self.accepted[1],
             "may_be_unlimited": self.unlimited, "is_shown": self.shown, "is_fixed": self.fixed,
-            "is_kept_only": self.kept}
+            "is_kept_only": self.kept, "level": self.level}
         fields = {name: json.dumps(value) for name, value in plain.items() if value}
         fields["type"] = "ESK_SETTING_TYPE_" + self.type.upper()
+        fields["mirrored"] = "ESK_MIRRORED_" + self.mirrored.upper()
         fields["preset." + self.member] = self.preset()
         if self.choices:
             fields["choices"] = f"(const char *const[]){{{json.dumps(self.choices)[1:-1]}, NULL}}"

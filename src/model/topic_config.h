@@ -49,6 +49,12 @@ enum esk_setting_type {
     ESK_SETTING_TYPE_REPLICAS,
 };
 
+enum esk_setting_mirrored {
+    ESK_MIRRORED_NEVER,
+    ESK_MIRRORED_ALWAYS,
+    ESK_MIRRORED_UNLESS_DEFAULT, /* The source's built-in default is no better than Esker's. */
+};
+
 union esk_setting_value {
     int64_t number; /* Used by all types except RATIO and REPLICAS. */
     double ratio;
@@ -67,6 +73,8 @@ struct esk_setting {
     int64_t min, max;
     int64_t accepted_min, accepted_max;
     enum esk_setting_type type;
+    enum esk_setting_mirrored mirrored;
+    uint8_t level;
     bool may_be_unlimited;
     bool is_shown;
     bool is_fixed;

@@ -7,7 +7,8 @@ import sys
 import pytest
 
 TOOL = pathlib.Path(__file__).parents[1] / "generate_topic_settings.py"
-ROW = '[[setting]]\nname = "nap_ms"\ntype = "duration"\ndefault = 5\nabout = "A rest."\n'
+ROW = ('[[setting]]\nname = "nap_ms"\nlevel = 1\nmirrored = "never"\ntype = "duration"\n'
+       'default = 5\nabout = "A rest."\n')
 
 
 def generate(folder, text):
@@ -28,3 +29,9 @@ def test_a_row_becomes_a_field_and_a_line_of_the_manual(tmp_path):
 def test_a_wrong_row_is_named(tmp_path, more, said):
     done = generate(tmp_path, ROW + more)
     assert done.returncode == 1 and said in done.stderr and "Traceback" not in done.stderr
+
+
+@pytest.mark.parametrize("column", ["level = 1\n", 'mirrored = "never"\n'])
+def test_a_forgotten_column_is_named(tmp_path, column):
+    done = generate(tmp_path, ROW.replace(column, ""))
+    assert done.returncode == 1 and column.split()[0] in done.stderr

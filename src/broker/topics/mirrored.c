@@ -4,27 +4,6 @@
 
 #include "base/assert.h"
 
-const enum esk_setting_copy esk_setting_copies[ESK_SETTING_COUNT] = {
-    [ESK_SETTING_RETENTION_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_SEAL_EXPIRED] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_RETENTION_BYTES] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_CLEANUP_POLICY] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_TOMBSTONE_RETENTION_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_MIN_COMPACTION_LAG_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_MAX_COMPACTION_LAG_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_MIN_CLEANABLE_DIRTY_RATIO] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_COMPRESSION_TYPE] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_MAX_MESSAGE_BYTES] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_TIMESTAMP_TYPE] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_TIMESTAMP_BEFORE_MAX_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_TIMESTAMP_AFTER_MAX_MS] = ESK_COPY_ALWAYS,
-    [ESK_SETTING_SEGMENT_BYTES] = ESK_COPY_UNLESS_DEFAULT,
-    [ESK_SETTING_SEGMENT_MS] = ESK_COPY_UNLESS_DEFAULT,
-    [ESK_SETTING_COMPRESSION_GZIP_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
-    [ESK_SETTING_COMPRESSION_LZ4_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
-    [ESK_SETTING_COMPRESSION_ZSTD_LEVEL] = ESK_COPY_UNLESS_DEFAULT,
-};
-
 static bool is_equal(enum esk_setting_id id, const struct esk_setting_values *left,
                      const struct esk_setting_values *right) {
     if (!(left->given & right->given & ESK_SETTING_BIT(id))) {
@@ -41,7 +20,7 @@ enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
     ESK_ASSERT(esk_setting_values_read(stored, &old, NULL) == ESK_OK);
     enum esk_setting_id id = 0;
     while (id < ESK_SETTING_COUNT &&
-           (esk_setting_copies[id] == ESK_COPY_NEVER || is_equal(id, &old, values))) {
+           (esk_topic_settings[id].mirrored == ESK_MIRRORED_NEVER || is_equal(id, &old, values))) {
         id++;
     }
     return id;

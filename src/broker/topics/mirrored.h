@@ -7,14 +7,6 @@
 #include "broker/topics/topics.h"
 #include "catalogue/catalogue.h"
 
-enum esk_setting_copy {
-    ESK_COPY_NEVER,
-    ESK_COPY_ALWAYS,
-    ESK_COPY_UNLESS_DEFAULT, /* The source's built-in default is no better than Esker's. */
-};
-/* Says for each setting whether a mirror copies its effective value. */
-extern const enum esk_setting_copy esk_setting_copies[ESK_SETTING_COUNT];
-
 /* Returns the first copied setting that differs, or ESK_SETTING_COUNT. `stored` must be valid. */
 enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
                                                 const struct esk_setting_values *values);

@@ -147,26 +147,16 @@ static enum esk_err place_partitions(struct topic_job *job, const struct esk_top
     return err;
 }
 
-/* Nodes of an older release could not read the setting's name, and would not validate records. */
-static enum esk_err check_validation_level(const struct topic_job *job, struct esk_error *error) {
-    static const struct {
-        unsigned id;
-        enum esk_feature_level level;
-        const char *name;
-    } needs[] = {
-        {ESK_SETTING_SCHEMA_VALIDATION, ESK_LEVEL_RECORDS, "schema_validation"},
-        {ESK_SETTING_KEY_SCHEMA_VALIDATION, ESK_LEVEL_3, "key_schema_validation"},
-        {ESK_SETTING_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "subject_name_strategy"},
-        {ESK_SETTING_KEY_SUBJECT_NAME_STRATEGY, ESK_LEVEL_3, "key_subject_name_strategy"},
-        {ESK_SETTING_SEAL_EXPIRED, ESK_LEVEL_4, "seal_expired"},
-    };
+/* Nodes of an older release could not read the name of a newer setting. */
+static enum esk_err check_setting_levels(const struct topic_job *job, struct esk_error *error) {
     const struct esk_topic_config_change *change = job->operation.config;
-    for (size_t i = 0; change != NULL && i < sizeof needs / sizeof *needs; i++) {
-        if ((change->values.given & ESK_SETTING_BIT(needs[i].id)) &&
-            !esk_broker_has_level(job->shard0->broker, needs[i].level)) {
+    for (enum esk_setting_id id = 0; change != NULL && id < ESK_SETTING_COUNT; id++) {
+        const struct esk_setting *setting = &esk_topic_settings[id];
+        if ((change->values.given & ESK_SETTING_BIT(id)) && setting->level > ESK_LEVEL_CLUSTER &&
+            !esk_broker_has_level(job->shard0->broker, setting->level)) {
             return esk_fail(error, ESK_ERR_CONFLICT,
-                            "%s needs feature level %d: upgrade all nodes first", needs[i].name,
-                            (int)needs[i].level);
+                            "%s needs feature level %d: upgrade all nodes first", setting->name,
+                            setting->level);
         }
     }
     return ESK_OK;
@@ -208,7 +198,7 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
     if (err == ESK_OK) {
         err = change_settings(job, NULL, error);
     }
-    err = err == ESK_OK ? check_validation_level(job, error) : err;
+    err = err == ESK_OK ? check_setting_levels(job, error) : err;
     if (err == ESK_OK && topic != NULL) {
         err = esk_fail(error, ESK_ERR_CONFLICT, "topic '%s' exists", topic->name);
     }
@@ -261,7 +251,7 @@ static enum esk_err decide_configuration(struct topic_job *job, const struct esk
                                          struct esk_error *error) {
     const struct esk_slice before = esk_topic_stored_settings(topic);
     enum esk_err err = change_settings(job, &before, error);
-    err = err == ESK_OK ? check_validation_level(job, error) : err;
+    err = err == ESK_OK ? check_setting_levels(job, error) : err;
     err = err == ESK_OK ? check_tiering_is_kept(job, topic, error) : err;
     if (err == ESK_OK && job->operation.resolved.replicas != topic->config.replicas) {
         err = check_replicas(job, error);

@@ -36,22 +36,23 @@ void eski_round_translate_settings(
     struct esk_slice difference = {0};
     *change = (struct esk_topic_config_change){0};
     for (enum esk_setting_id id = 0; id < ESK_SETTING_COUNT; id++) {
-        change->reset |= esk_setting_copies[id] != ESK_COPY_NEVER ? ESK_SETTING_BIT(id) : 0;
+        change->reset |=
+            esk_topic_settings[id].mirrored != ESK_MIRRORED_NEVER ? ESK_SETTING_BIT(id) : 0;
     }
     for (int32_t i = 0; i < described->configs.count; i++) {
         const __auto_type config = &described->configs.items[i];
         enum esk_setting_id id = find_setting(config->name);
-        enum esk_setting_copy copy =
-            id < ESK_SETTING_COUNT ? esk_setting_copies[id] : ESK_COPY_NEVER;
+        enum esk_setting_mirrored mirrored =
+            id < ESK_SETTING_COUNT ? esk_topic_settings[id].mirrored : ESK_MIRRORED_NEVER;
         bool is_omitted = false;
         if (config->value.data == NULL) {
             continue;
         }
         if (esk_slice_equal(config->name, esk_slice_text("message.timestamp.difference.max.ms"))) {
             difference = config->value;
-        } else if (copy == ESK_COPY_NEVER) {
+        } else if (mirrored == ESK_MIRRORED_NEVER) {
             is_omitted = config->config_source == DYNAMIC_TOPIC_CONFIG;
-        } else if (copy == ESK_COPY_ALWAYS || config->config_source != DEFAULT_CONFIG) {
+        } else if (mirrored == ESK_MIRRORED_ALWAYS || config->config_source != DEFAULT_CONFIG) {
             struct esk_setting_values values = change->values;
             is_omitted = !esk_setting_values_parse(&values, id, config->value);
             change->values = is_omitted ? change->values : values;
