@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from harness import damage
-from harness.bucket import QUICK, figures, fill, value
+from harness.bucket import QUICK, figures, fill, freeze, value
 from harness.kafka import batch, batches, read_sized, read_varint
 from harness.kafka_errors import Errors
 from harness.recovery import recover
@@ -172,6 +172,32 @@ def test_a_restore_that_ends_inside_an_abort(make_broker, options, store, gap):
     expect_values(heir, ["before", "first"])
     abort_and_commit(heir)
     expect_values(heir.restart(), ["before", "first", "after"])
+
+
+@pytest.mark.parametrize("uploads_again", [True, False])
+def test_a_log_that_starts_in_the_gap_of_a_restore(make_broker, options, store, uploads_again):
+    """A consumer that has read up to the gap keeps its place, and gets the records behind it."""
+    old = make_broker(*options)
+    old.client().create_topic("t", **TIERED | {"local_retention_bytes": 0})
+    fill(old.client(), 0, 12)
+    wait_until_listed(store, old.client())
+    start = figures(old.client())["cold_end_offset"]
+    old.kill9()
+    heir = make_broker(*options)
+    heir.esk("tier", "restore")
+    heir.esk("tier", "adopt")
+    count = 12 if uploads_again else 4
+    (freeze if uploads_again else fill)(heir.client(), 0, count)
+    heir.esk("topic", "trim", "t", "--before", str(start))
+    heir.esk("admin", "run-retention")
+    if not uploads_again:
+        heir.stop()
+        heir = make_broker(data_dir=heir.data_dir)
+    earliest = heir.kafka().call("ListOffsets", 5, ReplicaId=-1, Topics=[
+        {"Name": "t", "Partitions": [{"Timestamp": -2}]}])["Topics"][0]["Partitions"][0]
+    assert earliest["Offset"] == start
+    values = committed_values(heir.kafka(), "t", offset=start, is_tiered=True)
+    assert values == heir.client().values("t") == [value(number) for number in range(count)]
 
 
 @pytest.mark.slow

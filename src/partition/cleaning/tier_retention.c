@@ -46,8 +46,8 @@ bool eski_remote_expire(const struct esk_partition *partition, uint64_t *start) 
         ESK_REACHED(TIER_EXPIRED);
         *start = item->end_offset;
     }
-    uint64_t next = item != NULL ? item->name.base_offset : manifest->end_offset;
-    *start = next > *start ? next : *start; /* Skip any offset gap that a restore left. */
+    /* The log start stays before any gap that a restore left. A later one would reset the consumers
+     * that have read up to the gap. */
     return item == NULL;
 }
 

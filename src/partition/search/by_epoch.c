@@ -74,7 +74,8 @@ static void narrow_by_list(struct eski_search_job *job) {
            (item = esk_manifest_item_at(eski_manifest_of(partition), range->low)) != NULL) {
         eski_remote_epochs(partition, item, &first, &last);
         if (first > search->value) {
-            range->high = search->offset = item->name.base_offset;
+            range->high = range->low; /* A gap in the offsets may precede the object. */
+            search->offset = item->name.base_offset;
             search->leader_epoch = first == last || search->offset >= range->low ? first : -1;
         } else if (last > search->value) {
             range->high = item->end_offset;

@@ -13,6 +13,12 @@
 static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cache_lookup *lookup,
                             struct esk_error *error) {
     const struct esk_shard *shard = partition->shard;
+    lookup->manifest = eski_manifest_of(partition);
+    lookup->end_offset = partition->segments[0]->base_offset;
+    if (esk_manifest_item_at(lookup->manifest, lookup->offset) == NULL) {
+        lookup->offset = lookup->end_offset; /* Only a restore's gap precedes the local files. */
+        return ESK_OK;
+    }
     if (shard->reads.tier == NULL) {
         esk_fail(error, ESK_ERR_COLD_STORAGE,
                  "offset %" PRIu64 " is in tiered storage, and node %" PRIu32
@@ -20,8 +26,6 @@ static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cac
                  lookup->offset, shard->options.node);
         return ESK_ERR_COLD_STORAGE;
     }
-    lookup->manifest = eski_manifest_of(partition);
-    lookup->end_offset = partition->segments[0]->base_offset;
     ESK_ASSERT(lookup->end_offset <= eski_files_start(partition));
     lookup->location = (struct esk_remote_location){shard->reads.tier, lookup->manifest->owner,
                                                     shard->options.storage, partition->group_id};
