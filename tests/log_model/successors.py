@@ -151,6 +151,8 @@ def check_mirror(run, _log):
                          {"name": "standby", "bootstrap_servers": servers})
     elif run.random.random() < 0.5:
         upkeep.restart(run, run.standby.brokers, run.random.random() < 0.5, run.standby)
+    if any(0 < log.start == log.stable < log.end for log in run.logs):
+        run.end_transactions()  # A copy takes its source's log start only with the first batch.
     run.standby_logs = [await_copy(run, log) for log in run.logs]
     run.read_some(5, site=run.standby)
 
