@@ -248,8 +248,22 @@ bool eski_segment_read_advance(struct eski_segment_read *io) {
     return io->position < io->bytes_end;
 }
 
+static bool has_later_revision(const struct eski_segment_read *io) {
+    struct esk_segment_file *files = NULL;
+    size_t count = 0;
+    bool is_found = false;
+    if (esk_segment_list(io->storage, io->group_id, &files, &count, NULL) == ESK_OK) {
+        for (size_t i = 0; i < count; i++) {
+            is_found |= files[i].base_offset == io->base_offset && files[i].revision > io->revision;
+        }
+    }
+    free(files);
+    return is_found;
+}
+
 /* Loads the index from its file. Builds it from the batches instead if the segment is not stored
- * yet, or if compaction has just replaced the index file with that of the next revision. */
+ * yet, or if compaction has just replaced the index file with that of the next revision. While both
+ * revisions exist, a damaged index file cannot be restored, so that case is built too. */
 static enum esk_err load_index(struct eski_segment_read *io) {
     struct esk_segment_summary summary;
     if (io->sealed) {
@@ -261,7 +275,8 @@ static enum esk_err load_index(struct eski_segment_read *io) {
             (void)esk_summaries_remove(io->storage, io->group_id, NULL);
             return damaged(io, 0, "an index of another size than at the start of the broker");
         }
-        if (err != ESK_OK || summary.revision == io->revision) {
+        if (err == ESK_OK ? summary.revision == io->revision
+                          : err != ESK_ERR_CORRUPT || !has_later_revision(io)) {
             return err;
         }
     }
