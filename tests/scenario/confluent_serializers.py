@@ -182,7 +182,7 @@ def administration():
     assert registry.get_compatibility("one") == "NONE"
     assert registry.register_schema("one", Schema('"int"', "AVRO")) > number
     registry.delete_config("one")
-    assert registry.get_compatibility("one") == "BACKWARD"
+    fails(lambda: registry.get_compatibility("one"), 404, 40408)
     fails(lambda: registry.set_compatibility("one", "SOME"), 422, 42203)
 
     assert registry.delete_version("one", 1) == 1
