@@ -49,10 +49,14 @@ def test_the_mirror_resumes_and_can_be_promoted(content, standby, make_broker, d
     source.http.produce("moved", "stays at the source")
     expected = ["order 1", "committed 1", "order 2", "committed 2", "order 3"]
     until(lambda: standby.http.values("orders") == expected)
-    assert standby.http.get(f"{PATH}?refresh=true").status == 200
-    copied = {acl["principal"] for acl in standby.http.get("/admin/acls").json["acls"]
-              if "key_id" not in acl and acl["resource_type"] != "subject"}
-    assert copied == {"User:ann-1", "User:ann-2"}  # The copies of grants are gone.
+
+    def copied():
+        assert standby.http.get(f"{PATH}?refresh=true").status == 200
+        return {acl["principal"] for acl in standby.http.get("/admin/acls").json["acls"]
+                if "key_id" not in acl and acl["resource_type"] != "subject"}
+
+    # The first round that reads the source's ACLs removes the copies of grants.
+    until(lambda: copied() == {"User:ann-1", "User:ann-2"}, copied)
     assert standby.http.post("/topics/orders/produce", {"records": [{"value": "x"}]}).status != 200
     answer = standby.http.post(f"{PATH}/promote", {})
     assert answer.status == 200, answer
