@@ -94,6 +94,8 @@ def restore_tier(run, log):
         return
     drop_mirror(run)
     upkeep.upload(run, log)
+    if not upkeep.tier_status(run.site, log)["objects"]:
+        return  # The store may not even have the catalogue yet.
     no_gap = draw_gap(run)
     lost = {"cluster": run.site.call("GET", "/admin/tier")["cluster"]}
     run.site.close()
