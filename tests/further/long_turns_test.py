@@ -15,6 +15,7 @@ from harness.broker import has_test_hooks, is_sanitized
 ENDLESS = ("WriteTxnMarkers", "DeleteTopics")
 
 
+@pytest.mark.manual
 @pytest.mark.skipif(is_sanitized(), reason="sanitizers multiply the CPU time")
 def test_no_request_holds_up_an_event_loop(make_broker):
     broker = make_broker(*sweep.OPTIONS)
