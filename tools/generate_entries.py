@@ -129,7 +129,7 @@ def document(families):
            "big-endian. A snapshot is a sequence of such payloads, each preceded by its `u32`",
            "length. Applying these payloads in order rebuilds the state.", "",
            "Each heading gives the number of a kind, its name and its newest version. The fields",
-           "`first_group` and `topic` identify a topic by the Raft group id of its partition 0.",
+           "`topic_id` and `topic` identify a topic by the Raft group id of its partition 0.",
            ""]
     for family in families:
         out += [f"## {family['name']} (`{family['entry']}`)", ""]

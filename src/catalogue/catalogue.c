@@ -5,7 +5,7 @@
 
 #include "base/list.h"
 #include "catalogue/former_names.h"
-#include "catalogue/mirror_copies.h"
+#include "catalogue/mirrored_metadata.h"
 #include "catalogue/raft_groups_private.h"
 #include "catalogue/topics_private.h"
 #include "model/feature_level.h"
@@ -112,7 +112,7 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_ACLS_REMOVED:
     case ESK_CATALOGUE_MIRROR_ACLS:
     case ESK_CATALOGUE_MIRROR_SCHEMA:
-        return esk_mirror_copies_apply(catalogue, change, error);
+        return esk_mirrored_metadata_apply(catalogue, change, error);
     case ESK_CATALOGUE_SCHEMA_REGISTERED:
     case ESK_CATALOGUE_SCHEMA_VERSION:
     case ESK_CATALOGUE_SCHEMA_DELETED:
@@ -129,7 +129,7 @@ static enum esk_err apply_change(struct esk_catalogue *catalogue,
 struct esk_topic_cursor *esk_catalogue_shared(const struct esk_catalogue *catalogue,
                                               const struct esk_catalogue_change *change) {
     return change->kind == ESK_CATALOGUE_TOPIC_DEFINED
-               ? esk_catalogue_topic(catalogue, change->topic_defined.first_group)->cursor
+               ? esk_catalogue_topic(catalogue, change->topic_defined.topic_id)->cursor
                : NULL;
 }
 
@@ -222,7 +222,7 @@ static void machine_snapshot(struct esk_state_machine *machine,
     esk_acls_snapshot(&catalogue->acls, emit, context);
     esk_tier_state_snapshot(&catalogue->tier_state, emit, context);
     esk_schemas_snapshot(&catalogue->schemas, emit, context);
-    esk_mirror_copies_snapshot(catalogue, emit, context);
+    esk_mirrored_metadata_snapshot(catalogue, emit, context);
 }
 
 static void machine_clear(struct esk_state_machine *machine) {

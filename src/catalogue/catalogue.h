@@ -45,7 +45,7 @@ void esk_topic_cursor_release(struct esk_topic_cursor *cursor);
 
 struct esk_topic {
     /* The Raft group id of partition 0, which also serves as the topic's id. */
-    uint64_t first_group;
+    uint64_t topic_id;
     struct esk_topic_groups groups;
     struct esk_uuid uuid;
     /* The partitions visible to clients; esk_topic_serve adds new ones. */

@@ -44,9 +44,9 @@ static enum esk_err change_by_id(struct esk_catalogue *catalogue, enum esk_catal
                                  uint64_t id) {
     struct esk_catalogue_change change = {.kind = kind};
     if (kind == ESK_CATALOGUE_TOPIC_DELETED) {
-        change.topic_deleted.first_group = id;
+        change.topic_deleted.topic_id = id;
     } else if (kind == ESK_CATALOGUE_TOPIC_GONE) {
-        change.topic_gone.first_group = id;
+        change.topic_gone.topic_id = id;
     } else {
         change.next_group.next_group = id;
     }
@@ -81,16 +81,16 @@ static void a_name_is_free_again_once_its_topic_is_deleted(void **state) {
     struct esk_catalogue *catalogue = *state;
     struct esk_slice name = esk_slice_text("orders");
     assert_int_equal(create(catalogue, FIRST, 3, "orders"), ESK_OK);
-    assert_int_equal(esk_catalogue_find(catalogue, name)->first_group, FIRST);
+    assert_int_equal(esk_catalogue_find(catalogue, name)->topic_id, FIRST);
     assert_int_equal(create(catalogue, FIRST + 3, 1, "orders"), ESK_ERR_CORRUPT);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_OK);
     assert_null(esk_catalogue_find(catalogue, name));
     assert_int_equal(create(catalogue, FIRST + 3, 1, "orders"), ESK_OK);
-    assert_int_equal(esk_catalogue_find(catalogue, name)->first_group, FIRST + 3);
+    assert_int_equal(esk_catalogue_find(catalogue, name)->topic_id, FIRST + 3);
     assert_true(esk_catalogue_topic(catalogue, FIRST)->deleted);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST), ESK_OK);
     assert_null(esk_catalogue_topic(catalogue, FIRST));
-    assert_int_equal(esk_catalogue_find(catalogue, name)->first_group, FIRST + 3);
+    assert_int_equal(esk_catalogue_find(catalogue, name)->topic_id, FIRST + 3);
 }
 
 static void group_ids_are_never_used_again(void **state) {
@@ -159,7 +159,7 @@ static void what_does_not_fit_is_refused_and_changes_nothing(void **state) {
                      ESK_ERR_CORRUPT);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_GONE, FIRST), ESK_ERR_CORRUPT);
     struct esk_catalogue_change configured = {.kind = ESK_CATALOGUE_TOPIC_SETTINGS,
-                                              .topic_settings.first_group = FIRST + 1};
+                                              .topic_settings.topic_id = FIRST + 1};
     assert_int_equal(apply(catalogue, &configured), ESK_ERR_CORRUPT);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_OK);
     assert_int_equal(change_by_id(catalogue, ESK_CATALOGUE_TOPIC_DELETED, FIRST), ESK_ERR_CORRUPT);

@@ -126,7 +126,7 @@ static enum esk_err apply_topic(struct esk_catalogue *catalogue,
         struct esk_catalogue_change creation;
         if (esk_catalogue_decode(entry->creation, &creation, NULL) != ESK_OK ||
             creation.kind != ESK_CATALOGUE_TOPIC_DEFINED ||
-            creation.topic_defined.first_group != entry->first_group) {
+            creation.topic_defined.topic_id != entry->topic_id) {
             return fail_inconsistent(error, "does not create its topic");
         }
         enum esk_err err = eski_topics_apply(catalogue, &creation, cursor, error);
@@ -134,7 +134,7 @@ static enum esk_err apply_topic(struct esk_catalogue *catalogue,
             return err;
         }
     }
-    struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->first_group);
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->topic_id);
     if (topic == NULL || topic->deleted || topic->mirror_id != 0) {
         return fail_inconsistent(error, "names a topic that is unknown or has a mirror");
     }
@@ -217,12 +217,12 @@ void esk_mirrors_snapshot(const struct esk_catalogue *catalogue,
     }
     for (size_t i = 0; i < catalogue->block_count; i++) {
         const struct esk_topic *topic = catalogue->blocks[i].topic;
-        if (topic->mirror_id == 0 || catalogue->blocks[i].first != topic->first_group) {
+        if (topic->mirror_id == 0 || catalogue->blocks[i].first != topic->topic_id) {
             continue;
         }
         struct esk_block *payload = esk_catalogue_payload(&(struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_MIRROR_TOPIC,
-            .mirror_topic = {.first_group = topic->first_group,
+            .mirror_topic = {.topic_id = topic->topic_id,
                              .mirror = topic->mirror_id,
                              .phase = topic->config.mirror_phase,
                              .source_uuid_high = esk_uuid_high(topic->source_uuid),

@@ -97,7 +97,7 @@ static void give_uuid(struct esk_catalogue *catalogue, struct esk_topic *topic,
 static enum esk_err apply_defined(struct esk_catalogue *catalogue,
                                   const struct esk_catalogue_topic_defined *defined,
                                   struct esk_topic_cursor *cursor, struct esk_error *error) {
-    uint64_t id = defined->first_group;
+    uint64_t id = defined->topic_id;
     if (esk_topic_name_check(defined->name, NULL) != ESK_OK) {
         return fail_inconsistent(error, "the topic name is invalid", id);
     }
@@ -110,7 +110,7 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
         return err;
     }
     struct esk_topic *topic = esk_alloc_zeroed(1, sizeof(*topic) + defined->name.size + 1);
-    topic->first_group = id;
+    topic->topic_id = id;
     topic->partition_count = defined->partition_count;
     topic->groups =
         (struct esk_topic_groups){id, 0, topic->partition_count, topic->partition_count};
@@ -136,10 +136,10 @@ static enum esk_err apply_defined(struct esk_catalogue *catalogue,
 static enum esk_err apply_settings(struct esk_catalogue *catalogue,
                                    const struct esk_catalogue_topic_settings *entry,
                                    struct esk_error *error) {
-    struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->first_group);
-    return topic != NULL ? replace_settings(catalogue, topic, entry->settings, error)
-                         : fail_inconsistent(error, "the topic to configure does not exist",
-                                             entry->first_group);
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, entry->topic_id);
+    return topic != NULL
+               ? replace_settings(catalogue, topic, entry->settings, error)
+               : fail_inconsistent(error, "the topic to configure does not exist", entry->topic_id);
 }
 
 static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
@@ -158,16 +158,14 @@ static enum esk_err apply_broker_settings(struct esk_catalogue *catalogue,
 static enum esk_err apply_added(struct esk_catalogue *catalogue,
                                 const struct esk_catalogue_partitions_added *added,
                                 struct esk_error *error) {
-    struct esk_topic *topic = esk_catalogue_topic(catalogue, added->first_group);
+    struct esk_topic *topic = esk_catalogue_topic(catalogue, added->topic_id);
     if (topic == NULL || topic->deleted) {
-        return fail_inconsistent(error, "it adds partitions to an unknown topic",
-                                 added->first_group);
+        return fail_inconsistent(error, "it adds partitions to an unknown topic", added->topic_id);
     }
     struct esk_topic_groups *groups = &topic->groups;
     if (added->partition_count <= groups->count ||
         added->partition_count > ESK_TOPIC_PARTITIONS_MAX) {
-        return fail_inconsistent(error, "the new partition count is out of range",
-                                 added->first_group);
+        return fail_inconsistent(error, "the new partition count is out of range", added->topic_id);
     }
     if (groups->added == 0 && added->added_group >= catalogue->next_group &&
         added->added_group <= UINT64_MAX - ADDED_GROUPS) {
@@ -176,7 +174,7 @@ static enum esk_err apply_added(struct esk_catalogue *catalogue,
         eski_raft_group_block_add(catalogue, groups->added, topic);
     } else if (groups->added == 0 || groups->added != added->added_group) {
         return fail_inconsistent(error, "the group ids of added partitions are not its own",
-                                 added->first_group);
+                                 added->topic_id);
     }
     catalogue->partition_count += added->partition_count - groups->count;
     groups->count = added->partition_count;
@@ -197,7 +195,7 @@ static enum esk_err apply_identified(struct esk_catalogue *catalogue,
         struct esk_topic *topic = value;
         if (esk_uuid_is_none(topic->uuid.bytes)) {
             give_uuid(catalogue, topic,
-                      esk_uuid(cluster->uuid_high, cluster->uuid_low ^ topic->first_group));
+                      esk_uuid(cluster->uuid_high, cluster->uuid_low ^ topic->topic_id));
         }
     }
     return ESK_OK;
@@ -256,9 +254,9 @@ static enum esk_err apply_current(struct esk_catalogue *catalogue,
     case ESK_CATALOGUE_CLUSTER_IDENTIFIED:
         return apply_identified(catalogue, &change->cluster_identified, error);
     case ESK_CATALOGUE_TOPIC_DELETED:
-        return apply_deleted(catalogue, change->topic_deleted.first_group, error);
+        return apply_deleted(catalogue, change->topic_deleted.topic_id, error);
     case ESK_CATALOGUE_TOPIC_GONE:
-        return apply_gone(catalogue, change->topic_gone.first_group, error);
+        return apply_gone(catalogue, change->topic_gone.topic_id, error);
     default:
         ESK_ASSERT(change->kind == ESK_CATALOGUE_NEXT_GROUP);
         return apply_next_group(catalogue, change->next_group.next_group, error);

@@ -20,7 +20,7 @@ struct output {
 struct esk_catalogue_change esk_catalogue_creation(const struct esk_topic *topic) {
     return (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_TOPIC_DEFINED,
-        .topic_defined = {.first_group = topic->first_group,
+        .topic_defined = {.topic_id = topic->topic_id,
                           .partition_count = topic->groups.first_count,
                           .uuid_high = esk_uuid_high(topic->uuid),
                           .uuid_low = esk_uuid_low(topic->uuid),

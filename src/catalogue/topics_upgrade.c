@@ -28,11 +28,11 @@ struct esk_catalogue_change eski_topic_entry_upgrade(const struct esk_catalogue 
                                                      struct esk_buffer *settings) {
     if (old->kind == ESK_CATALOGUE_TOPIC_CONFIGURED) {
         const struct esk_catalogue_topic_configured *fields = &old->topic_configured;
-        const struct esk_topic *topic = esk_catalogue_topic(catalogue, fields->first_group);
+        const struct esk_topic *topic = esk_catalogue_topic(catalogue, fields->topic_id);
         int64_t partitioner = topic != NULL ? topic->config.partitioner : 0;
         return (struct esk_catalogue_change){
             .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
-            .topic_settings = {fields->first_group, store_fields(fields, partitioner, settings)}};
+            .topic_settings = {fields->topic_id, store_fields(fields, partitioner, settings)}};
     }
     const struct esk_catalogue_topic_created *created = &old->topic_created;
     const struct esk_catalogue_topic_configured fields = {
@@ -45,7 +45,7 @@ struct esk_catalogue_change eski_topic_entry_upgrade(const struct esk_catalogue 
     };
     return (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_TOPIC_DEFINED,
-        .topic_defined = {.first_group = created->first_group,
+        .topic_defined = {.topic_id = created->topic_id,
                           .partition_count = created->partition_count,
                           .name = created->name,
                           .settings = store_fields(&fields, created->partitioner, settings)}};

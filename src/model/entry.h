@@ -36,16 +36,16 @@ enum esk_entry_kind {
      * whose batch was written directly to the segment. */
     ESK_ENTRY_BATCH_REFERENCE = 15,
     ESK_ENTRY_MANIFEST = 25, /* A change to the partition's tiered storage manifest. */
-    /* A batch of a mirror's source, followed by a trailer (partition/producers/copy.h). It may have
-     * fewer records than offsets. */
-    ESK_ENTRY_COPIED_BATCH = 190,
-    ESK_ENTRY_COPY_STATE = 191, /* A mirrored partition's new state (model/copy_state.h). */
+    /* A batch of a mirror's source, followed by a trailer (partition/producers/mirrored_state.h).
+     * It may have fewer records than offsets. */
+    ESK_ENTRY_MIRRORED_BATCH = 190,
+    ESK_ENTRY_MIRRORED_STATE = 191, /* A mirrored partition's new state (model/mirrored_state.h). */
 };
 
 /* Returns whether the payload begins with a RecordBatch for the partition's log. */
 static inline bool esk_entry_has_batch(uint8_t kind) {
     return kind == ESK_ENTRY_BATCH || kind == ESK_ENTRY_PRODUCER ||
-           kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_COPIED_BATCH;
+           kind == ESK_ENTRY_IDEMPOTENT_BATCH || kind == ESK_ENTRY_MIRRORED_BATCH;
 }
 
 struct esk_entry {

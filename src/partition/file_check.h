@@ -11,7 +11,7 @@
 /* How long a check waits for damaged files to be repaired before it reports them. */
 #define ESK_FILE_CHECK_REPAIR_MS 30000
 
-struct esk_shard;
+struct esk_log_shard;
 
 struct esk_damaged_replica {
     uint64_t group_id;
@@ -22,7 +22,7 @@ struct esk_damaged_replica {
  * Beyond some thousand segments, it checks only their files' sizes. It then waits for the repair of
  * the files that failed, and of all files already known to be damaged. */
 struct esk_file_check {
-    /* Never called from within esk_shard_check_files. */
+    /* Never called from within esk_log_shard_check_files. */
     void (*done)(struct esk_file_check *check);
     /* Output, owned by the caller: a struct esk_damaged_replica for each file that is still
      * damaged. */
@@ -32,6 +32,6 @@ struct esk_file_check {
     bool is_complete;     /* Output: false if the shard stopped first. */
     struct esk_link link; /* Internal. */
 };
-void esk_shard_check_files(struct esk_shard *shard, struct esk_file_check *check);
+void esk_log_shard_check_files(struct esk_log_shard *shard, struct esk_file_check *check);
 
 #endif

@@ -19,6 +19,6 @@ bool esk_partition_delegate_read(struct esk_partition *partition, uint32_t node)
 
 /* Records whether this node is stalled or slow. While it is, a follower ends a read that has waited
  * for the disk for a second with ESK_ERR_NOT_LEADER, also one that it began as the leader. */
-void esk_shard_set_impaired(struct esk_shard *shard, bool is_impaired);
+void esk_log_shard_set_impaired(struct esk_log_shard *shard, bool is_impaired);
 
 #endif

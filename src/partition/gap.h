@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets a log that has lost its end continue above the offsets and leader epochs that clients may
  * have seen. These functions are for a record partition that has no other replica. They block, and
- * are called between esk_shard_verify and esk_shard_open, which makes their effect durable. */
+ * are called between esk_log_shard_verify and esk_log_shard_open, which makes their effect durable.
+ */
 #ifndef ESK_PARTITION_GAP_H
 #define ESK_PARTITION_GAP_H
 
@@ -27,14 +28,14 @@ enum esk_rebuilt_transactions {
 enum esk_rebuilt_transactions
 esk_partition_rebuilt_transactions(const struct esk_partition *partition);
 
-struct esk_manifest_copy;
+struct esk_uploaded_manifest;
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
-                                 const struct esk_manifest_copy *stored);
+                                 const struct esk_uploaded_manifest *stored);
 /* Takes stored->manifest as the partition's manifest, with its aborted transactions. If the uploads
  * reach beyond the local log, the log continues at resume_offset. */
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
-                                        struct esk_manifest_copy *stored, uint64_t resume_offset,
-                                        struct esk_error *error);
+                                        struct esk_uploaded_manifest *stored,
+                                        uint64_t resume_offset, struct esk_error *error);
 
 #endif

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct esk_shard;
+struct esk_log_shard;
 
 /* A request for one retention pass over the shard's partitions. `done` is called when the files of
  * dropped segments are deleted. A request made during a pass waits for the next pass. */
@@ -24,7 +24,7 @@ struct esk_retention_pass {
     uint64_t open_segments;
     struct esk_link link; /* Internal. */
 };
-void esk_shard_run_retention(struct esk_shard *shard, struct esk_retention_pass *pass);
+void esk_log_shard_run_retention(struct esk_log_shard *shard, struct esk_retention_pass *pass);
 
 /* A request for one compaction pass over the shard's partitions, queued like a retention pass.
  * `done` is called when the replaced files are deleted. */
@@ -39,7 +39,7 @@ struct esk_compaction_pass {
     uint64_t bytes_freed;     /* Output. */
     struct esk_link link;     /* Internal. */
 };
-void esk_shard_run_compaction(struct esk_shard *shard, struct esk_compaction_pass *pass);
+void esk_log_shard_run_compaction(struct esk_log_shard *shard, struct esk_compaction_pass *pass);
 
 /* The results of a scrub. A segment with its index counts as one file, as does a snapshot. */
 struct esk_scrub_totals {
@@ -55,6 +55,6 @@ struct esk_scrub_pass {
     bool is_complete;               /* Output: false if the shard stopped before the pass ended. */
     struct esk_link link;           /* Internal. */
 };
-void esk_shard_run_scrub(struct esk_shard *shard, struct esk_scrub_pass *pass);
+void esk_log_shard_run_scrub(struct esk_log_shard *shard, struct esk_scrub_pass *pass);
 
 #endif

@@ -11,7 +11,7 @@
 
 struct esk_block;
 struct esk_partition;
-struct esk_shard;
+struct esk_log_shard;
 
 /* One or more whole batches, at a position within a block. */
 struct esk_read_part {
@@ -46,7 +46,7 @@ struct esk_read {
     uint32_t wait_ms; /* How long to wait at the log end for a record. */
     /* The shard whose loop does large copies from the page cache, so that the data is in the cache
      * of the CPU that sends it. NULL means the partition's shard. */
-    struct esk_shard *reader;
+    struct esk_log_shard *reader;
     /* Called once in the reader's loop. If that is the partition's loop, the call may happen inside
      * esk_partition_read. */
     void (*done)(struct esk_read *read, enum esk_err err);

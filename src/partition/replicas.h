@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Partitions with replicas on other nodes: the callbacks that a shard needs from the cluster layer,
- * and the calls that it offers. After esk_shard_start's callback, all functions run in the shard's
- * loop, and none blocks. docs/internals/replication.md describes the design.
+ * and the calls that it offers. After esk_log_shard_start's callback, all functions run in the
+ * shard's loop, and none blocks. docs/internals/replication.md describes the design.
  *
  * Any replica can be read, and returns the records that it has applied. A submit may fail with:
  * - ESK_ERR_NOT_LEADER: the entry was not written. Retry at the leader, which may soon be this
@@ -16,7 +16,7 @@
 #include "partition/shard.h"
 #include "platform/network.h"
 
-/* --- Callbacks from the shard to the cluster layer (esk_shard_options.peers) --- */
+/* --- Callbacks from the shard to the cluster layer (esk_log_shard_options.peers) --- */
 
 /* A share of a node's replication throttle: `bytes` may be copied after wait_ns. If `bytes` is 0,
  * the throttle is exhausted, and the replica asks again later. */
@@ -25,10 +25,10 @@ struct esk_copy_grant {
     uint64_t wait_ns;
 };
 
-/* `context` is esk_shard_options.peers_context. All callbacks except `send` and `throttle` run in a
- * mail of their own, and may call any function of the shard. */
+/* `context` is esk_log_shard_options.peers_context. All callbacks except `send` and `throttle` run
+ * in a mail of their own, and may call any function of the shard. */
 struct esk_peer_ops {
-    /* Sends `head` and `parts`, which are borrowed, as one message to esk_shard_receive of the
+    /* Sends `head` and `parts`, which are borrowed, as one message to esk_log_shard_receive of the
      * shard that has the group on `node`. Messages may be lost, duplicated or reordered. Returns
      * false if the message was dropped. */
     bool (*send)(void *context, uint32_t node, uint64_t group_id, struct esk_slice head,
@@ -50,8 +50,8 @@ struct esk_peer_ops {
 
 /* Delivers a message from another node. Drops the message if it is malformed, if its replica is not
  * here, or if the shard has not started or is stopping. */
-void esk_shard_receive(struct esk_shard *shard, uint32_t node, uint64_t group_id,
-                       struct esk_slice bytes);
+void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t group_id,
+                           struct esk_slice bytes);
 
 struct esk_node_health {
     bool is_alive; /* Both the node and its disk respond. */
@@ -62,17 +62,17 @@ struct esk_node_health {
     bool is_full;         /* The node's disk is full, so the node refuses batches. */
 };
 /* Records a change in another node's health. A node that was never reported counts as dead. */
-void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
-                               struct esk_node_health health);
+void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
+                                   struct esk_node_health health);
 
 /* Records whether this node is far slower than its peers. A slow node transfers its leaderships to
  * in-sync voters that are not on probation, campaigns last, and serves no reads as a follower. */
-void esk_shard_set_slow(struct esk_shard *shard, bool is_slow);
+void esk_log_shard_set_slow(struct esk_log_shard *shard, bool is_slow);
 
 /* Sets the time that a majority of the nodes confirms, as offsets in milliseconds from this node's
  * monotonic clock. Must be called whenever the offsets change. Downtime counts towards expiry only
  * as far as this time confirms it. */
-void esk_shard_set_cluster_time(struct esk_shard *shard, struct esk_time_bounds offsets);
+void esk_log_shard_set_cluster_time(struct esk_log_shard *shard, struct esk_time_bounds offsets);
 
 /* Returns this replica's id. */
 uint64_t esk_partition_replica(const struct esk_partition *partition);
@@ -94,8 +94,8 @@ bool esk_partition_transfer_leadership(struct esk_partition *partition, uint32_t
 /* Transfers all leaderships before a stop, and accepts no new ones. Calls `done` when every
  * leadership that another node can take has moved, or after 3 s, but never inside this call. May be
  * called only once. */
-void esk_shard_transfer_leaderships(struct esk_shard *shard, void (*done)(void *context),
-                                    void *context);
+void esk_log_shard_transfer_leaderships(struct esk_log_shard *shard, void (*done)(void *context),
+                                        void *context);
 
 /* A barrier for a linearizable read (ReadIndex; Raft thesis, 6.4). */
 struct esk_read_barrier {

@@ -14,7 +14,7 @@
  * than the lost epochs that clients may have seen. */
 #define ESK_TERM_GAP 1024
 
-/* --- Tolerating damage during recovery (esk_shard_options.salvage) --- */
+/* --- Tolerating damage during recovery (esk_log_shard_options.salvage) --- */
 
 /* Makes recovery tolerate damage. A group that cannot be loaded is recorded here, and the caller
  * destroys all shards and recovers again while `needs_another_pass` is set. Each pass uses less of
@@ -34,16 +34,17 @@ struct esk_salvage {
 };
 
 /* Returns whether the shard's journal has lost entries, which makes all of its replicas lost. */
-bool esk_shard_is_salvaged(const struct esk_shard *shard);
+bool esk_log_shard_is_salvaged(const struct esk_log_shard *shard);
 /* Returns whether the journal records the group's replica as lost. */
-bool esk_shard_stores_lost(const struct esk_shard *shard, uint64_t group_id);
+bool esk_log_shard_stores_lost(const struct esk_log_shard *shard, uint64_t group_id);
 /* Sets *group_id to the index-th group in the journal, from 0. Returns false after the last. */
-bool esk_shard_stored_group(const struct esk_shard *shard, size_t index, uint64_t *group_id);
+bool esk_log_shard_stored_group(const struct esk_log_shard *shard, size_t index,
+                                uint64_t *group_id);
 /* Returns whether this start discards journal entries that may not exist in any other file. */
-bool esk_shard_drops_entries(const struct esk_shard *shard);
+bool esk_log_shard_drops_entries(const struct esk_log_shard *shard);
 /* Copies the journal into the folder `target`, whose parent must exist. */
-enum esk_err esk_shard_preserve_journal(const struct esk_shard *shard, const char *target,
-                                        struct esk_error *error);
+enum esk_err esk_log_shard_preserve_journal(const struct esk_log_shard *shard, const char *target,
+                                            struct esk_error *error);
 
 /* --- Handling lost replicas in the running shard's loop --- */
 
@@ -61,7 +62,7 @@ bool esk_partition_is_idle(const struct esk_partition *partition);
 /* Gives an idle lost replica another id. The replica remains lost. */
 void esk_partition_rename(struct esk_partition *partition, uint64_t replica);
 /* Returns whether every lost replica of the shard is durably recorded as lost in the journal. */
-bool esk_shard_has_stored_losses(const struct esk_shard *shard);
+bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard);
 /* Returns whether all records of a lost replica are in its segment files. If not, schedules a tail
  * flush. */
 bool esk_partition_flush(struct esk_partition *partition);
@@ -76,10 +77,11 @@ void esk_partition_step_down(struct esk_partition *partition);
 bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replica, uint64_t term);
 /* Replaces a state machine's replica with an empty replica within this call. The state machine
  * keeps its state until the leader's snapshot is installed. `creation` must have one spec. */
-void esk_shard_replace_partition(struct esk_shard *shard, struct esk_partition_creation *creation);
+void esk_log_shard_replace_partition(struct esk_log_shard *shard,
+                                     struct esk_partition_creation *creation);
 
 /* Mutes or unmutes the shard. A muted shard treats all other nodes as dead, so its replicas neither
  * vote nor acknowledge entries. */
-void esk_shard_set_muted(struct esk_shard *shard, bool is_muted);
+void esk_log_shard_set_muted(struct esk_log_shard *shard, bool is_muted);
 
 #endif

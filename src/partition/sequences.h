@@ -95,16 +95,17 @@ struct esk_producer_view {
 };
 /* Fills `views` with at most `most` of the producer's partitions in this shard, skipping the first
  * `from`. Returns the number of views. */
-size_t esk_shard_producer_views(const struct esk_shard *shard, uint64_t producer_id, size_t from,
-                                struct esk_producer_view *views, size_t most);
+size_t esk_log_shard_producer_views(const struct esk_log_shard *shard, uint64_t producer_id,
+                                    size_t from, struct esk_producer_view *views, size_t most);
 /* Drops the producer's windows in up to *budget partitions, and reduces *budget accordingly.
  * Returns false if more remain. A window with entries in flight is dropped when they complete. */
-bool esk_shard_forget_producer(struct esk_shard *shard, uint64_t producer_id, size_t *budget);
+bool esk_log_shard_forget_producer(struct esk_log_shard *shard, uint64_t producer_id,
+                                   size_t *budget);
 /* Drops the producers for which `keeps` returns false. The work is not bounded, so this function is
  * for use before the shard starts. */
-void esk_shard_forget_unknown_producers(struct esk_shard *shard,
-                                        bool (*keeps)(void *context, uint64_t producer_id),
-                                        void *context);
+void esk_log_shard_forget_unknown_producers(struct esk_log_shard *shard,
+                                            bool (*keeps)(void *context, uint64_t producer_id),
+                                            void *context);
 
 /* --- Kafka's producers, which have an id but no name; see esk_submit.is_idempotent --- */
 
@@ -122,9 +123,9 @@ struct esk_producer_state_view {
  * first. */
 void esk_partition_producer_states(const struct esk_partition *partition, size_t most,
                                    struct esk_buffer *views);
-void esk_shard_producer_states(const struct esk_shard *shard, size_t most,
-                               struct esk_buffer *views);
+void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t most,
+                                   struct esk_buffer *views);
 /* Returns the memory of the Kafka producer states that the shard must keep, and its limit. */
-struct esk_limit_usage esk_shard_producer_state_usage(struct esk_shard *shard);
+struct esk_limit_usage esk_log_shard_producer_state_usage(struct esk_log_shard *shard);
 
 #endif

@@ -2,9 +2,9 @@
 /* A shard owns a journal, a set of partitions, and their background work: tail flushes, checkpoints
  * and retention.
  *
- * Life cycle: esk_shard_recover and the calls up to esk_shard_open block, and run in one thread
- * before anything is served. esk_shard_start passes the shard to its event loop, which owns it from
- * then on. esk_shard_stop ends it. */
+ * Life cycle: esk_log_shard_recover and the calls up to esk_log_shard_open block, and run in one
+ * thread before anything is served. esk_log_shard_start passes the shard to its event loop, which
+ * owns it from then on. esk_log_shard_stop ends it. */
 #ifndef ESK_PARTITION_SHARD_H
 #define ESK_PARTITION_SHARD_H
 
@@ -14,9 +14,9 @@
 #include "partition/passes.h"
 #include "storage/segment/segment.h"
 
-struct esk_shard;
+struct esk_log_shard;
 
-struct esk_shard_options {
+struct esk_log_shard_options {
     struct esk_platform *platform;
     struct esk_loop *loop;
     /* Threads for reads that miss the page cache, shared by all shards. */
@@ -66,67 +66,71 @@ struct esk_shard_options {
 
 /* Creates a shard without a journal. It never has partitions, and only reads files for the
  * connections of its loop. It is started and stopped like other shards, but not opened. */
-struct esk_shard *esk_shard_create(const struct esk_shard_options *options);
-enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct esk_shard **shard,
-                               struct esk_error *error);
+struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *options);
+enum esk_err esk_log_shard_recover(const struct esk_log_shard_options *options,
+                                   struct esk_log_shard **shard, struct esk_error *error);
 /* Returns whether the journal has a state for the group. Used to detect leftover groups. */
-bool esk_shard_knows(const struct esk_shard *shard, uint64_t group_id);
+bool esk_log_shard_knows(const struct esk_log_shard *shard, uint64_t group_id);
 /* Returns the replica id that the journal has for the group, or 0 if it has none. */
-uint64_t esk_shard_stored_replica(const struct esk_shard *shard, uint64_t group_id);
+uint64_t esk_log_shard_stored_replica(const struct esk_log_shard *shard, uint64_t group_id);
 /* Loads the partition from its files and its state in the journal, or creates it. `carried` is the
  * partition's state from its old shard if the number of shards has changed, and NULL otherwise. An
  * ESK_ERR_CORRUPT error names the damaged file. */
-enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
-                                         const struct esk_partition_spec *spec,
-                                         const struct esk_raft_group_state *carried,
-                                         struct esk_partition **partition, struct esk_error *error);
+enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
+                                             const struct esk_partition_spec *spec,
+                                             const struct esk_raft_group_state *carried,
+                                             struct esk_partition **partition,
+                                             struct esk_error *error);
 /* Applies the journal's entries to the partitions recovered so far: to only_group, or to all of
  * them if only_group is UINT64_MAX. */
-enum esk_err esk_shard_replay(struct esk_shard *shard, uint64_t only_group,
-                              struct esk_error *error);
+enum esk_err esk_log_shard_replay(struct esk_log_shard *shard, uint64_t only_group,
+                                  struct esk_error *error);
 /* Returns ESK_ERR_CORRUPT if files contain later entries than the journal, which means that the
  * journal has lost its end. Called after all shards are replayed. Up to this call, recovery changes
  * nothing on disk unless memory runs short. */
-enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *error);
+enum esk_err esk_log_shard_verify(const struct esk_log_shard *shard, struct esk_error *error);
 /* Writes all applied state to segments and snapshots and syncs them, for a change in the number of
  * shards. The caller must free() *states. Afterwards the shard can only be destroyed. */
-enum esk_err esk_shard_checkpoint_all(struct esk_shard *shard, struct esk_raft_group_state **states,
-                                      size_t *count, struct esk_error *error);
+enum esk_err esk_log_shard_checkpoint_all(struct esk_log_shard *shard,
+                                          struct esk_raft_group_state **states, size_t *count,
+                                          struct esk_error *error);
 /* These two functions carry the entries that are not known to be committed across a change in the
  * number of shards. Each old shard appends its entries to `entries`. Each new shard, before it
  * opens, takes the entries of its own partitions. */
-void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffer *entries);
-enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_slice entries,
-                                           struct esk_error *error);
+void esk_log_shard_pack_open_entries(const struct esk_log_shard *shard, struct esk_buffer *entries);
+enum esk_err esk_log_shard_unpack_open_entries(struct esk_log_shard *shard,
+                                               struct esk_slice entries, struct esk_error *error);
 /* Raises the terms of single-replica groups and begins the journal's next generation. Groups for
  * which no partition was recovered are dropped from the journal. */
-enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error);
-/* Frees the shard, either before esk_shard_start or after esk_shard_stop has called back. */
-void esk_shard_destroy(struct esk_shard *shard);
+enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *error);
+/* Frees the shard, either before esk_log_shard_start or after esk_log_shard_stop has called back.
+ */
+void esk_log_shard_destroy(struct esk_log_shard *shard);
 
 /* Starts the shard. This call and all later ones run in its loop. Calls `done` when every partition
  * can be read and every single-replica partition leads. */
-void esk_shard_start(struct esk_shard *shard, void (*done)(void *context), void *context);
+void esk_log_shard_start(struct esk_log_shard *shard, void (*done)(void *context), void *context);
 /* Completes the reads that wait at a log end and lets no more wait, in preparation for a stop. */
-void esk_shard_end_waits(struct esk_shard *shard);
+void esk_log_shard_end_waits(struct esk_log_shard *shard);
 /* Stops the shard. All submits and reads must have completed, and no more may arrive. Flushes and
- * checkpoints until one second after esk_shard_end_waits (the rest can be replayed), and closes the
- * journal. Before esk_shard_start, only closes the journal. */
-void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *context);
+ * checkpoints until one second after esk_log_shard_end_waits (the rest can be replayed), and closes
+ * the journal. Before esk_log_shard_start, only closes the journal. */
+void esk_log_shard_stop(struct esk_log_shard *shard, void (*done)(void *context), void *context);
 
-bool esk_shard_is_open(const struct esk_shard *shard);
+bool esk_log_shard_is_open(const struct esk_log_shard *shard);
 /* Returns whether the messages and formats of `level` may be written. Any thread may call it. */
-bool esk_shard_has_level(const struct esk_shard *shard, enum esk_feature_level level);
+bool esk_log_shard_has_level(const struct esk_log_shard *shard, enum esk_feature_level level);
 /* Returns false if the journal's disk is full. */
-bool esk_shard_has_space(const struct esk_shard *shard);
+bool esk_log_shard_has_space(const struct esk_log_shard *shard);
 /* Returns the monotonic time since which journal writes have been in flight without any completing,
  * or 0 if none is in flight. Any thread may call it until the stop. */
-uint64_t esk_shard_unfinished_since_ns(const struct esk_shard *shard);
-struct esk_loop *esk_shard_loop(const struct esk_shard *shard);
-struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id);
+uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard);
+struct esk_loop *esk_log_shard_loop(const struct esk_log_shard *shard);
+struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id);
 /* Returns the next partition, or NULL at the end. *position starts at 0. No partition may be added
  * or removed during the iteration. */
-struct esk_partition *esk_shard_next_partition(const struct esk_shard *shard, size_t *position);
+struct esk_partition *esk_log_shard_next_partition(const struct esk_log_shard *shard,
+                                                   size_t *position);
 
 /* A request to create partitions. `done` is called when every new partition can be read and every
  * new single-replica partition leads. `specs` is borrowed until then. */
@@ -136,7 +140,8 @@ struct esk_partition_creation {
     void (*done)(struct esk_partition_creation *creation);
     size_t waiting; /* Internal. */
 };
-void esk_shard_create_partitions(struct esk_shard *shard, struct esk_partition_creation *creation);
+void esk_log_shard_create_partitions(struct esk_log_shard *shard,
+                                     struct esk_partition_creation *creation);
 
 /* A request to delete partitions. Waiting reads end, waiting submits fail with ESK_ERR_NOT_FOUND,
  * and the journal drops the groups. `done` is called when the files are deleted or have been
@@ -149,11 +154,12 @@ struct esk_partition_removal {
     void (*done)(struct esk_partition_removal *removal);
     bool incomplete;      /* Output: a stop left some files for the next start to delete. */
     struct esk_mail mail; /* This member and the following ones are internal. */
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     enum esk_err err;
     struct esk_error error;
 };
-void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_removal *removal);
+void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
+                                     struct esk_partition_removal *removal);
 
 /* A shard's counters for metrics. Any thread may read them. */
 /* The ways in which batches reach a reader, as definitions/metrics.toml describes them. */
@@ -168,7 +174,7 @@ enum esk_read_path {
     ESK_READ_PATHS
 };
 
-struct esk_shard_metrics {
+struct esk_log_shard_metrics {
     struct esk_journal_metrics journal;
     struct esk_counter is_full; /* 1 while produces are refused because the disk is full. */
     struct esk_counter lost_replicas;
@@ -206,6 +212,6 @@ struct esk_shard_metrics {
     /* The reads that hit damage and were served from another copy. */
     struct esk_counter remote_reads;
 };
-const struct esk_shard_metrics *esk_shard_metrics(const struct esk_shard *shard);
+const struct esk_log_shard_metrics *esk_log_shard_metrics(const struct esk_log_shard *shard);
 
 #endif

@@ -10,7 +10,7 @@
 #include "tier/tier.h"
 
 struct esk_metrics;
-struct esk_shard;
+struct esk_log_shard;
 
 /* --- Queries that work on any replica --- */
 
@@ -26,7 +26,7 @@ struct esk_tier_stats {
     int32_t remote_epoch;   /* The leader epoch of the last remote record; -1 if none. */
 };
 struct esk_tier_stats esk_partition_tier_stats(const struct esk_partition *partition);
-/* Appends the partition's manifest to `out` in the format of esk_manifest_copy_encode. Appends
+/* Appends the partition's manifest to `out` in the format of esk_uploaded_manifest_encode. Appends
  * nothing if there is no manifest. */
 void esk_partition_encode_manifest(const struct esk_partition *partition, bool with_aborted,
                                    struct esk_buffer *out);
@@ -67,7 +67,7 @@ struct esk_archiver_config {
 
 /* Creates the shard's tier scheduler, and enables reads from the object store. */
 struct esk_tier_scheduler *
-esk_tier_scheduler_create(struct esk_shard *shard,
+esk_tier_scheduler_create(struct esk_log_shard *shard,
                           const struct esk_tier_scheduler_options *options);
 /* Starts the partition's next task if one is due. Called once a tick for each partition that uses
  * or has used tiered storage. */

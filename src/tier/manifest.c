@@ -213,7 +213,7 @@ void esk_manifest_apply(struct esk_manifest *manifest, const struct esk_manifest
 
 /* Unfinished uploads are dropped from the manifest without becoming orphans, so they are never
  * deleted. They may have completed, and may hold the only records after the copy's end. */
-enum esk_err esk_manifest_inherit(struct esk_manifest_copy *copy, uint64_t resume_offset,
+enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t resume_offset,
                                   struct esk_error *error) {
     struct esk_manifest *manifest = copy->manifest;
     uint64_t end =

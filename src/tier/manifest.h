@@ -103,7 +103,7 @@ struct esk_manifest_entry {
 };
 
 /* The copy of a manifest that is uploaded for restores. */
-struct esk_manifest_copy {
+struct esk_uploaded_manifest {
     uint64_t start_offset;    /* The log start. */
     struct esk_slice aborted; /* The aborted transactions, encoded as in an object. */
     struct esk_manifest *manifest;
@@ -118,7 +118,7 @@ void esk_manifest_apply(struct esk_manifest *manifest, const struct esk_manifest
 /* Converts a lost cluster's copy into the initial manifest of its successor. New records begin at
  * resume_offset, which must be at least the copy's end. Returns ESK_ERR_CORRUPT if the offsets are
  * too large. */
-enum esk_err esk_manifest_inherit(struct esk_manifest_copy *copy, uint64_t resume_offset,
+enum esk_err esk_manifest_inherit(struct esk_uploaded_manifest *copy, uint64_t resume_offset,
                                   struct esk_error *error);
 
 size_t esk_manifest_page_count(const struct esk_manifest *manifest);
@@ -141,8 +141,9 @@ enum esk_err esk_manifest_entry_decode(struct esk_slice bytes, struct esk_manife
                                        struct esk_error *error);
 /* Encode and decode a copy, in the format that snapshots also use. A decoded copy owns its
  * manifest, and its other members point into `bytes`. */
-void esk_manifest_copy_encode(struct esk_manifest_copy *copy, struct esk_buffer *out);
-enum esk_err esk_manifest_copy_decode(struct esk_slice bytes, struct esk_manifest_copy *copy,
-                                      struct esk_error *error);
+void esk_uploaded_manifest_encode(struct esk_uploaded_manifest *copy, struct esk_buffer *out);
+enum esk_err esk_uploaded_manifest_decode(struct esk_slice bytes,
+                                          struct esk_uploaded_manifest *copy,
+                                          struct esk_error *error);
 
 #endif

@@ -72,7 +72,7 @@ enum esk_err esk_manifest_entry_decode(struct esk_slice bytes, struct esk_manife
 
 /* --- The encoding of a whole manifest --- */
 
-static bool serde_copy(struct esk_serde *serde, struct esk_manifest_copy *copy) {
+static bool serde_copy(struct esk_serde *serde, struct esk_uploaded_manifest *copy) {
     struct esk_manifest *manifest = copy->manifest;
     const struct esk_manifest_items *items = &manifest->items;
     uint64_t version = esk_serde_number(serde, VERSION);
@@ -107,14 +107,16 @@ static bool serde_copy(struct esk_serde *serde, struct esk_manifest_copy *copy) 
     return version <= VERSION;
 }
 
-void esk_manifest_copy_encode(struct esk_manifest_copy *copy, struct esk_buffer *out) {
+void esk_uploaded_manifest_encode(struct esk_uploaded_manifest *copy, struct esk_buffer *out) {
     serde_copy(&(struct esk_serde){.out = out}, copy);
 }
 
-enum esk_err esk_manifest_copy_decode(struct esk_slice bytes, struct esk_manifest_copy *copy,
-                                      struct esk_error *error) {
+enum esk_err esk_uploaded_manifest_decode(struct esk_slice bytes,
+                                          struct esk_uploaded_manifest *copy,
+                                          struct esk_error *error) {
     struct esk_serde serde = {.in = esk_reader(bytes)};
-    *copy = (struct esk_manifest_copy){.manifest = esk_alloc_zeroed(1, sizeof(*copy->manifest))};
+    *copy =
+        (struct esk_uploaded_manifest){.manifest = esk_alloc_zeroed(1, sizeof(*copy->manifest))};
     enum esk_err err = validate_decoded(&serde, serde_copy(&serde, copy), error);
     if (err != ESK_OK) {
         esk_manifest_destroy(copy->manifest);

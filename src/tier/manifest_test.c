@@ -60,24 +60,24 @@ static void an_object_and_its_page_have_their_golden_bytes(void **state) {
 
 static void a_manifest_has_its_golden_bytes(void **state) {
     (void)state;
-    struct esk_manifest_copy copy;
+    struct esk_uploaded_manifest copy;
     struct esk_slice payload;
     struct esk_buffer again = {0};
     assert_int_equal(esk_remote_frame_decode(golden("list"), &(uint64_t){0}, &payload, NULL),
                      ESK_OK);
-    assert_int_equal(esk_manifest_copy_decode(payload, &copy, NULL), ESK_OK);
+    assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, NULL), ESK_OK);
     assert_int_equal(esk_manifest_page_count(copy.manifest), 1);
     assert_int_equal(copy.manifest->begun[0].base_offset, copy.manifest->end_offset);
     assert_int_equal(copy.manifest->marks[0].offset, 4);
     assert_int_equal(copy.manifest->orphans[0].deleted_ms, TIME_MS);
-    esk_manifest_copy_encode(&copy, &again);
+    esk_uploaded_manifest_encode(&copy, &again);
     esk_manifest_destroy(copy.manifest);
     assert_true(esk_slice_equal(esk_buffer_slice(&again), payload));
     while (payload.size-- > 0) {
-        assert_int_equal(esk_manifest_copy_decode(payload, &copy, NULL), ESK_ERR_CORRUPT);
+        assert_int_equal(esk_uploaded_manifest_decode(payload, &copy, NULL), ESK_ERR_CORRUPT);
     }
     again.data[0] += 2;
-    assert_int_equal(esk_manifest_copy_decode(esk_buffer_slice(&again), &copy, NULL),
+    assert_int_equal(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, NULL),
                      ESK_ERR_VERSION);
     esk_buffer_fini(&again);
 }

@@ -134,8 +134,9 @@ static struct esk_remote_path slot_path(struct esk_remote_path path, char slot) 
     return path;
 }
 
-enum esk_err esk_tier_put_copy(struct esk_tier *tier, struct esk_remote_path path, uint64_t serial,
-                               struct esk_slice payload, struct esk_error *error) {
+enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                   uint64_t serial, struct esk_slice payload,
+                                   struct esk_error *error) {
     struct esk_buffer frame = {0};
     enum esk_err err = ESK_OK;
     esk_remote_frame_encode(serial, payload, &frame);
@@ -146,8 +147,8 @@ enum esk_err esk_tier_put_copy(struct esk_tier *tier, struct esk_remote_path pat
     return err;
 }
 
-enum esk_err esk_tier_delete_copy(struct esk_tier *tier, struct esk_remote_path path,
-                                  struct esk_error *error) {
+enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                      struct esk_error *error) {
     enum esk_err err = ESK_OK;
     for (const char *slot = SLOTS; *slot != '\0' && err == ESK_OK; slot++) {
         err = esk_tier_delete(tier, slot_path(path, *slot).text, error);
@@ -180,8 +181,9 @@ static enum esk_err get_slot(struct esk_tier *tier, const char *name, uint64_t *
     return err;
 }
 
-enum esk_err esk_tier_get_copy(struct esk_tier *tier, struct esk_remote_path path, uint64_t *serial,
-                               struct esk_buffer *payload, struct esk_error *error) {
+enum esk_err esk_tier_get_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                   uint64_t *serial, struct esk_buffer *payload,
+                                   struct esk_error *error) {
     enum esk_err result = ESK_ERR_NOT_FOUND;
     *serial = 0;
     for (const char *slot = SLOTS; *slot != '\0'; slot++) {

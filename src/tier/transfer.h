@@ -34,14 +34,16 @@ enum esk_err esk_tier_list_all(struct esk_tier *tier, const char *prefix, struct
 /* Uploads a metadata copy under two names, .a and .b. Copies are overwritten repeatedly, so a
  * delayed PUT or damage may spoil one name. Readers use the intact object with the higher serial
  * number. */
-enum esk_err esk_tier_put_copy(struct esk_tier *tier, struct esk_remote_path path, uint64_t serial,
-                               struct esk_slice payload, struct esk_error *error);
+enum esk_err esk_tier_put_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                   uint64_t serial, struct esk_slice payload,
+                                   struct esk_error *error);
 /* Downloads the newest intact version of a metadata copy. Returns ESK_ERR_NOT_FOUND if both its .a
  * and its .b object are missing. */
-enum esk_err esk_tier_get_copy(struct esk_tier *tier, struct esk_remote_path path, uint64_t *serial,
-                               struct esk_buffer *payload, struct esk_error *error);
-enum esk_err esk_tier_delete_copy(struct esk_tier *tier, struct esk_remote_path path,
-                                  struct esk_error *error);
+enum esk_err esk_tier_get_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                   uint64_t *serial, struct esk_buffer *payload,
+                                   struct esk_error *error);
+enum esk_err esk_tier_delete_manifest(struct esk_tier *tier, struct esk_remote_path path,
+                                      struct esk_error *error);
 
 enum esk_err esk_remote_get_index(const struct esk_remote_location *location,
                                   const struct esk_manifest_item *item, struct esk_buffer *index,

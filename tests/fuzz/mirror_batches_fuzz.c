@@ -31,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct esk_block *records = esk_block_copy(esk_slice(data + 3, size - 3));
     const struct esk_kafka_fetch_response_aborted_transaction aborted = {data[1], data[2], NULL};
     const struct esk_kafka_fetch_response_partition_data response = {
-        .last_stable_offset = ESK_COPIED_OFFSET_MAX,
+        .last_stable_offset = ESK_MIRRORED_OFFSET_MAX,
         .aborted_transactions = {&aborted, 1},
         .records = esk_slice(records->data, records->size)};
     struct esk_mirror_batches batches = {0};

@@ -5,7 +5,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "broker/mirror/copies/schema_plan_private.h"
+#include "broker/mirror/metadata/schema_plan_private.h"
 
 static struct esk_reader input;
 

@@ -26,17 +26,17 @@ static void read_as_answer(struct esk_slice bytes) {
 }
 
 static void read_as_list(struct esk_slice bytes) {
-    struct esk_manifest_copy copy;
+    struct esk_uploaded_manifest copy;
     struct esk_buffer again = {0};
-    if (esk_manifest_copy_decode(bytes, &copy, NULL) != ESK_OK) {
+    if (esk_uploaded_manifest_decode(bytes, &copy, NULL) != ESK_OK) {
         return;
     }
     uint64_t end = copy.manifest->end_offset > copy.start_offset ? copy.manifest->end_offset
                                                                  : copy.start_offset;
     if (esk_manifest_inherit(&copy, end + ESK_RESTORE_GAP, NULL) == ESK_OK) {
-        esk_manifest_copy_encode(&copy, &again);
+        esk_uploaded_manifest_encode(&copy, &again);
         esk_manifest_destroy(copy.manifest);
-        ESK_ASSERT(esk_manifest_copy_decode(esk_buffer_slice(&again), &copy, NULL) == ESK_OK);
+        ESK_ASSERT(esk_uploaded_manifest_decode(esk_buffer_slice(&again), &copy, NULL) == ESK_OK);
     }
     esk_manifest_destroy(copy.manifest);
     esk_buffer_fini(&again);

@@ -4,7 +4,7 @@
 #include "fuzz.h"
 
 #include "base/assert.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 #include "partition/producers/producer_state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -32,8 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                    eski_windows_decode(&second, esk_buffer_slice(&again), NULL) == ESK_OK);
     }
     const struct esk_entry entry = {.index = UINT64_MAX, .payload = esk_slice(data, size)};
-    (void)eski_copy_apply_batch(&first, &entry, ESK_BATCH_HEADER_BYTES, NULL);
-    (void)eski_copy_apply_state(&first, &entry, &(uint64_t){0}, NULL);
+    (void)eski_mirrored_apply_batch(&first, &entry, ESK_BATCH_HEADER_BYTES, NULL);
+    (void)eski_mirrored_apply_state(&first, &entry, &(uint64_t){0}, NULL);
     eski_producers_fini(&first);
     eski_producers_fini(&second);
     ESK_ASSERT(index.bytes == 0);

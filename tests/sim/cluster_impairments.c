@@ -25,7 +25,7 @@ static struct leaderships leaderships_of(const struct cluster_node *node) {
     for (uint32_t i = 0; i < node->broker->shard_count; i++) {
         size_t position = 0;
         for (const struct esk_partition *partition;
-             (partition = esk_shard_next_partition(node->broker->shards[i].log, &position));) {
+             (partition = esk_log_shard_next_partition(node->broker->shards[i].log, &position));) {
             found.count += esk_partition_leader(partition) == node->id;
             found.epochs += esk_partition_leader_epoch(partition);
         }

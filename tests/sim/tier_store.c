@@ -41,10 +41,10 @@ size_t tier_store_count(const struct tier_store *store, const char *part_of_name
 }
 
 static void read_list_copy(struct tier_store *store, struct esk_slice frame) {
-    struct esk_manifest_copy copy;
+    struct esk_uploaded_manifest copy;
     uint64_t serial;
     ESK_ASSERT(esk_remote_frame_decode(frame, &serial, &frame, NULL) == ESK_OK);
-    ESK_ASSERT(esk_manifest_copy_decode(frame, &copy, NULL) == ESK_OK);
+    ESK_ASSERT(esk_uploaded_manifest_decode(frame, &copy, NULL) == ESK_OK);
     const struct esk_manifest_items *items = &copy.manifest->items;
     for (size_t i = esk_manifest_items_find(items, copy.start_offset); i < items->count; i++) {
         const struct esk_remote_path path =

@@ -31,7 +31,7 @@ static enum eski_visited check_shard(struct eski_visits *visits, struct esk_brok
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_check){.check.done = on_shard_checked, .visits = visits, .shard = shard};
-    esk_shard_check_files(shard->log, &part->check);
+    esk_log_shard_check_files(shard->log, &part->check);
     return ESKI_VISIT_WAITS;
 }
 

@@ -134,7 +134,7 @@ static enum esk_err do_step(struct eski_cut_rpc *call) {
 
 static void serve_cut(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct eski_cut_rpc *call = (struct eski_cut_rpc *)rpc;
-    partition = partition != NULL ? partition : esk_shard_find(rpc->server->log, rpc->group_id);
+    partition = partition != NULL ? partition : esk_log_shard_find(rpc->server->log, rpc->group_id);
     call->is_current = false;
     if (partition == NULL || rpc->server->stopping) {
         esk_rpc_respond(rpc, esk_fail(&rpc->error, ESK_ERR_UNAVAILABLE,

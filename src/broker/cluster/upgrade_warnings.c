@@ -13,7 +13,7 @@ void eski_warn_of_upgrade(const struct esk_broker_shard *shard0) {
     size_t count;
     const struct esk_topic **topics = esk_catalogue_sorted(&shard0->catalogue, &count);
     for (size_t i = 0; i < count; i++) {
-        uint32_t voters = esk_broker_voters(shard0, topics[i]->first_group).count;
+        uint32_t voters = esk_broker_voters(shard0, topics[i]->topic_id).count;
         if (esk_min_in_sync_above_majority(&topics[i]->config, voters) > 0) {
             ESK_LOG(shard0->broker->options.log, ESK_LOG_WARN, "min-insync-takes-effect",
                     "min.insync.replicas of this topic is above the majority of its replicas. It "

@@ -123,7 +123,7 @@ static void read_or_move(struct job *job, struct esk_partition *partition) {
 
 static void on_read_barrier(struct esk_read_barrier *read_barrier, enum esk_err err) {
     struct job *job = ESK_CONTAINER(read_barrier, struct job, read_barrier);
-    struct esk_partition *partition = esk_shard_find(job->rpc.server->log, job->rpc.group_id);
+    struct esk_partition *partition = esk_log_shard_find(job->rpc.server->log, job->rpc.group_id);
     if (err != ESK_OK || partition == NULL) {
         esk_rpc_respond(&job->rpc, ESK_ERR_NOT_LEADER);
     } else {
@@ -243,7 +243,7 @@ void esk_broker_consume(struct esk_broker_shard *shard, struct esk_consume *cons
         eski_unknown_partition(consume->topic, consume->partition, &consume->error);
     } else if (esk_quota_check_consume(consume->caller, esk_loop_now_ns(shard->loop),
                                        &consume->retry_after_s, &consume->error) == ESK_OK) {
-        consume->topic_id = topic->first_group;
+        consume->topic_id = topic->topic_id;
         send_read(job, esk_partition_group(&topic->groups, consume->partition));
         return;
     }

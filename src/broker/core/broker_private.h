@@ -19,7 +19,7 @@ struct esk_broker_shard {
     struct esk_broker *broker;
     uint32_t index;
     struct esk_loop *loop;
-    struct esk_shard *log;
+    struct esk_log_shard *log;
     struct esk_pacer pacer;          /* Paces the appends to this shard's partitions. */
     struct esk_transport *transport; /* NULL in a standalone broker. */
     struct eski_leaders *leaders;
@@ -126,7 +126,7 @@ struct esk_broker {
     uint64_t layout;                /* The number of the current journal layout; see layout.h. */
     uint64_t memory_share;          /* Each shard's budget of request memory, in bytes. */
     atomic_uint_fast64_t active_ns; /* When any shard last persisted an entry. */
-    atomic_uint_fast64_t spare_key_map_bytes; /* See struct esk_shard_options. */
+    atomic_uint_fast64_t spare_key_map_bytes; /* See struct esk_log_shard_options. */
     atomic_uint_fast64_t fetch_bytes;         /* The memory of unread fetch responses. */
     atomic_uint feature_level; /* The highest feature level that may be used. It never decreases. */
     /* The catalogue's clock minus the monotonic clock. Shard 0 writes it. */

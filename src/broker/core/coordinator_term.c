@@ -44,7 +44,7 @@ void esk_coordinator_register(struct esk_broker *broker,
 }
 
 static struct esk_partition *log_of(const struct esk_broker_shard *shard, uint32_t partition) {
-    return esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
+    return esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
 }
 
 /* Returns the leader epoch, or -1 if this shard does not lead the partition. */

@@ -135,13 +135,13 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
     if (item->metadata.size > ESK_COMMIT_METADATA_BYTES_MAX) {
         return ESK_ERR_TOO_LARGE;
     }
-    if (esk_u64_map_get(&plan->read_topics, topic->first_group) != NULL) {
+    if (esk_u64_map_get(&plan->read_topics, topic->topic_id) != NULL) {
         return ESK_ERR_GROUP_READS_TOPIC;
     }
     const struct esk_committed *old =
         plan->state == NULL
             ? NULL
-            : esk_commits_find(&plan->state->commits, topic->first_group, item->partition);
+            : esk_commits_find(&plan->state->commits, topic->topic_id, item->partition);
     if (plan->batch->rule == ESK_COMMIT_SEEK && item->previous != esk_committed_position(old)) {
         return esk_fail(
             error, ESK_ERR_CONFLICT,
@@ -153,7 +153,7 @@ static enum esk_err plan_item(struct plan *plan, struct esk_commit_item *item,
     bool always_fits = commit_of_item(plan, item).offset == ESK_NO_COMMIT ||
                        (old != NULL && item->metadata.size <= SHORT_METADATA_BYTES);
     plan->bytes += bytes;
-    const struct change change = {topic->first_group, item, bytes > old_bytes && !always_fits};
+    const struct change change = {topic->topic_id, item, bytes > old_bytes && !always_fits};
     plan->added_bytes += change.needs_memory ? bytes - old_bytes : 0;
     esk_buffer_append(&plan->changes, &change, sizeof change);
     return ESK_OK;

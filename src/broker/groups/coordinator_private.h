@@ -159,7 +159,7 @@ static inline bool eski_is_queue(const struct esk_consumer_group_state *state,
 }
 static inline struct esk_partition *eski_offsets_log(const struct esk_broker_shard *shard,
                                                      uint32_t partition) {
-    return esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
+    return esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + partition);
 }
 static inline uint64_t eski_now_ms(const struct esk_broker_shard *shard) {
     return esk_loop_now_ns(shard->loop) / ESK_NS_PER_MS;

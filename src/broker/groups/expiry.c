@@ -55,7 +55,7 @@ static bool is_expired(const struct sweep *sweep, const struct esk_committed *co
 
 /* The retention of a mirror's copy begins with the first scan after its topic's promotion. */
 static bool begins_retention(const struct sweep *sweep, const struct esk_committed *commit) {
-    if (commit->retention_ms != ESK_COMMIT_COPIED) {
+    if (commit->retention_ms != ESK_COMMIT_MIRRORED) {
         return false;
     }
     const struct esk_topic *topic = esk_catalogue_topic(&sweep->shard->catalogue, commit->topic);
@@ -119,7 +119,7 @@ static void add_named_topics(const struct esk_broker_shard *shard,
         for (struct esk_slice name; esk_texts_next(&names, &name);) {
             struct esk_topic *topic = esk_catalogue_find(&shard->catalogue, name);
             if (topic != NULL) {
-                esk_u64_map_put(topics, topic->first_group, topic);
+                esk_u64_map_put(topics, topic->topic_id, topic);
             }
         }
     }

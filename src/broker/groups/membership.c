@@ -147,7 +147,7 @@ static enum esk_err resolve_topics(struct eski_member_job *job) {
     job->topics = esk_alloc_zeroed(operation->topic_count, sizeof(*job->topics));
     for (uint32_t i = 0; i < operation->topic_count; i++) {
         const struct esk_topic *topic = eski_serving_topic(shard, operation->topics[i]);
-        job->topics[i].id = topic->first_group;
+        job->topics[i].id = topic->topic_id;
         job->topics[i].partition_count = topic->partition_count;
     }
     qsort(job->topics, operation->topic_count, sizeof(*job->topics), compare_topics);

@@ -173,7 +173,7 @@ static void view_queue(const struct viewing *viewing) {
 
 static void add_topic(struct esk_u64_map *topics, struct esk_topic *topic) {
     if (topic != NULL) {
-        esk_u64_map_put(topics, topic->first_group, topic);
+        esk_u64_map_put(topics, topic->topic_id, topic);
     }
 }
 
@@ -243,7 +243,7 @@ static void view_offsets(const struct viewing *viewing, const struct esk_commits
     for (uint32_t t = 0; t < view->topic_count; t++) {
         uint64_t id =
             esk_catalogue_find(&viewing->shard->catalogue, esk_slice_text(view->topics[t]))
-                ->first_group;
+                ->topic_id;
         for (size_t i = esk_commits_position(commits, id, 0);
              i < commits->count && commits->items[i].topic == id; i++) {
             const struct esk_committed *commit = &commits->items[i];

@@ -68,17 +68,18 @@ static bool has_catalogue(const struct part *part) {
 }
 
 /* A replica that was being added may have no state yet. Only a partial backup has such replicas. */
-static enum esk_err recover_replica(struct merge *merge, struct esk_shard *log, uint64_t group_id) {
+static enum esk_err recover_replica(struct merge *merge, struct esk_log_shard *log,
+                                    uint64_t group_id) {
     const struct esk_topic *topic = esk_catalogue_topic_of(&merge->catalogue, group_id);
     struct esk_partition_spec spec = {.group_id = group_id, .survives_alone = true};
     if (group_id == ESK_CATALOGUE_GROUP) {
         spec.machine = &merge->catalogue.machine;
-    } else if (topic != NULL && esk_shard_knows(log, group_id)) {
+    } else if (topic != NULL && esk_log_shard_knows(log, group_id)) {
         spec.settings = topic->config;
     } else {
         return ESK_OK;
     }
-    return esk_shard_recover_partition(log, &spec, NULL, NULL, merge->error);
+    return esk_log_shard_recover_partition(log, &spec, NULL, NULL, merge->error);
 }
 
 static enum esk_err keep_replica(struct merge *merge, const struct part *part,
@@ -99,8 +100,8 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
                                        size_t first, size_t end) {
     struct esk_broker *broker = merge->broker;
     struct esk_storage storage = broker->storage;
-    struct esk_shard_options options;
-    struct esk_shard *log = NULL;
+    struct esk_log_shard_options options;
+    struct esk_log_shard *log = NULL;
     struct esk_raft_group_state *states = NULL;
     size_t count = 0;
     char *journal = eski_layout_journal(part->folder, part->layout.layout, index);
@@ -108,17 +109,17 @@ static enum esk_err checkpoint_journal(struct merge *merge, const struct part *p
     eski_shard_options(broker, 0, journal, &options);
     options.journal.shard = index;
     options.storage = &storage;
-    enum esk_err err = esk_shard_recover(&options, &log, merge->error);
+    enum esk_err err = esk_log_shard_recover(&options, &log, merge->error);
     for (size_t i = first; i < end && err == ESK_OK; i++) {
         if (part->group_ids[i] % part->layout.journal_count == index) {
             err = recover_replica(merge, log, part->group_ids[i]);
         }
     }
-    err = err ? err : esk_shard_replay(log, UINT64_MAX, merge->error);
-    err = err ? err : esk_shard_verify(log, merge->error);
-    err = err ? err : esk_shard_checkpoint_all(log, &states, &count, merge->error);
+    err = err ? err : esk_log_shard_replay(log, UINT64_MAX, merge->error);
+    err = err ? err : esk_log_shard_verify(log, merge->error);
+    err = err ? err : esk_log_shard_checkpoint_all(log, &states, &count, merge->error);
     if (log != NULL) {
-        esk_shard_destroy(log);
+        esk_log_shard_destroy(log);
     }
     for (size_t i = 0; i < count && err == ESK_OK; i++) {
         err = keep_replica(merge, part, &states[i]);

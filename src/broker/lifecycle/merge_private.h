@@ -20,7 +20,7 @@ enum esk_err eski_merge_parts(struct esk_broker *broker, struct esk_buffer *stat
 
 /* Fills in the options of the broker's shard `index` (recovery.c). */
 void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *journal,
-                        struct esk_shard_options *options);
+                        struct esk_log_shard_options *options);
 /* Logs that the Raft group is restored empty or incomplete, and records that for the reconciliation
  * after the restore (recovery.c). */
 enum esk_err eski_report_lost(struct esk_broker *broker, const struct esk_catalogue *catalogue,

@@ -25,7 +25,7 @@ static void message_received(void *context, const struct esk_delivery *delivery)
     struct esk_broker_shard *shard = context;
     switch (delivery->kind) {
     case ESK_DELIVERY_REPLICA:
-        esk_shard_receive(shard->log, delivery->node, delivery->group_id, delivery->body);
+        esk_log_shard_receive(shard->log, delivery->node, delivery->group_id, delivery->body);
         break;
     case ESK_DELIVERY_LEADERS:
         eski_leaders_receive(shard, delivery);
@@ -56,7 +56,7 @@ static void node_disconnected(void *shard, uint32_t node) {
 static void node_changed(void *context, uint32_t node) {
     struct esk_broker_shard *shard = context;
     const struct esk_node_status status = esk_transport_status(shard->transport, node);
-    esk_shard_set_node_health(
+    esk_log_shard_set_node_health(
         shard->log, node,
         (struct esk_node_health){.is_alive = status.liveness == ESK_NODE_ALIVE,
                                  .can_lead = status.can_lead,
@@ -129,8 +129,9 @@ void eski_node_create(struct esk_broker *broker) {
     });
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         broker->shards[i].transport = esk_cluster_transport(broker->cluster, i);
-        esk_shard_set_muted(broker->shards[i].log, broker->integrity->is_muted &&
-                                                       !ESK_MUTATED(VOTES_BEFORE_COUNTER_CHECK));
+        esk_log_shard_set_muted(broker->shards[i].log,
+                                broker->integrity->is_muted &&
+                                    !ESK_MUTATED(VOTES_BEFORE_COUNTER_CHECK));
     }
     char uuid[ESK_UUID_TEXT_BYTES];
     esk_uuid_text(broker->uuid.bytes, uuid);
@@ -196,7 +197,7 @@ void esk_broker_advertise(struct esk_broker *broker, const char *http, const cha
 
 static void transfer_leaderships_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    esk_shard_transfer_leaderships(shard->log, eski_shard_step_done, shard);
+    esk_log_shard_transfer_leaderships(shard->log, eski_shard_step_done, shard);
 }
 
 void esk_broker_transfer_leaderships(struct esk_broker *broker) {

@@ -26,7 +26,7 @@ static void extend_by_uploads(struct esk_recovered_log *log, const struct esk_re
 static enum esk_err read_manifest(const struct eski_reconciliation *work, struct esk_tier *tier,
                                   struct eski_reconciled_log *row, struct esk_error *error) {
     const struct esk_remote_owner owner = {row->topic->uuid, row->number};
-    struct esk_manifest_copy copy = {0};
+    struct esk_uploaded_manifest copy = {0};
     enum esk_err err = esk_manifest_fetch(tier, &work->broker->shards[0].catalogue.tier_state,
                                           &owner, &row->manifest, &copy, error);
     struct esk_recovered_log stored = {0};
@@ -95,8 +95,8 @@ static void log_recovered(const struct eski_reconciliation *work,
 
 enum esk_err eski_reconcile_take_uploads(const struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error) {
-    struct esk_manifest_copy copy = {0};
-    enum esk_err err = esk_manifest_copy_decode(esk_buffer_slice(&row->manifest), &copy, error);
+    struct esk_uploaded_manifest copy = {0};
+    enum esk_err err = esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, error);
     if (err == ESK_OK) {
         copy.manifest->is_borrowed |=
             work->broker->shards[0].catalogue.tier_state.phase != ESK_TIER_STATE_OWN;
@@ -126,8 +126,8 @@ static enum esk_err attach_manifest(struct eski_reconciliation *work,
                                     const struct eski_reconciled_log *row,
                                     struct esk_error *error) {
     struct attachment attachment = {work, esk_partition_group_id(row->partition)};
-    struct esk_manifest_copy copy = {0};
-    enum esk_err err = esk_manifest_copy_decode(esk_buffer_slice(&row->manifest), &copy, error);
+    struct esk_uploaded_manifest copy = {0};
+    enum esk_err err = esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, error);
     err = err ? err : esk_manifest_inherit(&copy, row->log.resume_offset, error);
     err = err ? err : esk_manifest_entries(copy, add_manifest_step, &attachment, error);
     enum esk_err steps_err = eski_steps_run(work, err == ESK_OK ? error : &(struct esk_error){0});

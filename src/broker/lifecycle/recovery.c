@@ -58,7 +58,7 @@ static uint64_t count_flushes(void *context, uint64_t *total_ns) {
     *total_ns = 0;
     for (uint32_t i = 0; i < broker->journal_count; i++) {
         const struct esk_histogram *durations =
-            &esk_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns;
+            &esk_log_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns;
         count += esk_histogram_count(durations);
         *total_ns += esk_counter_get(&durations->sum);
     }
@@ -87,11 +87,11 @@ static const char *topic_of(void *context, uint64_t group_id, uint32_t *partitio
 }
 
 void eski_shard_options(struct esk_broker *broker, uint32_t index, const char *journal,
-                        struct esk_shard_options *options) {
+                        struct esk_log_shard_options *options) {
     const struct esk_broker_options *given = &broker->options;
     uint64_t tails = given->tail_bytes > 0 ? given->tail_bytes : given->memory_bytes / TAIL_SHARE;
     uint64_t share = tails / broker->journal_count;
-    *options = (struct esk_shard_options){
+    *options = (struct esk_log_shard_options){
         .platform = given->platform,
         .loop = given->loops[index % given->shard_count],
         .helpers = broker->helpers,
@@ -159,8 +159,8 @@ static enum esk_err recover_replica(struct esk_broker *broker, struct esk_partit
         spec->replica = 0;
     }
     spec->is_lost = eski_is_marked_lost(broker, spec->group_id);
-    return esk_shard_recover_partition(eski_owner(broker, spec->group_id)->log, spec,
-                                       find_carried(carried, spec->group_id), NULL, error);
+    return esk_log_shard_recover_partition(eski_owner(broker, spec->group_id)->log, spec,
+                                           find_carried(carried, spec->group_id), NULL, error);
 }
 
 static bool is_being_added(const struct esk_catalogue *catalogue, uint64_t group_id,
@@ -176,7 +176,7 @@ static bool is_kept(const struct esk_broker_shard *owner, const struct esk_catal
                     uint64_t group_id, const struct esk_raft_group_state *carried) {
     const struct esk_placement placement = esk_catalogue_placement(catalogue, group_id);
     bool is_kept = carried != NULL ? carried->voted_for == ESK_VOTE_LOST
-                                   : esk_shard_stores_lost(owner->log, group_id);
+                                   : esk_log_shard_stores_lost(owner->log, group_id);
     for (uint32_t i = 0; i < placement.count; i++) {
         is_kept |= placement.replicas[i].keeps_log;
     }
@@ -190,14 +190,14 @@ static enum esk_err recover_group(struct esk_broker *broker, uint64_t group_id,
     struct esk_broker_shard *owner = eski_owner(broker, group_id);
     const struct esk_raft_group_state *state = find_carried(carried, group_id);
     uint64_t stored =
-        state != NULL ? state->replica : esk_shard_stored_replica(owner->log, group_id);
+        state != NULL ? state->replica : esk_log_shard_stored_replica(owner->log, group_id);
     struct esk_partition_spec spec;
     const struct esk_catalogue *catalogue = &broker->shards[0].catalogue;
     bool is_placed = eski_local_replica_spec(owner, catalogue, group_id, &spec);
     bool is_here = is_placed && (stored != 0 ? stored == spec.replica
                                              : !is_being_added(catalogue, group_id, spec.replica));
     /* A salvaged journal may have lost its beginning, so only the catalogue decides. */
-    if (esk_shard_is_salvaged(owner->log)) {
+    if (esk_log_shard_is_salvaged(owner->log)) {
         is_here = is_placed;
     } else if (stored != 0 && is_kept(owner, catalogue, group_id, state)) {
         is_here = true;
@@ -256,7 +256,7 @@ static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
     enum esk_err err = ESK_OK;
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (only_group == UINT64_MAX || &broker->shards[i] == eski_owner(broker, only_group)) {
-            err = esk_shard_replay(broker->shards[i].log, only_group, error);
+            err = esk_log_shard_replay(broker->shards[i].log, only_group, error);
         }
     }
     return err;
@@ -264,7 +264,7 @@ static enum esk_err replay_all(struct esk_broker *broker, uint64_t only_group,
 
 static enum esk_err check_known(struct esk_broker *broker, uint64_t id, struct esk_error *error) {
     const struct esk_broker_shard *owner = eski_owner(broker, id);
-    return esk_shard_knows(owner->log, id) || esk_shard_is_salvaged(owner->log) ||
+    return esk_log_shard_knows(owner->log, id) || esk_log_shard_is_salvaged(owner->log) ||
                    eski_is_marked_lost(broker, id)
                ? ESK_OK
                : esk_fail(error, ESK_ERR_CORRUPT,
@@ -307,7 +307,7 @@ static enum esk_err report_missing_replicas(struct esk_broker *broker, struct es
     enum esk_err err = ESK_OK;
     for (uint64_t id = 0; id != ESK_NO_GROUP && !err;
          id = esk_catalogue_next_group(catalogue, id)) {
-        uint64_t stored = esk_shard_stored_replica(eski_owner(broker, id)->log, id);
+        uint64_t stored = esk_log_shard_stored_replica(eski_owner(broker, id)->log, id);
         if (id != ESK_CATALOGUE_GROUP && (stored == 0 || is_being_added(catalogue, id, stored))) {
             const char *text =
                 stored == 0 ? "this node had no replica of a partition: it begins empty"
@@ -349,13 +349,13 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
         salvage->naming_context = &broker->shards[0];
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        struct esk_shard_options options;
+        struct esk_log_shard_options options;
         struct esk_broker_shard *shard = &broker->shards[i];
         shard->journal_folder = eski_layout_journal(broker->data_folder, broker->layout, i);
         eski_shard_options(broker, i, shard->journal_folder, &options);
         options.salvage = salvage;
         options.has_journal = founded;
-        err = esk_shard_recover(&options, &shard->log, error);
+        err = esk_log_shard_recover(&options, &shard->log, error);
     }
     if (err == ESK_OK && founded) {
         err = check_known(broker, ESK_CATALOGUE_GROUP, error);
@@ -386,7 +386,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
         err = replay_all(broker, UINT64_MAX, error);
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
-        err = esk_shard_verify(broker->shards[i].log, error);
+        err = esk_log_shard_verify(broker->shards[i].log, error);
     }
     return err;
 }
@@ -396,7 +396,7 @@ static enum esk_err recover_once(struct esk_broker *broker, bool founded,
 static bool has_accepted_loss(const struct esk_broker *broker, const struct esk_salvage *salvage) {
     bool has_lost = salvage->failures.count > 0;
     for (uint32_t i = 0; i < broker->journal_count; i++) {
-        has_lost |= esk_shard_is_salvaged(broker->shards[i].log);
+        has_lost |= esk_log_shard_is_salvaged(broker->shards[i].log);
     }
     return salvage->accepts_loss && has_lost;
 }
@@ -433,13 +433,13 @@ static enum esk_err checkpoint_all(struct esk_broker *broker, struct carried *ca
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         struct esk_raft_group_state *states = NULL;
         size_t count = 0;
-        err = esk_shard_checkpoint_all(broker->shards[i].log, &states, &count, error);
+        err = esk_log_shard_checkpoint_all(broker->shards[i].log, &states, &count, error);
         if (err == ESK_OK) {
             carried->states =
                 esk_realloc(carried->states, (carried->count + count + 1) * sizeof(*states));
             memcpy(carried->states + carried->count, states, count * sizeof(*states));
             carried->count += count;
-            esk_shard_pack_open_entries(broker->shards[i].log, &carried->entries);
+            esk_log_shard_pack_open_entries(broker->shards[i].log, &carried->entries);
         }
         free(states);
     }
@@ -491,7 +491,7 @@ static enum esk_err set_leftovers_aside(struct esk_broker *broker, struct esk_er
         size_t position = 0;
         uint64_t id;
         void *value;
-        if (esk_shard_find(eski_owner(broker, ids[i])->log, ids[i]) != NULL) {
+        if (esk_log_shard_find(eski_owner(broker, ids[i])->log, ids[i]) != NULL) {
             continue;
         }
         while (!deleted && esk_u64_map_next(&catalogue->by_id, &position, &id, &value)) {
@@ -570,16 +570,16 @@ static enum esk_err open_journals(struct esk_broker *broker, uint64_t layout, ui
     }
     for (uint32_t i = 0; i < broker->journal_count && err == ESK_OK; i++) {
         if (carried != NULL) {
-            err = esk_shard_unpack_open_entries(broker->shards[i].log,
-                                                esk_buffer_slice(&carried->entries), error);
+            err = esk_log_shard_unpack_open_entries(broker->shards[i].log,
+                                                    esk_buffer_slice(&carried->entries), error);
         }
-        err = err == ESK_OK ? esk_shard_open(broker->shards[i].log, error) : err;
+        err = err == ESK_OK ? esk_log_shard_open(broker->shards[i].log, error) : err;
     }
     for (uint32_t i = broker->journal_count; i < broker->shard_count; i++) {
-        struct esk_shard_options options;
+        struct esk_log_shard_options options;
         eski_shard_options(broker, i, NULL, &options);
         options.scrub_bytes_per_second = 0;
-        broker->shards[i].log = esk_shard_create(&options);
+        broker->shards[i].log = esk_log_shard_create(&options);
     }
     return err;
 }

@@ -58,7 +58,7 @@ void eski_shards_destroy(struct esk_broker *broker) {
         eski_replica_reconciler_fini(shard);
         eski_leader_reconciler_fini(shard);
         if (shard->log != NULL) {
-            esk_shard_destroy(shard->log);
+            esk_log_shard_destroy(shard->log);
         }
         for (uint32_t p = 0; p < broker->options.offset_partitions; p++) {
             if (shard->offsets[p] != NULL) {

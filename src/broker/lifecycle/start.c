@@ -120,7 +120,7 @@ static enum esk_err start_loops(struct esk_broker *broker, struct esk_error *err
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         eski_metrics_start(&broker->shards[i]);
         esk_broker_tier_prepare(&broker->shards[i]);
-        esk_shard_start(broker->shards[i].log, eski_shard_step_done, &broker->shards[i]);
+        esk_log_shard_start(broker->shards[i].log, eski_shard_step_done, &broker->shards[i]);
     }
     enum esk_err err = wait_for_shards(broker) ? eski_reconcile_state(broker, error) : ESK_OK;
     if (err != ESK_OK) {
@@ -183,7 +183,7 @@ static void destroy(struct esk_broker *broker) {
 
 static void stop_run(struct esk_mail *mail) {
     struct esk_broker_shard *shard = ESK_CONTAINER(mail, struct esk_broker_shard, mail);
-    esk_shard_stop(shard->log, eski_shard_step_done, shard);
+    esk_log_shard_stop(shard->log, eski_shard_step_done, shard);
 }
 
 static enum esk_err failed_stop(struct esk_error *error) {
@@ -195,7 +195,7 @@ static enum esk_err close_journals(struct esk_broker *broker, struct esk_error *
     atomic_store(&broker->waiting, broker->shard_count);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         struct esk_broker_shard *shard = &broker->shards[i];
-        if (shard->log != NULL && esk_shard_is_open(shard->log)) {
+        if (shard->log != NULL && esk_log_shard_is_open(shard->log)) {
             eski_post(shard, &shard->mail, stop_run);
         } else {
             eski_shard_step_done(shard);
@@ -298,9 +298,9 @@ static void drain_run(struct esk_mail *mail) {
     esk_coordinator_terms_stop(shard);
     esk_queues_stop(shard);
     esk_rpc_shard_stop(shard);
-    esk_shard_end_waits(shard->log);
+    esk_log_shard_end_waits(shard->log);
     atomic_fetch_add(&shard->broker->operations, shard->operations);
-    atomic_fetch_add(&shard->broker->full, !esk_shard_has_space(shard->log));
+    atomic_fetch_add(&shard->broker->full, !esk_log_shard_has_space(shard->log));
     eski_shard_step_done(shard);
 }
 

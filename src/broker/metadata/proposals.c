@@ -73,7 +73,8 @@ static void give_slot(struct eski_changes *changes) {
             .late = entry_late,
         };
         eski_operation_begin(shard0);
-        esk_partition_submit(esk_shard_find(shard0->log, ESK_CATALOGUE_GROUP), &changes->submit);
+        esk_partition_submit(esk_log_shard_find(shard0->log, ESK_CATALOGUE_GROUP),
+                             &changes->submit);
     } else if (changes->slot_timer.run == NULL) {
         changes->slot_timer.run = slot_missed;
         esk_timer_start(shard0->loop, &changes->slot_timer,

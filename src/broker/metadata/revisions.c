@@ -128,13 +128,13 @@ static void add_payload(void *payloads, struct esk_slice payload) {
 static uint64_t topic_of_entry(const struct esk_catalogue_change *entry) {
     switch (entry->kind) {
     case ESK_CATALOGUE_TOPIC_DEFINED:
-        return entry->topic_defined.first_group;
+        return entry->topic_defined.topic_id;
     case ESK_CATALOGUE_PARTITIONS_ADDED:
-        return entry->partitions_added.first_group;
+        return entry->partitions_added.topic_id;
     case ESK_CATALOGUE_TOPIC_SETTINGS:
-        return entry->topic_settings.first_group;
+        return entry->topic_settings.topic_id;
     case ESK_CATALOGUE_TOPIC_DELETED:
-        return entry->topic_deleted.first_group;
+        return entry->topic_deleted.topic_id;
     default:
         return 0;
     }

@@ -49,7 +49,7 @@ static uint64_t first_offset_of(int64_t epoch) {
 
 static int32_t current_epoch(const struct esk_broker_shard *shard, uint32_t partition) {
     const struct esk_partition *log =
-        esk_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + (uint64_t)partition);
+        esk_log_shard_find(shard->log, ESK_FIRST_OFFSET_GROUP + (uint64_t)partition);
     return log != NULL ? esk_partition_leader_epoch(log) : -1;
 }
 

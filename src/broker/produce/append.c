@@ -39,8 +39,8 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
         return_result(append, err);
         return;
     }
-    struct esk_partition *partition =
-        esk_shard_find(eski_owner(append->home->broker, append->group_id)->log, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(
+        eski_owner(append->home->broker, append->group_id)->log, append->group_id);
     if (partition == NULL) {
         return_result(append, ESK_ERR_OUTCOME_UNKNOWN);
         return;
@@ -51,8 +51,8 @@ static void on_written(struct esk_submit *submit, enum esk_err err) {
 
 static void append_run(struct esk_mail *mail) {
     struct esk_append *append = ESK_CONTAINER(mail, struct esk_append, mail);
-    struct esk_partition *partition =
-        esk_shard_find(eski_owner(append->home->broker, append->group_id)->log, append->group_id);
+    struct esk_partition *partition = esk_log_shard_find(
+        eski_owner(append->home->broker, append->group_id)->log, append->group_id);
     if (partition == NULL) {
         append->err = eski_missing_partition(append->home);
         eski_post(append->home, mail, append_back);

@@ -248,7 +248,7 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
     while (share->at < collection->name_count && looked < WINDOWS_PER_ITERATION) {
         struct esk_producer_view views[VIEWS];
         uint64_t id = collection->names[share->at].id;
-        size_t count = esk_shard_producer_views(shard->log, id, share->from, views, VIEWS);
+        size_t count = esk_log_shard_producer_views(shard->log, id, share->from, views, VIEWS);
         add_views(share, views, count);
         looked += count + 1;
         share->from += count;
@@ -263,7 +263,7 @@ static enum eski_visited collect_some(struct eski_visits *visits, struct esk_bro
         return ESKI_VISIT_AGAIN;
     }
     esk_buffer_init(&share->idempotent);
-    esk_shard_producer_states(shard->log, PRODUCER_MAX, &share->idempotent);
+    esk_log_shard_producer_states(shard->log, PRODUCER_MAX, &share->idempotent);
     return ESKI_VISIT_DONE;
 }
 
@@ -295,7 +295,7 @@ static void copy_topics(struct collection *collection) {
     while (esk_map_next(topics, &position, NULL, &value)) {
         const struct esk_topic *topic = value;
         collection->topics[collection->topic_count++] =
-            (struct topic){topic->first_group, topic->groups, esk_text_copy(topic->name)};
+            (struct topic){topic->topic_id, topic->groups, esk_text_copy(topic->name)};
         if (topic->groups.added != 0) {
             collection->topics[collection->topic_count++] =
                 (struct topic){topic->groups.added, topic->groups, esk_text_copy(topic->name)};

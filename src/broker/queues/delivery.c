@@ -133,7 +133,7 @@ static void on_read(struct esk_consume *consume, enum esk_err err) {
         esk_broker_inflate(delivery->shard, consume);
         return;
     }
-    if (topic == NULL || topic->first_group != item->topic_id) {
+    if (topic == NULL || topic->topic_id != item->topic_id) {
         err = eski_unknown_topic(item->topic, &consume->error);
     } else if (err == ESK_OK) {
         delivery->items[delivery->item].log_start = consume->start_offset;

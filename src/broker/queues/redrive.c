@@ -357,7 +357,7 @@ static enum esk_err find_letter_topic(struct eski_redrive *redrive, struct esk_e
     if (err != ESK_OK || topic == NULL) {
         return err ? err : eski_unknown_topic(name, error);
     }
-    redrive->letter_topic = topic->first_group;
+    redrive->letter_topic = topic->topic_id;
     return request->cursor.partition < topic->partition_count
                ? ESK_OK
                : eski_unknown_partition(name, request->cursor.partition, error);

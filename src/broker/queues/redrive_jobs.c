@@ -16,7 +16,7 @@ static void advance(struct eski_redrive *redrive);
 bool eski_redrive_lacks_topic(struct eski_redrive *redrive, struct esk_slice name, uint64_t id) {
     const struct esk_topic *topic = eski_serving_topic(redrive->shard, name);
     struct esk_error error;
-    return (topic == NULL || topic->first_group != id) &&
+    return (topic == NULL || topic->topic_id != id) &&
            eski_redrive_fails(
                redrive,
                esk_fail(&error, ESK_ERR_CONFLICT,
@@ -180,7 +180,7 @@ static void check_letter(struct eski_redrive *redrive, struct eski_page_item *it
     const struct esk_topic *topic = eski_serving_topic(redrive->shard, letter->topic);
     const struct esk_topic *of_group = find_in_group(redrive, letter);
     bool is_replaced = topic != NULL && letter->topic_id.size > 0 && !has_id_of(letter, topic);
-    item->topic = topic != NULL ? topic->first_group : 0;
+    item->topic = topic != NULL ? topic->topic_id : 0;
     if (!esk_caller_may(caller, ESK_ACTION_READ, letter->topic) ||
         !esk_caller_may(caller, ESK_ACTION_WRITE, letter->topic)) {
         leave_unsent(redrive, item, ESKI_LETTER_FORBIDDEN,

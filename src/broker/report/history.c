@@ -36,7 +36,7 @@ static void record_flushes(struct eski_history_recorder *recorder,
     struct esk_histogram recent = {0};
     for (uint32_t i = 0; i < broker->shard_count; i++) {
         esk_histogram_add(&recent,
-                          &esk_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns);
+                          &esk_log_shard_metrics(broker->shards[i].log)->journal.flush_duration_ns);
     }
     esk_histogram_subtract(&recent, &recorder->flushes);
     esk_histogram_add(&recorder->flushes, &recent);

@@ -64,7 +64,7 @@ static void measure_catalogue(const struct esk_broker_shard *shard, struct esk_l
 
 void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_usage *usage) {
     const struct esk_classic_host *members = &shard->coordinator->classic_host;
-    const struct esk_shard_metrics *log = esk_shard_metrics(shard->log);
+    const struct esk_log_shard_metrics *log = esk_log_shard_metrics(shard->log);
     if (shard->index == 0) {
         measure_catalogue(shard, usage);
         usage[ESK_LIMIT_FETCH_MEMORY] = esk_fetch_memory(shard->broker);
@@ -74,7 +74,7 @@ void eski_limits_measure(const struct esk_broker_shard *shard, struct esk_limit_
     esk_limit_keep_fullest(&usage[ESK_LIMIT_PRODUCER_MEMORY], esk_counter_get(&log->producer_bytes),
                            eski_producer_memory_max(shard->broker));
     keep_fullest(&usage[ESK_LIMIT_KAFKA_PRODUCER_MEMORY],
-                 esk_shard_producer_state_usage(shard->log));
+                 esk_log_shard_producer_state_usage(shard->log));
     esk_limit_keep_fullest(&usage[ESK_LIMIT_MEMBER_MEMORY], members->bytes, members->bytes_max);
     esk_limit_keep_fullest(&usage[ESK_LIMIT_GROUP_MEMBERS], 0, ESK_GROUP_MEMBERS_MAX);
     keep_fullest(&usage[ESK_LIMIT_TRANSACTIONAL_ID_MEMORY], eski_transactional_id_memory(shard));

@@ -11,7 +11,7 @@
 static uint64_t memory_used(const struct esk_broker *broker) {
     uint64_t used = atomic_load_explicit(&broker->fetch_bytes, memory_order_relaxed);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
-        const struct esk_shard_metrics *log = esk_shard_metrics(broker->shards[i].log);
+        const struct esk_log_shard_metrics *log = esk_log_shard_metrics(broker->shards[i].log);
         used += atomic_load_explicit(&broker->shards[i].memory_used, memory_order_relaxed);
         used += esk_counter_get(&log->tail_bytes) + esk_counter_get(&log->cached_bytes) +
                 esk_counter_get(&log->producer_bytes);

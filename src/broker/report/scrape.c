@@ -422,7 +422,7 @@ static void add_held(struct job *job, const struct esk_consumer_group_state *sta
         struct esk_topic *topic = eski_serving_topic(job->shard, held.name);
         for (uint32_t i = 0; topic != NULL && i < held.partition_count; i++) {
             uint32_t p = esk_consumer_partition(&held, i);
-            struct esk_committed read = {.topic = topic->first_group, .partition = p};
+            struct esk_committed read = {.topic = topic->topic_id, .partition = p};
             if (p < topic->partition_count && !esk_consumer_group_reads(state, read.topic) &&
                 esk_u64_map_put(seen, esk_partition_group(&topic->groups, p), topic) == NULL) {
                 add_commit(job, read, true);
@@ -656,12 +656,12 @@ static void register_read_paths(struct esk_broker_shard *shard) {
     };
     for (size_t path = 0; path < ESK_READ_PATHS; path++) {
         esk_metrics_add(shard->metrics, ESK_METRIC_STORAGE_READS_TOTAL, &names[path],
-                        &esk_shard_metrics(shard->log)->reads[path]);
+                        &esk_log_shard_metrics(shard->log)->reads[path]);
     }
 }
 
 void eski_metrics_start(struct esk_broker_shard *shard) {
-    const struct esk_shard_metrics *metrics = esk_shard_metrics(shard->log);
+    const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(shard->log);
     static const char *const policy[] = {"delete"};
     static const char *const compact[] = {"compact"};
     static const char *const journal[] = {"journal"};

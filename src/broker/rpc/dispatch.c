@@ -66,7 +66,7 @@ static void dispatch_run(struct esk_mail *mail) {
     struct esk_rpc *rpc = dispatch->rpc;
     struct esk_partition *partition = dispatch->target == ESKI_RPC_TO_NODE
                                           ? NULL
-                                          : esk_shard_find(rpc->server->log, rpc->group_id);
+                                          : esk_log_shard_find(rpc->server->log, rpc->group_id);
     dispatch->is_serving = true;
     dispatch->was_served = may_serve(dispatch, partition);
     if (dispatch->was_served) {

@@ -131,14 +131,14 @@ enum esk_err eski_tier_find_abandoned(struct eski_tier_manager *tier_manager,
         .location = {tier_manager->tier, *owner, &tier_manager->shard0->broker->storage, group_id}};
     struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &operation->arena},
                                 .request = ESKI_TIER_RPC_MANIFEST};
-    struct esk_manifest_copy copy = {0};
+    struct esk_uploaded_manifest copy = {0};
     enum esk_err err = list_store(tier_manager, &search);
     if (err == ESK_OK && stored_count(&search) > 0) {
         err = eski_tier_manager_call(tier_manager, &rpc, &operation->error);
     }
     search.is_known = esk_alloc_zeroed(stored_count(&search) + 1, sizeof(bool));
     if (err == ESK_OK && rpc.answer.size > 0 &&
-        (err = esk_manifest_copy_decode(rpc.answer, &copy, &operation->error)) == ESK_OK) {
+        (err = esk_uploaded_manifest_decode(rpc.answer, &copy, &operation->error)) == ESK_OK) {
         mark_manifest_known(&search, copy.manifest);
         esk_manifest_destroy(copy.manifest);
     }

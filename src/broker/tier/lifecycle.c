@@ -115,7 +115,7 @@ static bool poll_topic(struct eski_tier_shard *tier_shard, const struct esk_topi
     uint32_t count = config.is_listed || topic->config.tiered ? topic->partition_count : 0;
     for (; ++*steps < STEPS_PER_ITERATION && tier_shard->partition < count;
          tier_shard->partition++) {
-        struct esk_partition *partition = esk_shard_find(
+        struct esk_partition *partition = esk_log_shard_find(
             tier_shard->shard->log, esk_partition_group(&topic->groups, tier_shard->partition));
         if (partition != NULL) {
             config.owner.partition = tier_shard->partition;

@@ -13,19 +13,20 @@
  * manifest under its own prefix. The earlier cluster's manifest is then still valid. */
 enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_state *tier_state,
                                 const struct esk_remote_owner *owner, struct esk_buffer *bytes,
-                                struct esk_manifest_copy *copy, struct esk_error *error) {
+                                struct esk_uploaded_manifest *copy, struct esk_error *error) {
     enum esk_err err = ESK_ERR_NOT_FOUND;
     uint64_t serial;
     for (size_t i = 0; i < eski_tier_state_cluster_count(tier_state) && err == ESK_ERR_NOT_FOUND;
          i++) {
-        err = esk_tier_get_copy(
+        err = esk_tier_get_manifest(
             tier, esk_remote_manifest_path(eski_tier_state_cluster(tier_state, i), owner), &serial,
             bytes, error);
     }
-    return err ? err : esk_manifest_copy_decode(esk_buffer_slice(bytes), copy, error);
+    return err ? err : esk_uploaded_manifest_decode(esk_buffer_slice(bytes), copy, error);
 }
 
-void esk_manifest_describe(const struct esk_manifest_copy *copy, struct esk_recovered_log *log) {
+void esk_manifest_describe(const struct esk_uploaded_manifest *copy,
+                           struct esk_recovered_log *log) {
     uint64_t end = copy->manifest->end_offset;
     log->end_offset = end > copy->start_offset ? end : copy->start_offset;
     log->start_offset = esk_manifest_item_at(copy->manifest, copy->start_offset) != NULL
@@ -36,7 +37,7 @@ void esk_manifest_describe(const struct esk_manifest_copy *copy, struct esk_reco
         count > 0 ? esk_manifest_aborted_at(copy->aborted, count - 1).marker_offset + 1 : 0;
 }
 
-enum esk_err esk_manifest_entries(struct esk_manifest_copy copy,
+enum esk_err esk_manifest_entries(struct esk_uploaded_manifest copy,
                                   enum esk_err (*submit)(void *context, struct esk_block *payload),
                                   void *context, struct esk_error *error) {
     enum esk_err err = ESK_OK;
@@ -49,7 +50,7 @@ enum esk_err esk_manifest_entries(struct esk_manifest_copy copy,
     }
     struct esk_buffer bytes = {0};
     copy.aborted.size = 0;
-    esk_manifest_copy_encode(&copy, &bytes);
+    esk_uploaded_manifest_encode(&copy, &bytes);
     struct esk_manifest_entry entry = {.verb = ESK_MANIFEST_RESTORED,
                                        .bytes = esk_buffer_slice(&bytes)};
     if (err == ESK_OK && bytes.size > ESK_ENTRY_BYTES_MAX / 2) {

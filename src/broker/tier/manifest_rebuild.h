@@ -13,15 +13,15 @@
  * ESK_ERR_NOT_FOUND. Blocks. `copy` points into `bytes`. */
 enum esk_err esk_manifest_fetch(struct esk_tier *tier, const struct esk_tier_state *tier_state,
                                 const struct esk_remote_owner *owner, struct esk_buffer *bytes,
-                                struct esk_manifest_copy *copy, struct esk_error *error);
+                                struct esk_uploaded_manifest *copy, struct esk_error *error);
 
 /* Sets the log's start_offset, end_offset and markers_end_offset to what the manifest covers. */
-void esk_manifest_describe(const struct esk_manifest_copy *copy, struct esk_recovered_log *log);
+void esk_manifest_describe(const struct esk_uploaded_manifest *copy, struct esk_recovered_log *log);
 
 /* Creates the log entries that give an empty partition this manifest, after esk_manifest_inherit.
  * `submit` takes ownership of each payload, and an error from it ends the call. Returns
  * ESK_ERR_TOO_LARGE if the manifest does not fit in an entry. */
-enum esk_err esk_manifest_entries(struct esk_manifest_copy copy,
+enum esk_err esk_manifest_entries(struct esk_uploaded_manifest copy,
                                   enum esk_err (*submit)(void *context, struct esk_block *payload),
                                   void *context, struct esk_error *error);
 

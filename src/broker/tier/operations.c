@@ -82,12 +82,12 @@ static enum esk_err disown_ancestor(struct esk_tier *tier, struct esk_uuid ances
                                     struct esk_error *error) {
     enum esk_err err = eski_claim_write(tier, ancestor, atomic_load(&tier->claim), error);
     if (err == ESK_OK) {
-        err = esk_tier_delete_copy(tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_CATALOGUE),
-                                   error);
+        err = esk_tier_delete_manifest(
+            tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_CATALOGUE), error);
     }
     return err ? err
-               : esk_tier_delete_copy(tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_COMMITS),
-                                      error);
+               : esk_tier_delete_manifest(
+                     tier, esk_remote_cluster_path(ancestor, ESK_REMOTE_COMMITS), error);
 }
 
 static enum esk_err adopt_objects(struct eski_tier_manager *tier_manager,

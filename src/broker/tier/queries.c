@@ -138,13 +138,13 @@ static enum esk_err visit_page(const struct walk *walk, const struct esk_manifes
 
 static enum esk_err walk_list(struct eski_tier_manager *tier_manager,
                               struct esk_tier_operation *operation, uint64_t group_id) {
-    struct esk_manifest_copy copy;
+    struct esk_uploaded_manifest copy;
     enum esk_err err;
     struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &operation->arena},
                                 .request = ESKI_TIER_RPC_MANIFEST};
     if ((err = eski_tier_manager_call(tier_manager, &rpc, &operation->error)) != ESK_OK ||
         rpc.answer.size == 0 ||
-        (err = esk_manifest_copy_decode(rpc.answer, &copy, &operation->error)) != ESK_OK) {
+        (err = esk_uploaded_manifest_decode(rpc.answer, &copy, &operation->error)) != ESK_OK) {
         return err;
     }
     const struct esk_manifest_items *items = &copy.manifest->items;

@@ -85,7 +85,7 @@ static enum esk_err submit_manifest_entry(void *context, struct esk_block *paylo
 /* Submits the manifest, then reads back the resume offset. An earlier, interrupted restore may have
  * chosen a different offset, which stays in effect. */
 static enum esk_err submit_copy(struct eski_restore *restore, uint64_t group_id,
-                                struct esk_manifest_copy copy, struct esk_recovered_log *log) {
+                                struct esk_uploaded_manifest copy, struct esk_recovered_log *log) {
     struct eski_tier_rpc rpc = {.rpc.group_id = group_id, .request = ESKI_TIER_RPC_STATS};
     enum esk_err err = esk_manifest_entries(
         copy, submit_manifest_entry, &(struct destination){restore, group_id}, restore->error);
@@ -103,7 +103,7 @@ static enum esk_err restore_partition(struct eski_restore *restore, struct esk_r
                                       struct esk_recovered_log *log) {
     struct esk_tier *tier = restore->tier_manager->tier;
     struct esk_buffer old = {0}, inherited = {0};
-    struct esk_manifest_copy copy = {0};
+    struct esk_uploaded_manifest copy = {0};
     uint64_t bytes, count;
     enum esk_err err =
         may_have_list ? eski_restore_get_manifest(restore, &owner, &old, &copy) : ESK_ERR_NOT_FOUND;
@@ -125,13 +125,13 @@ static enum esk_err restore_partition(struct eski_restore *restore, struct esk_r
         restore->operation->object_count += count;
         restore->operation->bytes += bytes;
         restore->operation->empty_count += count == 0;
-        esk_manifest_copy_encode(&copy, &inherited);
+        esk_uploaded_manifest_encode(&copy, &inherited);
         err = submit_copy(restore, group_id, copy, log);
     }
     if (err == ESK_OK && may_have_list) {
-        err = esk_tier_put_copy(tier,
-                                esk_remote_manifest_path(restore->catalogue_view.cluster, &owner),
-                                0, esk_buffer_slice(&inherited), restore->error);
+        err = esk_tier_put_manifest(
+            tier, esk_remote_manifest_path(restore->catalogue_view.cluster, &owner), 0,
+            esk_buffer_slice(&inherited), restore->error);
     }
     esk_manifest_destroy(copy.manifest);
     esk_buffer_fini(&old);
@@ -174,7 +174,7 @@ static enum esk_err restore_topic(struct eski_restore *restore, const struct esk
         return err;
     }
     restore->operation->topic_count++;
-    esk_u64_map_put(&restore->topic_ids, old->first_group, (void *)(uintptr_t)topic.groups.first);
+    esk_u64_map_put(&restore->topic_ids, old->topic_id, (void *)(uintptr_t)topic.groups.first);
     return ESK_OK;
 }
 
@@ -267,10 +267,10 @@ static enum esk_err visit_commits(struct eski_restore *restore,
  * committed ones. */
 static enum esk_err read_commits(struct eski_restore *restore) {
     uint64_t time_ms;
-    enum esk_err err =
-        esk_tier_get_copy(restore->tier_manager->tier,
-                          esk_remote_cluster_path(restore->operation->cluster, ESK_REMOTE_COMMITS),
-                          &time_ms, &restore->commits, restore->error);
+    enum esk_err err = esk_tier_get_manifest(
+        restore->tier_manager->tier,
+        esk_remote_cluster_path(restore->operation->cluster, ESK_REMOTE_COMMITS), &time_ms,
+        &restore->commits, restore->error);
     return err && err != ESK_ERR_NOT_FOUND ? err : visit_commits(restore, record_commits);
 }
 

@@ -7,7 +7,8 @@
 
 enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
                                        const struct esk_remote_owner *owner,
-                                       struct esk_buffer *bytes, struct esk_manifest_copy *copy) {
+                                       struct esk_buffer *bytes,
+                                       struct esk_uploaded_manifest *copy) {
     return esk_manifest_fetch(restore->tier_manager->tier, &restore->lineage, owner, bytes, copy,
                               restore->error);
 }
@@ -63,13 +64,13 @@ enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,
 static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t group_id,
                                      uint64_t *end) {
     struct esk_arena arena;
-    struct esk_manifest_copy copy = {0};
+    struct esk_uploaded_manifest copy = {0};
     esk_arena_init(&arena, 0);
     struct eski_tier_rpc rpc = {.rpc = {.group_id = group_id, .arena = &arena},
                                 .request = ESKI_TIER_RPC_MANIFEST};
     enum esk_err err = eski_tier_manager_call(restore->tier_manager, &rpc, restore->error);
     if (err == ESK_OK && rpc.answer.size > 0) {
-        err = esk_manifest_copy_decode(rpc.answer, &copy, restore->error);
+        err = esk_uploaded_manifest_decode(rpc.answer, &copy, restore->error);
     }
     const struct esk_manifest *manifest = copy.manifest;
     for (size_t i = 0; manifest != NULL && i < manifest->items.count; i++) {
@@ -90,7 +91,7 @@ static enum esk_err get_restored_end(struct eski_restore *restore, uint64_t grou
 static enum esk_err check_manifest_beyond(struct eski_restore *restore, const struct esk_topic *old,
                                           uint32_t partition, uint64_t end) {
     struct esk_buffer bytes = {0};
-    struct esk_manifest_copy copy = {0};
+    struct esk_uploaded_manifest copy = {0};
     enum esk_err err = eski_restore_get_manifest(
         restore, &(struct esk_remote_owner){old->uuid, partition}, &bytes, &copy);
     end = end > copy.start_offset ? end : copy.start_offset;

@@ -41,7 +41,8 @@ static inline bool eski_restore_has_manifests(const struct eski_restore *restore
  * neither the source nor an ancestor has one. */
 enum esk_err eski_restore_get_manifest(struct eski_restore *restore,
                                        const struct esk_remote_owner *owner,
-                                       struct esk_buffer *bytes, struct esk_manifest_copy *copy);
+                                       struct esk_buffer *bytes,
+                                       struct esk_uploaded_manifest *copy);
 /* Counts and logs the partition as incomplete if the store has an object that begins at end_offset,
  * the manifest's end. If end_offset is 0, any object counts. */
 enum esk_err eski_restore_count_unlisted(struct eski_restore *restore,

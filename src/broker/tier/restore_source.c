@@ -11,8 +11,8 @@ static enum esk_err get_catalogue(struct eski_restore *restore, const char *clus
     struct esk_remote_path path = {0};
     uint64_t time_ms;
     esk_remote_path_append(&path, "%.*s" ESK_REMOTE_CATALOGUE, ESK_UUID_TEXT_BYTES - 1, cluster);
-    enum esk_err err = esk_tier_get_copy(restore->tier_manager->tier, path, &time_ms,
-                                         &restore->entries, restore->error);
+    enum esk_err err = esk_tier_get_manifest(restore->tier_manager->tier, path, &time_ms,
+                                             &restore->entries, restore->error);
     restore->operation->copied_ms =
         err == ESK_OK ? (int64_t)time_ms : restore->operation->copied_ms;
     return err;

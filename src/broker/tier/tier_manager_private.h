@@ -122,7 +122,7 @@ enum esk_err eski_tier_manager_claim(struct eski_tier_manager *tier_manager,
 enum esk_err eski_claim_write(struct esk_tier *tier, struct esk_uuid cluster, uint64_t claim,
                               struct esk_error *error);
 
-/* --- Periodic tasks that need a valid claim (metadata_copies.c, deleted_topics.c) --- */
+/* --- Periodic tasks that need a valid claim (metadata_uploads.c, deleted_topics.c) --- */
 
 /* Uploads the copies of the catalogue and the committed offsets, if they have changed. */
 enum esk_err eski_tier_manager_copy(struct eski_tier_manager *tier_manager,

@@ -52,7 +52,7 @@ static enum eski_visited retain(struct eski_visits *visits, struct esk_broker_sh
     }
     share->retention.done = retained;
     share->retention.everything = true;
-    esk_shard_run_retention(shard->log, &share->retention);
+    esk_log_shard_run_retention(shard->log, &share->retention);
     return ESKI_VISIT_WAITS;
 }
 
@@ -63,7 +63,7 @@ static enum eski_visited compact(struct eski_visits *visits, struct esk_broker_s
     }
     share->compaction.done = compacted;
     share->compaction.everything = true;
-    esk_shard_run_compaction(shard->log, &share->compaction);
+    esk_log_shard_run_compaction(shard->log, &share->compaction);
     return ESKI_VISIT_WAITS;
 }
 

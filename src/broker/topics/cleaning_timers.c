@@ -28,7 +28,7 @@ static void retention_due(struct esk_timer *timer) {
     struct esk_broker_shard *shard = ESK_CONTAINER(timer, struct esk_broker_shard, retention_timer);
     shard->retention_pass.done = retained;
     eski_operation_begin(shard);
-    esk_shard_run_retention(shard->log, &shard->retention_pass);
+    esk_log_shard_run_retention(shard->log, &shard->retention_pass);
 }
 
 static void compacted(struct esk_compaction_pass *pass) {
@@ -44,7 +44,7 @@ static void compaction_due(struct esk_timer *timer) {
         ESK_CONTAINER(timer, struct esk_broker_shard, compaction_timer);
     shard->compaction_pass.done = compacted;
     eski_operation_begin(shard);
-    esk_shard_run_compaction(shard->log, &shard->compaction_pass);
+    esk_log_shard_run_compaction(shard->log, &shard->compaction_pass);
 }
 
 void eski_cleaning_start(struct esk_broker_shard *shard) {

@@ -161,12 +161,10 @@ static void take_next_step(struct esk_timer *timer) {
     }
 }
 
-void eski_topic_cleanup_start(struct esk_broker_shard *shard0, uint64_t first_group) {
+void eski_topic_cleanup_start(struct esk_broker_shard *shard0, uint64_t topic_id) {
     struct cleanup *cleanup = esk_alloc(sizeof(*cleanup));
-    *cleanup = (struct cleanup){.shard0 = shard0,
-                                .topic = first_group,
-                                .has_commits = true,
-                                .timer = {.run = take_next_step}};
+    *cleanup = (struct cleanup){
+        .shard0 = shard0, .topic = topic_id, .has_commits = true, .timer = {.run = take_next_step}};
     eski_operation_begin(shard0);
     take_next_step(&cleanup->timer);
 }

@@ -14,8 +14,8 @@ static bool is_equal(enum esk_setting_id id, const struct esk_setting_values *le
                : left->of[id].number == right->of[id].number;
 }
 
-enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
-                                                const struct esk_setting_values *values) {
+enum esk_setting_id esk_mirrored_settings_compare(struct esk_slice stored,
+                                                  const struct esk_setting_values *values) {
     struct esk_setting_values old;
     ESK_ASSERT(esk_setting_values_read(stored, &old, NULL) == ESK_OK);
     enum esk_setting_id id = 0;
@@ -35,7 +35,7 @@ static enum esk_err check_client(const struct esk_topic *topic,
         ESK_ASSERT(esk_setting_values_read(entry->topic_settings.settings, &values, NULL) ==
                    ESK_OK);
         enum esk_setting_id id =
-            esk_copied_settings_compare(esk_topic_stored_settings(topic), &values);
+            esk_mirrored_settings_compare(esk_topic_stored_settings(topic), &values);
         copied = id < ESK_SETTING_COUNT ? esk_topic_settings[id].name : NULL;
     }
     return copied == NULL ? ESK_OK
@@ -68,7 +68,7 @@ enum esk_err esk_mirrored_topic_decide(const struct esk_catalogue *catalogue,
     esk_catalogue_encode(creation, entry);
     *entry = (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_MIRROR_TOPIC,
-        .mirror_topic = {.first_group = entry->topic_defined.first_group,
+        .mirror_topic = {.topic_id = entry->topic_defined.topic_id,
                          .mirror = operation->mirror_id,
                          .phase = ESK_MIRROR_FOLLOWING,
                          .source_uuid_high = esk_uuid_high(operation->source_uuid),

@@ -8,8 +8,8 @@
 #include "catalogue/catalogue.h"
 
 /* Returns the first copied setting that differs, or ESK_SETTING_COUNT. `stored` must be valid. */
-enum esk_setting_id esk_copied_settings_compare(struct esk_slice stored,
-                                                const struct esk_setting_values *values);
+enum esk_setting_id esk_mirrored_settings_compare(struct esk_slice stored,
+                                                  const struct esk_setting_values *values);
 
 /* Checks the entry that was built for the operation, and returns ESK_ERR_POLICY or ESK_ERR_CONFLICT
  * if it breaks a rule. A mirror's creation becomes an entry mirror_topic that borrows `creation`.

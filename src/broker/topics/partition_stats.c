@@ -26,7 +26,7 @@ static enum eski_visited collect_local_rows(struct eski_visits *visits,
         if (eski_owner(shard->broker, row->group_id) != shard) {
             continue;
         }
-        const struct esk_partition *partition = esk_shard_find(shard->log, row->group_id);
+        const struct esk_partition *partition = esk_log_shard_find(shard->log, row->group_id);
         row->is_found = partition != NULL;
         if (partition != NULL) {
             esk_partition_stats(partition, &row->stats);

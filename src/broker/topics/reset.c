@@ -142,7 +142,7 @@ void esk_broker_offset_reset(struct esk_broker_shard *shard, struct esk_offset_r
     job->reset = reset;
     reset->groups = 0;
     reset->error.code = ESK_OK;
-    job->topic = topic == NULL ? 0 : topic->first_group;
+    job->topic = topic == NULL ? 0 : topic->topic_id;
     job->description.name = reset->topic;
     job->description.done = described;
     esk_broker_topic_describe(shard, &job->description); /* Fails for an unknown topic. */

@@ -47,7 +47,7 @@ static enum eski_visited scrub_shard(struct eski_visits *visits, struct esk_brok
         return ESKI_VISIT_DONE;
     }
     *part = (struct shard_scrub){.pass.done = shard_scrubbed, .visits = visits, .shard = shard};
-    esk_shard_run_scrub(shard->log, &part->pass);
+    esk_log_shard_run_scrub(shard->log, &part->pass);
     return ESKI_VISIT_WAITS;
 }
 

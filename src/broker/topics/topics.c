@@ -207,7 +207,7 @@ static enum esk_err decide_creation(struct topic_job *job, const struct esk_topi
                                           operation->partition_count};
     entry->kind = ESK_CATALOGUE_TOPIC_DEFINED;
     entry->topic_defined = (struct esk_catalogue_topic_defined){
-        .first_group = job->next_group,
+        .topic_id = job->next_group,
         .partition_count = operation->partition_count,
         .uuid_high = esk_uuid_high(operation->uuid),
         .uuid_low = esk_uuid_low(operation->uuid),
@@ -262,7 +262,7 @@ static enum esk_err decide_configuration(struct topic_job *job, const struct esk
     }
     *entry = (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
-        .topic_settings = {topic->first_group, esk_buffer_slice(&job->settings)}};
+        .topic_settings = {topic->topic_id, esk_buffer_slice(&job->settings)}};
     return err;
 }
 
@@ -277,11 +277,10 @@ static enum esk_err decide_growth(struct topic_job *job, const struct esk_topic 
     if (count > topic->groups.count) {
         uint64_t added = topic->groups.added != 0 ? topic->groups.added : job->next_group;
         job->made =
-            (struct esk_topic_groups){topic->first_group, added, topic->groups.first_count, count};
+            (struct esk_topic_groups){topic->topic_id, added, topic->groups.first_count, count};
         job->led = topic->groups.count;
-        *entry =
-            (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
-                                          .partitions_added = {topic->first_group, added, count}};
+        *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_PARTITIONS_ADDED,
+                                               .partitions_added = {topic->topic_id, added, count}};
     }
     return check_partition_count(count, error);
 }
@@ -291,7 +290,7 @@ static enum esk_err decide_deletion(struct topic_job *job, const struct esk_topi
     (void)job;
     (void)error;
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_TOPIC_DELETED,
-                                           .topic_deleted = {topic->first_group}};
+                                           .topic_deleted = {topic->topic_id}};
     return ESK_OK;
 }
 

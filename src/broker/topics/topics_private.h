@@ -9,7 +9,7 @@
 
 /* Starts to remove everything that is left of a deleted topic (deletion.c). Called in shard 0's
  * loop, after the catalogue has marked the topic as deleted. */
-void eski_topic_cleanup_start(struct esk_broker_shard *shard0, uint64_t first_group);
+void eski_topic_cleanup_start(struct esk_broker_shard *shard0, uint64_t topic_id);
 void eski_topic_cleanup_start_all(struct esk_broker_shard *shard0);
 /* Drops a deleted topic's committed offsets from one offset partition. */
 extern const struct esk_rpc_kind eski_topic_drop_rpc;

@@ -104,7 +104,7 @@ static void answer_from_state(struct eski_transaction_driver *driver,
     esk_list_remove(&request->link);
     request->err = err;
     request->read_barrier = (struct esk_read_barrier){.done = on_barrier_done};
-    esk_partition_read_barrier(esk_shard_find(driver->shard->log, request->rpc.group_id),
+    esk_partition_read_barrier(esk_log_shard_find(driver->shard->log, request->rpc.group_id),
                                &request->read_barrier);
 }
 

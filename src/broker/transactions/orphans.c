@@ -104,7 +104,7 @@ static void find_suspects(struct eski_orphans *orphans) {
     struct esk_buffer found = {0};
     size_t position = 0;
     for (const struct esk_partition *partition;
-         (partition = esk_shard_next_partition(orphans->shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(orphans->shard->log, &position)) != NULL;) {
         if (esk_partition_group_id(partition) != ESK_CATALOGUE_GROUP &&
             esk_partition_leads(partition)) {
             add_suspects_of(orphans, partition, &found);
@@ -126,7 +126,7 @@ static void find_suspects(struct eski_orphans *orphans) {
 }
 
 static bool is_still_open(const struct esk_broker_shard *shard, const struct esk_orphan *orphan) {
-    const struct esk_partition *partition = esk_shard_find(shard->log, orphan->group_id);
+    const struct esk_partition *partition = esk_log_shard_find(shard->log, orphan->group_id);
     if (partition == NULL || !esk_partition_leads(partition)) {
         return false;
     }

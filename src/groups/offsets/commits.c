@@ -141,7 +141,7 @@ size_t esk_commits_omit_local(const struct esk_commits *commits, struct esk_comm
     for (size_t i = 0; i < count; i++) {
         const struct esk_committed *old =
             esk_commits_find(commits, changes[i].topic, changes[i].partition);
-        if (old == NULL || old->retention_ms == ESK_COMMIT_COPIED) {
+        if (old == NULL || old->retention_ms == ESK_COMMIT_MIRRORED) {
             changes[kept++] = changes[i];
         }
     }

@@ -10,9 +10,9 @@
 #define ESK_COMMIT_METADATA_BYTES_MAX 4096 /* Kafka's offset.metadata.max.bytes */
 /* As the offset of a change, this removes the partition's committed offset. */
 #define ESK_NO_COMMIT UINT64_MAX
-#define ESK_COMMIT_KEPT 0       /* As retention_ms: the committed offset never expires. */
-#define ESK_COMMIT_EXPIRES (-1) /* As retention_ms: the broker's offset retention applies. */
-#define ESK_COMMIT_COPIED (-2)  /* As retention_ms: a mirror copied it, and it never expires. */
+#define ESK_COMMIT_KEPT 0        /* As retention_ms: the committed offset never expires. */
+#define ESK_COMMIT_EXPIRES (-1)  /* As retention_ms: the broker's offset retention applies. */
+#define ESK_COMMIT_MIRRORED (-2) /* As retention_ms: a mirror copied it, and it never expires. */
 /* As retention_ms: a copy whose topic was promoted by time_ms, and which then expires like
  * ESK_COMMIT_EXPIRES. It needs ESK_LEVEL_4. */
 #define ESK_COMMIT_PROMOTED (-3)

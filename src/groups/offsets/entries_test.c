@@ -50,7 +50,7 @@ static void check_topic_created(const char *path, int64_t segment_ms) {
     assert_int_equal(esk_catalogue_decode(esk_slice(bytes, size), &change, &error), ESK_OK);
     assert_int_equal(change.kind, ESK_CATALOGUE_TOPIC_CREATED);
     const struct esk_catalogue_topic_created *created = &change.topic_created;
-    assert_true(created->first_group == 0x1122334455667788);
+    assert_true(created->topic_id == 0x1122334455667788);
     assert_int_equal(created->partition_count, 10000);
     assert_true(esk_slice_equal(created->name, esk_slice_text("orders.v1")));
     assert_int_equal(created->retention_ms, 604800000);
@@ -80,7 +80,7 @@ static void topic_configured_has_its_golden_bytes(void **state) {
         struct esk_catalogue_change change;
         assert_int_equal(esk_catalogue_decode(esk_slice(bytes, size), &change, NULL), ESK_OK);
         assert_int_equal(change.kind, ESK_CATALOGUE_TOPIC_CONFIGURED);
-        assert_int_equal(change.topic_configured.first_group, 17);
+        assert_int_equal(change.topic_configured.topic_id, 17);
         assert_int_equal(change.topic_configured.segment_ms, versions[i].segment_ms);
     }
 }

@@ -46,7 +46,7 @@ void esk_topic_directory_refresh(struct esk_topic_directory **directory,
     for (size_t at = 0; esk_map_next(&catalogue->by_name, &at, NULL, &value);) {
         const struct esk_topic *topic = value;
         fingerprint +=
-            topic->serving ? topic_fingerprint(topic->first_group, topic->partition_count) : 0;
+            topic->serving ? topic_fingerprint(topic->topic_id, topic->partition_count) : 0;
     }
     if (*directory != NULL && (*directory)->fingerprint == fingerprint) {
         return;
@@ -60,8 +60,8 @@ void esk_topic_directory_refresh(struct esk_topic_directory **directory,
         const struct esk_topic *topic = value;
         if (topic->serving) {
             esk_topic_directory_add(
-                *directory, (struct esk_listed_topic){topic->first_group, topic->partition_count,
-                                                      name, topic->uuid, false});
+                *directory, (struct esk_listed_topic){topic->topic_id, topic->partition_count, name,
+                                                      topic->uuid, false});
         }
     }
 }

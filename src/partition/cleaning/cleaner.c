@@ -38,12 +38,12 @@ static void on_checkpoint(struct esk_partition *partition) {
     }
 }
 
-static void stop(struct esk_shard *shard) {
+static void stop(struct esk_log_shard *shard) {
     eski_retention_stop(shard);
     eski_compaction_stop(shard);
 }
 
-static bool runs(const struct esk_shard *shard) {
+static bool runs(const struct esk_log_shard *shard) {
     return eski_retention_runs(shard) || shard->cleaning->compaction.running != NULL;
 }
 

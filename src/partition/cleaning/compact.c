@@ -18,7 +18,7 @@
 /* How long a pass waits for a partition's checkpoint before it continues without it: 2 s. */
 #define TIMEOUT_NS UINT64_C(2000000000)
 
-static struct eski_compaction *running(const struct esk_shard *shard) {
+static struct eski_compaction *running(const struct esk_log_shard *shard) {
     return (struct eski_compaction *)shard->cleaning->compaction.running;
 }
 
@@ -32,7 +32,7 @@ void eski_compact_post_removals(struct eski_compaction *compaction) {
     }
 }
 
-bool eski_compaction_defers(struct esk_shard *shard, struct esk_partition_removal *removal) {
+bool eski_compaction_defers(struct esk_log_shard *shard, struct esk_partition_removal *removal) {
     struct eski_compaction *compaction = running(shard);
     if (compaction == NULL || !compaction->working || !eski_is_removed(compaction->partition)) {
         return false;
@@ -52,7 +52,7 @@ void eski_compact_partition_done(struct eski_compaction *compaction) {
     struct esk_partition *partition = compaction->partition;
     if (partition->replica != NULL &&
         (partition->producers.transactions.aborted.count > 0 ||
-         esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) &&
+         esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) &&
         !eski_is_removed(partition) &&
         (eski_compact_is_turn_to_report(partition) || compaction->pass.everything)) {
         partition->replica->has_cleaned_news = true;
@@ -87,7 +87,7 @@ static bool needs_checkpoint(const struct esk_partition *partition) {
 /* Starts compacting a partition. With `everything`, first waits for its sealed segments to be
  * checkpointed. */
 static void begin_partition(struct eski_compaction *compaction, struct esk_partition *partition) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     eski_partition_retain(partition);
     compaction->partition = partition;
     for (size_t i = 0; i < partition->segment_count; i++) {
@@ -133,7 +133,7 @@ static void count_io(struct eski_compaction *compaction) {
                     atomic_exchange_explicit(&compaction->pace.io_bytes, 0, memory_order_relaxed));
 }
 
-static struct eski_compaction_load measure_load(const struct esk_shard *shard) {
+static struct eski_compaction_load measure_load(const struct esk_log_shard *shard) {
     struct eski_compaction_load load = {
         .compactable_bytes = esk_counter_get(&shard->metrics.compactable_bytes),
         .io_bytes = esk_counter_get(&shard->metrics.compaction_io_bytes)};
@@ -144,7 +144,7 @@ static struct eski_compaction_load measure_load(const struct esk_shard *shard) {
 }
 
 static void set_pace(struct eski_compaction *compaction) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     count_io(compaction);
     const struct eski_compaction_load load = measure_load(shard);
     eski_compaction_pacer_update(&compaction->pacer, &load);
@@ -159,7 +159,7 @@ static void set_pace(struct eski_compaction *compaction) {
 
 static void watch(struct esk_timer *timer) {
     struct eski_compaction *compaction = ESK_CONTAINER(timer, struct eski_compaction, pass.timer);
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     uint64_t now = esk_loop_now_ns(shard->loop);
     set_pace(compaction);
     esk_timer_start(shard->loop, &compaction->pass.timer, now + WATCH_NS);
@@ -174,7 +174,7 @@ static void watch(struct esk_timer *timer) {
     }
 }
 
-void eski_compaction_stop(struct esk_shard *shard) {
+void eski_compaction_stop(struct esk_log_shard *shard) {
     struct eski_compaction *compaction = running(shard);
     if (compaction != NULL) {
         atomic_store_explicit(&compaction->pace.stop, true, memory_order_relaxed);
@@ -259,7 +259,7 @@ const struct eski_pass_kind eski_compaction_kind = {
     .answer = answer,
 };
 
-void esk_shard_run_compaction(struct esk_shard *shard, struct esk_compaction_pass *pass) {
+void esk_log_shard_run_compaction(struct esk_log_shard *shard, struct esk_compaction_pass *pass) {
     pass->segments_compacted = pass->records_removed = pass->bytes_freed = 0;
     eski_pass_request(&shard->cleaning->compaction, shard, &pass->link);
 }

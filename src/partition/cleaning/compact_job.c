@@ -35,7 +35,7 @@ static void remove_files(struct eski_compaction *compaction) {
 }
 
 /* Borrows as much of what the map needs beyond the shard's own memory as no other shard has. */
-static uint64_t borrow_memory(const struct esk_shard_options *options, uint64_t needed_bytes) {
+static uint64_t borrow_memory(const struct esk_log_shard_options *options, uint64_t needed_bytes) {
     if (options->spare_key_map_bytes == NULL || needed_bytes <= options->key_map_bytes) {
         return 0;
     }
@@ -49,7 +49,7 @@ static uint64_t borrow_memory(const struct esk_shard_options *options, uint64_t 
 }
 
 static enum esk_err make_map(struct eski_compaction *compaction) {
-    const struct esk_shard_options *options = &compaction->pass.shard->options;
+    const struct esk_log_shard_options *options = &compaction->pass.shard->options;
     const struct esk_compaction_input *last = &compaction->inputs[compaction->input_count - 1];
     uint64_t keys_max = last->end_offset - compaction->from;
     compaction->borrowed_bytes = borrow_memory(options, esk_key_map_bytes(keys_max));
@@ -131,7 +131,7 @@ static void work_run(struct esk_mail *mail) {
 }
 
 void eski_compact_work(struct eski_compaction *compaction, enum eski_compact_step step) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     if (shard->cleaning->compactor == NULL) {
         shard->cleaning->compactor = esk_worker_create(shard->platform, "cleaner", 1);
     }

@@ -64,7 +64,7 @@ static void round_finished(struct eski_compaction *compaction) {
  * all passes. */
 static uint64_t tombstones_stay_from(const struct esk_partition *partition) {
     bool waits_for_replicas = partition->replica != NULL &&
-                              esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR) &&
+                              esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR) &&
                               !ESK_MUTATED(TOMBSTONE_GOES_EARLY);
     return waits_for_replicas ? partition->replica->all_cleaned_offset : UINT64_MAX;
 }
@@ -214,7 +214,7 @@ static bool choose_range(struct eski_compaction *compaction, int64_t now_ms) {
 }
 
 void eski_compact_plan(struct eski_compaction *compaction) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     int64_t now_ms = esk_partition_time_ms(compaction->partition);
     compaction->again = compaction->is_short_of_space = compaction->has_skipped = false;
     eski_compaction_count_backlog(compaction->partition);
@@ -325,7 +325,7 @@ struct eski_segment *eski_segments_adopt(struct esk_partition *partition, size_t
 
 static void swap(struct eski_compaction *compaction, size_t first) {
     struct esk_partition *partition = compaction->partition;
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     struct esk_compaction_result *result = &compaction->result;
     const struct esk_segment_summary *summary = &result->summary;
     uint64_t freed =
@@ -387,7 +387,7 @@ static bool are_dropped(const struct eski_compaction *compaction) {
 
 static void notify(struct eski_compaction *compaction, enum esk_err err,
                    const struct esk_error *error) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     if (err == ESK_ERR_IO) {
         eski_shard_fail(shard, error);
     } else if (err != ESK_OK && err != ESK_ERR_UNAVAILABLE &&
@@ -414,7 +414,7 @@ static void report_damage(const struct eski_compaction *compaction) {
 }
 
 void eski_compact_done(struct eski_compaction *compaction) {
-    struct esk_shard *shard = compaction->pass.shard;
+    struct esk_log_shard *shard = compaction->pass.shard;
     struct esk_partition *partition = compaction->partition;
     compaction->again =
         are_dropped(compaction) || (compaction->again && compaction->step == ESKI_COMPACT_FINISH);

@@ -10,10 +10,10 @@
 
 static void walk(struct esk_mail *mail) {
     struct eski_pass *pass = ESK_CONTAINER(mail, struct eski_pass, mail);
-    struct esk_shard *shard = pass->shard;
+    struct esk_log_shard *shard = pass->shard;
     size_t end = pass->next + PARTITIONS_PER_ITERATION;
     while (pass->next < pass->count && pass->next < end && !eski_cleaning_is_stopping(shard)) {
-        struct esk_partition *partition = esk_shard_find(shard, pass->group_ids[pass->next++]);
+        struct esk_partition *partition = esk_log_shard_find(shard, pass->group_ids[pass->next++]);
         if (partition != NULL && !pass->passes->kind->visit(pass, partition)) {
             return;
         }
@@ -30,7 +30,7 @@ void eski_pass_walk_on(struct eski_pass *pass) {
     esk_post(&pass->shard->loop->executor, &pass->mail);
 }
 
-static void start_pass(struct eski_passes *passes, struct esk_shard *shard) {
+static void start_pass(struct eski_passes *passes, struct esk_log_shard *shard) {
     struct eski_pass *pass = esk_alloc_zeroed(1, passes->kind->size);
     size_t position = 0;
     void *partition;
@@ -52,7 +52,7 @@ static void start_pass(struct eski_passes *passes, struct esk_shard *shard) {
     eski_pass_walk_on(pass);
 }
 
-void eski_pass_request(struct eski_passes *passes, struct esk_shard *shard,
+void eski_pass_request(struct eski_passes *passes, struct esk_log_shard *shard,
                        struct esk_link *asked) {
     eski_assert_in_loop(shard);
     esk_list_append(&passes->waiting, asked);
@@ -63,7 +63,7 @@ void eski_pass_request(struct eski_passes *passes, struct esk_shard *shard,
 
 void eski_pass_finish(struct eski_pass *pass) {
     struct eski_passes *passes = pass->passes;
-    struct esk_shard *shard = pass->shard;
+    struct esk_log_shard *shard = pass->shard;
     /* A separate list, so that a request made from a callback waits for the next pass. */
     struct esk_link served;
     struct esk_link *link;

@@ -9,7 +9,7 @@
 /* The common state of a pass, and the first member of each kind's own struct. */
 struct eski_pass {
     struct eski_passes *passes;
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     /* Drives the iteration. While a visit is suspended, the pass's kind may use it. */
     struct esk_mail mail;
     struct esk_timer timer; /* For use by the pass's kind; stopped when the pass ends. */
@@ -33,13 +33,14 @@ struct eski_pass_kind {
 };
 
 /* Queues a request, and starts a pass unless one is running. */
-void eski_pass_request(struct eski_passes *passes, struct esk_shard *shard, struct esk_link *asked);
+void eski_pass_request(struct eski_passes *passes, struct esk_log_shard *shard,
+                       struct esk_link *asked);
 void eski_pass_walk_on(struct eski_pass *pass);
 /* Completes the pass's requests, frees the pass, and starts the next one if a request is
  * waiting. */
 void eski_pass_finish(struct eski_pass *pass);
 /* Returns whether cleaning must not start new work. */
-static inline bool eski_cleaning_is_stopping(const struct esk_shard *shard) {
+static inline bool eski_cleaning_is_stopping(const struct esk_log_shard *shard) {
     return shard->failed || shard->stopping || shard->no_waits;
 }
 
@@ -48,10 +49,10 @@ static inline bool eski_cleaning_is_stopping(const struct esk_shard *shard) {
 extern const struct eski_pass_kind eski_retention_kind;
 extern const struct eski_pass_kind eski_compaction_kind;
 void eski_log_start_applied(struct esk_partition *partition);
-bool eski_retention_runs(const struct esk_shard *shard);
-void eski_retention_stop(struct esk_shard *shard);
+bool eski_retention_runs(const struct esk_log_shard *shard);
+void eski_retention_stop(struct esk_log_shard *shard);
 /* Makes the running pass end soon, without waiting for it. */
-void eski_compaction_stop(struct esk_shard *shard);
+void eski_compaction_stop(struct esk_log_shard *shard);
 void eski_compaction_on_checkpoint(struct esk_partition *partition);
 
 #endif

@@ -14,8 +14,8 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "partition/cleaning/tier_retention_private.h"
-#include "partition/copy.h"
 #include "partition/log/raft/raft.h"
+#include "partition/mirrored.h"
 
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ struct dropped {
 struct removal {
     struct esk_mail mail;
     struct esk_partition *partition;
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     struct dropped *files;
     size_t count;
     bool counted; /* The running pass waits for this job. */
@@ -62,11 +62,11 @@ struct entry {
     struct eski_retention *retention;
 };
 
-static struct eski_retention *running(const struct esk_shard *shard) {
+static struct eski_retention *running(const struct esk_log_shard *shard) {
     return (struct eski_retention *)shard->cleaning->retention.running;
 }
 
-bool eski_retention_runs(const struct esk_shard *shard) {
+bool eski_retention_runs(const struct esk_log_shard *shard) {
     /* After a shard failure, submits never complete, so only an unfinished iteration counts as
      * running. */
     const struct eski_retention *retention = running(shard);
@@ -79,7 +79,7 @@ static void end_wait(struct eski_retention *retention) {
 }
 
 static void finish_if_done(struct eski_retention *retention) {
-    struct esk_shard *shard = retention->pass.shard;
+    struct esk_log_shard *shard = retention->pass.shard;
     if (retention->walked && retention->waiting == 0) {
         eski_ballast_shrink_if_idle(shard);
         esk_counter_add(&shard->metrics.cleanup_passes, 1);
@@ -89,7 +89,7 @@ static void finish_if_done(struct eski_retention *retention) {
 
 static void removed(struct esk_mail *mail) {
     struct removal *removal = ESK_CONTAINER(mail, struct removal, mail);
-    struct esk_shard *shard = removal->shard;
+    struct esk_log_shard *shard = removal->shard;
     ESK_REACHED(RETENTION);
     /* This may be a failed sync, which can have lost other writes too. */
     if (removal->err == ESK_ERR_IO) {
@@ -189,7 +189,7 @@ static void check_deletable(const struct esk_partition *partition,
 }
 
 void eski_log_start_applied(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     size_t count = droppable(partition);
     count -= held_for_senders(partition, count);
     if (count == 0 || shard->journal == NULL || partition->is_repairing) {
@@ -398,7 +398,7 @@ static void wait_over(struct esk_timer *timer) {
     finish_if_done(retention);
 }
 
-void eski_retention_stop(struct esk_shard *shard) {
+void eski_retention_stop(struct esk_log_shard *shard) {
     struct eski_retention *retention = running(shard);
     if (retention != NULL) {
         esk_timer_start(shard->loop, &retention->pass.timer, esk_loop_now_ns(shard->loop));
@@ -477,7 +477,7 @@ const struct eski_pass_kind eski_retention_kind = {
     .answer = answer,
 };
 
-void esk_shard_run_retention(struct esk_shard *shard, struct esk_retention_pass *pass) {
+void esk_log_shard_run_retention(struct esk_log_shard *shard, struct esk_retention_pass *pass) {
     pass->segments_deleted = 0;
     pass->bytes_freed = 0;
     pass->open_segments = 0;

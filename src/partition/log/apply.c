@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "partition/log/tier.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 
 static void apply_batch(struct esk_partition *partition, struct eski_entry *entry) {
     struct eski_segment *segment = eski_active_segment(partition);
@@ -93,7 +93,7 @@ static enum esk_err apply_idempotent(struct esk_partition *partition, struct esk
 static enum esk_err apply_copied(struct esk_partition *partition, struct eski_entry *entry,
                                  struct esk_error *error) {
     enum esk_err err =
-        eski_copy_apply_batch(&partition->producers, &entry->entry, entry->block->size, error);
+        eski_mirrored_apply_batch(&partition->producers, &entry->entry, entry->block->size, error);
     if (err == ESK_OK) {
         apply_batch(partition, entry);
     }
@@ -103,7 +103,7 @@ static enum esk_err apply_copied(struct esk_partition *partition, struct eski_en
 static enum esk_err apply_copy_state(struct esk_partition *partition, const struct esk_entry *entry,
                                      struct esk_error *error) {
     uint64_t end_offset;
-    enum esk_err err = eski_copy_apply_state(&partition->producers, entry, &end_offset, error);
+    enum esk_err err = eski_mirrored_apply_state(&partition->producers, entry, &end_offset, error);
     if (err == ESK_OK && partition->next_offset == 0 && end_offset > 0) {
         eski_empty_log_move(partition, end_offset, end_offset);
     }
@@ -207,8 +207,8 @@ static bool fits(const struct esk_partition *partition, uint8_t kind) {
     case ESK_ENTRY_EXPIRE_PRODUCERS:
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
     case ESK_ENTRY_MANIFEST:
-    case ESK_ENTRY_COPIED_BATCH:
-    case ESK_ENTRY_COPY_STATE:
+    case ESK_ENTRY_MIRRORED_BATCH:
+    case ESK_ENTRY_MIRRORED_STATE:
         return partition->machine == NULL;
     default:
         return partition->machine != NULL && partition->machine->entry_kind == kind;
@@ -253,9 +253,9 @@ static enum esk_err apply_kind(struct esk_partition *partition, struct eski_entr
         return eski_manifest_apply(partition, &entry->entry, error);
     case ESK_ENTRY_KEEP_EMPTY_VALUES:
         return apply_empty_stays(partition, entry, error);
-    case ESK_ENTRY_COPIED_BATCH:
+    case ESK_ENTRY_MIRRORED_BATCH:
         return apply_copied(partition, entry, error);
-    case ESK_ENTRY_COPY_STATE:
+    case ESK_ENTRY_MIRRORED_STATE:
         return apply_copy_state(partition, &entry->entry, error);
     default:
         partition->machine_changed = true;

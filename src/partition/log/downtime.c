@@ -35,7 +35,7 @@ struct mark_write {
     struct esk_partition *partition;
 };
 
-static int64_t monotonic_ms(const struct esk_shard *shard) {
+static int64_t monotonic_ms(const struct esk_log_shard *shard) {
     return (int64_t)(esk_monotonic_ns(shard->platform) / ESK_NS_PER_MS);
 }
 
@@ -100,14 +100,14 @@ void eski_downtime_follow(struct esk_partition *partition, int64_t leader_ms) {
     }
 }
 
-bool eski_cluster_time(const struct esk_shard *shard, struct esk_time_bounds *now) {
+bool eski_cluster_time(const struct esk_log_shard *shard, struct esk_time_bounds *now) {
     int64_t now_ms = monotonic_ms(shard);
     *now = (struct esk_time_bounds){shard->cluster_time.earliest_ms + now_ms,
                                     shard->cluster_time.latest_ms + now_ms};
     return shard->knows_cluster_time;
 }
 
-void esk_shard_set_cluster_time(struct esk_shard *shard, struct esk_time_bounds offsets) {
+void esk_log_shard_set_cluster_time(struct esk_log_shard *shard, struct esk_time_bounds offsets) {
     eski_assert_in_loop(shard);
     shard->cluster_time = offsets;
     shard->knows_cluster_time = true;
@@ -129,7 +129,7 @@ static void mark_persisted(struct esk_journal_append *append) {
 static void mark_durable(struct esk_journal_append *append) {
     struct mark_write *write = ESK_CONTAINER(append, struct mark_write, append);
     struct esk_partition *partition = write->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     shard->admission.in_journal--;
     free(write);
     eski_partition_release(partition);
@@ -167,7 +167,7 @@ void eski_downtime_prepare_write(struct esk_partition *partition) {
 }
 
 int64_t eski_downtime_mark_wall_ms(const struct esk_partition *partition) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     struct esk_time_bounds now;
     /* The next start resumes with the same difference from the wall clock. */
     if (partition->downtime.is_open) {
@@ -177,7 +177,7 @@ int64_t eski_downtime_mark_wall_ms(const struct esk_partition *partition) {
         return now.latest_ms;
     }
     int64_t own_ms = esk_wall_ms(shard->platform);
-    bool is_flagged = esk_shard_has_level(shard, ESK_LEVEL_REPAIR) && own_ms > 0;
+    bool is_flagged = esk_log_shard_has_level(shard, ESK_LEVEL_REPAIR) && own_ms > 0;
     return is_flagged && !ESK_MUTATED(MARK_BY_OWN_CLOCK) ? -own_ms : own_ms;
 }
 

@@ -15,7 +15,7 @@
 #define ESKI_MARK_REBOOTED_MS (INT64_MAX / 2)
 
 struct esk_partition;
-struct esk_shard;
+struct esk_log_shard;
 
 struct eski_downtime {
     /* A majority may still confirm more downtime, which then advances the partition's clock. */
@@ -30,7 +30,7 @@ struct eski_downtime {
 
 /* Sets *now to the last time bounds that a majority confirmed, advanced by the monotonic clock.
  * Returns false if there was no confirmation since this process started. */
-bool eski_cluster_time(const struct esk_shard *shard, struct esk_time_bounds *now);
+bool eski_cluster_time(const struct esk_log_shard *shard, struct esk_time_bounds *now);
 
 /* Sets the partition's clock forward or back. Records that this process wrote, received or replayed
  * keep their age. */

@@ -11,13 +11,13 @@
 /* An index of this size is never thinned out. */
 #define THIN_BYTES_MIN 1024
 
-static uint64_t *total_of(struct esk_shard *shard, const struct eski_segment *segment) {
+static uint64_t *total_of(struct esk_log_shard *shard, const struct eski_segment *segment) {
     return esk_list_empty(&segment->loaded) ? &shard->indexes.growing_bytes
                                             : &shard->indexes.loaded_bytes;
 }
 
 /* Counts the index's present size, and makes it the most recently used. */
-static void count_index(struct esk_shard *shard, struct eski_segment *segment) {
+static void count_index(struct esk_log_shard *shard, struct eski_segment *segment) {
     struct eski_kept_indexes *indexes = &shard->indexes;
     *total_of(shard, segment) -= segment->counted_bytes;
     esk_list_remove(&segment->loaded);
@@ -31,14 +31,14 @@ static void count_index(struct esk_shard *shard, struct eski_segment *segment) {
 
 /* Every partition may have an equal share of the limit, so that a new segment is not left without
  * entries by the older ones. Growing indexes therefore take up to twice the limit. */
-static bool is_too_dense(const struct esk_shard *shard, const struct eski_segment *segment) {
+static bool is_too_dense(const struct esk_log_shard *shard, const struct eski_segment *segment) {
     uint64_t limit = shard->options.index_bytes_max;
     return shard->indexes.growing_bytes > limit && segment->counted_bytes > THIN_BYTES_MIN &&
            segment->counted_bytes * shard->partitions.count > limit;
 }
 
 /* May thin out the segment's index, so no worker may be sealing the segment. */
-static void enforce_limit(struct esk_shard *shard, struct eski_segment *segment) {
+static void enforce_limit(struct esk_log_shard *shard, struct eski_segment *segment) {
     struct eski_kept_indexes *indexes = &shard->indexes;
     count_index(shard, segment);
     if (shard->options.index_bytes_max == 0) {
@@ -55,7 +55,7 @@ static void enforce_limit(struct esk_shard *shard, struct eski_segment *segment)
     }
 }
 
-void eski_segment_index_batch(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_index_batch(struct esk_log_shard *shard, struct eski_segment *segment,
                               const struct esk_tail_batch *batch, uint64_t size) {
     if (!segment->index_ready || batch->segment_position < segment->indexed) {
         return;
@@ -68,7 +68,7 @@ void eski_segment_index_batch(struct esk_shard *shard, struct eski_segment *segm
     }
 }
 
-void eski_segment_take_index(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_take_index(struct esk_log_shard *shard, struct eski_segment *segment,
                              struct esk_index *index) {
     esk_index_fini(&segment->index);
     segment->index = *index;
@@ -78,13 +78,13 @@ void eski_segment_take_index(struct esk_shard *shard, struct eski_segment *segme
     enforce_limit(shard, segment);
 }
 
-void eski_segment_drop_index(struct esk_shard *shard, struct eski_segment *segment) {
+void eski_segment_drop_index(struct esk_log_shard *shard, struct eski_segment *segment) {
     esk_index_fini(&segment->index);
     segment->index_ready = false;
     count_index(shard, segment);
 }
 
-void eski_segment_touch_index(struct esk_shard *shard, struct eski_segment *segment) {
+void eski_segment_touch_index(struct esk_log_shard *shard, struct eski_segment *segment) {
     if (segment->stored) {
         enforce_limit(shard, segment);
     }

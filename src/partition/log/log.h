@@ -34,7 +34,7 @@
 #include "partition/log/write/write.h"
 
 /* Asserts that the caller runs in the shard's loop, unless the shard has not started yet. */
-static inline void eski_assert_in_loop(const struct esk_shard *shard) {
+static inline void eski_assert_in_loop(const struct esk_log_shard *shard) {
     ESK_ASSERT(!shard->started || esk_executor_is_current(&shard->loop->executor));
 }
 
@@ -52,7 +52,7 @@ static inline bool eski_is_flushed_concurrently(const struct esk_partition *part
 
 /* --- partition.c: creating partitions and maintaining their segment lists --- */
 
-struct esk_partition *eski_partition_create(struct esk_shard *shard,
+struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
                                             const struct esk_partition_spec *spec);
 void eski_partition_destroy(struct esk_partition *partition);
 void eski_partition_set_state(struct esk_partition *partition, enum eski_partition_state state);
@@ -71,7 +71,7 @@ void eski_segment_writer_track(struct esk_partition *partition, uint64_t journal
 void eski_segment_writer_track_tail(struct esk_partition *partition);
 /* Returns admitted bytes to the tail memory budget and to the ballast, after they were flushed to a
  * segment or dropped. */
-void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes);
+void eski_tail_bytes_release(struct esk_log_shard *shard, uint64_t bytes);
 /* Records a batch of `size` bytes, which its segment file already contains, as flushed. */
 void eski_batch_mark_written(struct esk_partition *partition, struct eski_segment *segment,
                              const struct esk_tail_batch *batch, uint64_t size);
@@ -96,28 +96,28 @@ void eski_segments_forget(struct esk_partition *partition, size_t from);
 void eski_partition_check_end(const struct esk_partition *partition);
 void eski_partition_check(const struct esk_partition *partition);
 /* Keeps the file open for later reads and flushes. Takes the reference. */
-void eski_segment_keep_file(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_keep_file(struct esk_log_shard *shard, struct eski_segment *segment,
                             struct esk_segment *file);
 /* Closes the segment's kept file, if any. Also frees the index of a `stored` segment. */
-void eski_segment_forget_file(struct esk_shard *shard, struct eski_segment *segment);
+void eski_segment_forget_file(struct esk_log_shard *shard, struct eski_segment *segment);
 
 /* --- index_memory.c: changing the segments' indexes within the shard's limit. Each function may
  * drop the index of another `stored` segment. --- */
 
 /* Adds a batch of `size` bytes, unless the index is not in memory or already covers the batch. */
-void eski_segment_index_batch(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_index_batch(struct esk_log_shard *shard, struct eski_segment *segment,
                               const struct esk_tail_batch *batch, uint64_t size);
 /* Takes over `index`, which covers all that is written, and leaves it empty. */
-void eski_segment_take_index(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_take_index(struct esk_log_shard *shard, struct eski_segment *segment,
                              struct esk_index *index);
-void eski_segment_drop_index(struct esk_shard *shard, struct eski_segment *segment);
+void eski_segment_drop_index(struct esk_log_shard *shard, struct eski_segment *segment);
 /* Records that the index was used, or that the segment has become `stored`. */
-void eski_segment_touch_index(struct esk_shard *shard, struct eski_segment *segment);
+void eski_segment_touch_index(struct esk_log_shard *shard, struct eski_segment *segment);
 
 /* --- snapshot.c: encoding and loading a partition's applied state --- */
 
 /* Returns the initial state of a group that is not in the journal. */
-struct esk_raft_group_state eski_first_state(const struct esk_shard *shard,
+struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
                                              const struct esk_partition_spec *spec);
 /* Resets indexes and offsets so that exactly the entries up to the checkpoint count as applied and
  * flushed. */
@@ -163,19 +163,19 @@ void eski_clock_bound_segments(struct esk_partition *partition);
 
 /* --- flush/segment_writer.c: scheduling tail flushes and checkpoints --- */
 
-void eski_segment_writer_init(struct esk_shard *shard);
-void eski_segment_writer_kick(struct esk_shard *shard);
+void eski_segment_writer_init(struct esk_log_shard *shard);
+void eski_segment_writer_kick(struct esk_log_shard *shard);
 /* Finishes and destroys an executed tail flush. Stores its checkpoint or handles its error. */
 enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush);
 /* Lets removals continue that waited for the concurrent flush that has just ended. */
 void eski_segment_writer_resume_removals(const struct esk_partition *partition);
 /* Records that a write must wait until checkpoints free memory or journal space. Returns
  * ESK_ERR_AGAIN. */
-enum esk_err eski_segment_writer_delay(struct esk_shard *shard);
+enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard);
 /* Requests a flush and a checkpoint of the partition's applied entries, on behalf of cleaning. */
 void eski_segment_writer_request_checkpoint(struct esk_partition *partition);
 /* Returns whether nothing is left to flush or checkpoint. */
-bool eski_segment_writer_is_idle(const struct esk_shard *shard);
+bool eski_segment_writer_is_idle(const struct esk_log_shard *shard);
 /* Stores the partition's state again if its clock mark is outdated, for use by the next start. */
 void eski_segment_writer_mark_clock(struct esk_partition *partition);
 /* Sets a follower's clock to the leader's time and stores a mark, if the two differ by more than
@@ -192,15 +192,15 @@ void eski_reads_end(struct esk_partition *partition, enum esk_err err);
 
 /* --- Reporting progress and failure to the shard's supervisor --- */
 
-static inline void eski_shard_fail(struct esk_shard *shard, const struct esk_error *error) {
+static inline void eski_shard_fail(struct esk_log_shard *shard, const struct esk_error *error) {
     shard->supervisor->fail(shard, error);
 }
 /* Lets the supervisor continue after any completion: waiting submits, the next flush, or a stop. */
-static inline void eski_shard_advance(struct esk_shard *shard) {
+static inline void eski_shard_advance(struct esk_log_shard *shard) {
     shard->supervisor->advance(shard);
 }
 /* Closes the journal when a stop has nothing left to wait for. */
-static inline void eski_shard_step_stop(struct esk_shard *shard) {
+static inline void eski_shard_step_stop(struct esk_log_shard *shard) {
     shard->supervisor->step_stop(shard);
 }
 

@@ -11,9 +11,9 @@ struct eski_partition_name {
 };
 
 /* Looks the name up by passing `context` to the shard's topic_of. */
-static inline struct eski_partition_name eski_partition_name_in(const struct esk_shard *shard,
+static inline struct eski_partition_name eski_partition_name_in(const struct esk_log_shard *shard,
                                                                 void *context, uint64_t group_id) {
-    const struct esk_shard_options *options = &shard->options;
+    const struct esk_log_shard_options *options = &shard->options;
     struct eski_partition_name name = {0};
     if (options->topic_of != NULL) {
         name.topic = options->topic_of(context, group_id, &name.partition);
@@ -21,7 +21,7 @@ static inline struct eski_partition_name eski_partition_name_in(const struct esk
     return name.topic != NULL ? name : (struct eski_partition_name){"(unknown)", 0};
 }
 
-static inline struct eski_partition_name eski_partition_name(const struct esk_shard *shard,
+static inline struct eski_partition_name eski_partition_name(const struct esk_log_shard *shard,
                                                              uint64_t group_id) {
     return eski_partition_name_in(shard, shard->options.peers_context, group_id);
 }

@@ -13,7 +13,7 @@
  * in the same loop iteration. */
 #define REAPED_PER_ITERATION 500
 
-struct esk_partition *eski_partition_create(struct esk_shard *shard,
+struct esk_partition *eski_partition_create(struct esk_log_shard *shard,
                                             const struct esk_partition_spec *spec) {
     struct esk_partition *partition = esk_alloc_zeroed(1, sizeof(*partition));
     partition->shard = shard;
@@ -51,7 +51,7 @@ void eski_partition_set_state(struct esk_partition *partition, enum eski_partiti
     partition->state = state;
 }
 
-static void segment_destroy(struct esk_shard *shard, struct eski_segment *segment) {
+static void segment_destroy(struct esk_log_shard *shard, struct eski_segment *segment) {
     if (segment->file != NULL) {
         esk_list_remove(&segment->recent);
         shard->files.count--;
@@ -83,7 +83,7 @@ static void forget_pending(struct esk_partition *partition) {
 }
 
 void eski_partition_destroy(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (partition->replica != NULL) {
         eski_replica_destroy(partition);
     }
@@ -155,7 +155,7 @@ bool eski_partition_is_indexed(const struct esk_partition *partition) {
     return true;
 }
 
-void eski_tail_bytes_release(struct esk_shard *shard, uint64_t bytes) {
+void eski_tail_bytes_release(struct esk_log_shard *shard, uint64_t bytes) {
     ESK_ASSERT(bytes <= shard->admission.tail_bytes);
     shard->admission.tail_bytes -= bytes;
     esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
@@ -248,7 +248,7 @@ void eski_segments_drop(struct esk_partition *partition, size_t count) {
 
 /* Closes a segment's cached open file. Also frees the index if the segment has a durable index
  * file, from which the index can be reloaded. */
-static void forget_file(struct esk_shard *shard, struct eski_segment *segment) {
+static void forget_file(struct esk_log_shard *shard, struct eski_segment *segment) {
     esk_list_remove(&segment->recent);
     esk_segment_release(segment->file);
     segment->file = NULL;
@@ -258,7 +258,7 @@ static void forget_file(struct esk_shard *shard, struct eski_segment *segment) {
     }
 }
 
-void eski_segment_forget_file(struct esk_shard *shard, struct eski_segment *segment) {
+void eski_segment_forget_file(struct esk_log_shard *shard, struct eski_segment *segment) {
     if (segment->file != NULL) {
         forget_file(shard, segment);
     }
@@ -283,7 +283,7 @@ struct eski_segment *eski_segments_replace(struct esk_partition *partition, size
     return segment;
 }
 
-void eski_segment_keep_file(struct esk_shard *shard, struct eski_segment *segment,
+void eski_segment_keep_file(struct esk_log_shard *shard, struct eski_segment *segment,
                             struct esk_segment *file) {
     if (segment->file != NULL) { /* A flush and a read opened the file concurrently. */
         esk_segment_release(file);
@@ -384,38 +384,39 @@ void esk_partition_stats(const struct esk_partition *partition, struct esk_parti
 
 /* --- Querying the shard and finding its partitions --- */
 
-bool esk_shard_has_space(const struct esk_shard *shard) {
+bool esk_log_shard_has_space(const struct esk_log_shard *shard) {
     enum esk_err err;
     return shard->journal == NULL || esk_journal_has_room(shard->journal, &err) ||
            err != ESK_ERR_NO_SPACE;
 }
 
-bool esk_shard_has_level(const struct esk_shard *shard, enum esk_feature_level level) {
+bool esk_log_shard_has_level(const struct esk_log_shard *shard, enum esk_feature_level level) {
     const atomic_uint *current = shard->options.feature_level;
     return current == NULL || atomic_load(current) >= (uint32_t)level;
 }
 
-bool esk_shard_is_open(const struct esk_shard *shard) {
+bool esk_log_shard_is_open(const struct esk_log_shard *shard) {
     return shard->journal != NULL || (shard->started && !shard->closing);
 }
 
-uint64_t esk_shard_unfinished_since_ns(const struct esk_shard *shard) {
+uint64_t esk_log_shard_unfinished_since_ns(const struct esk_log_shard *shard) {
     return shard->journal == NULL ? 0 : esk_journal_unfinished_since_ns(shard->journal);
 }
 
-struct esk_loop *esk_shard_loop(const struct esk_shard *shard) {
+struct esk_loop *esk_log_shard_loop(const struct esk_log_shard *shard) {
     return shard->loop;
 }
 
-struct esk_partition *esk_shard_find(const struct esk_shard *shard, uint64_t group_id) {
+struct esk_partition *esk_log_shard_find(const struct esk_log_shard *shard, uint64_t group_id) {
     return esk_u64_map_get(&shard->partitions, group_id);
 }
 
-struct esk_partition *esk_shard_next_partition(const struct esk_shard *shard, size_t *position) {
+struct esk_partition *esk_log_shard_next_partition(const struct esk_log_shard *shard,
+                                                   size_t *position) {
     void *partition;
     return esk_u64_map_next(&shard->partitions, position, NULL, &partition) ? partition : NULL;
 }
 
-const struct esk_shard_metrics *esk_shard_metrics(const struct esk_shard *shard) {
+const struct esk_log_shard_metrics *esk_log_shard_metrics(const struct esk_log_shard *shard) {
     return &shard->metrics;
 }

@@ -4,7 +4,7 @@
  * or the producer state. */
 #include "partition/log/log.h"
 
-struct esk_raft_group_state eski_first_state(const struct esk_shard *shard,
+struct esk_raft_group_state eski_first_state(const struct esk_log_shard *shard,
                                              const struct esk_partition_spec *spec) {
     uint64_t replica = spec->replica != 0 ? spec->replica : esk_replica_id(shard->options.node, 0);
     return (struct esk_raft_group_state){

@@ -85,7 +85,7 @@ struct eski_cleaned_state {
 };
 
 struct esk_partition {
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     uint64_t group_id;
     enum eski_partition_state state;
     uint32_t references;  /* Held by pending entries, jobs and reads. */
@@ -164,22 +164,22 @@ struct eski_cleaner {
     /* Called when a checkpoint of the partition has become durable. */
     void (*on_checkpoint)(struct esk_partition *partition);
     /* Makes cleaning stop waiting and finish soon. */
-    void (*stop)(struct esk_shard *shard);
-    bool (*runs)(const struct esk_shard *shard);
+    void (*stop)(struct esk_log_shard *shard);
+    bool (*runs)(const struct esk_log_shard *shard);
 };
 
 /* The callbacks through which the parts of the log (admission, submit, segment writer, ballast,
  * reads) report completed work. The parts call only lower layers directly, and the supervisor
  * decides what runs next. */
 struct eski_supervisor {
-    void (*room)(struct esk_shard *shard); /* Called when waiting submits may now fit. */
-    void (*advance)(struct esk_shard *shard);
-    void (*step_stop)(struct esk_shard *shard);
-    void (*fail)(struct esk_shard *shard, const struct esk_error *error);
+    void (*room)(struct esk_log_shard *shard); /* Called when waiting submits may now fit. */
+    void (*advance)(struct esk_log_shard *shard);
+    void (*step_stop)(struct esk_log_shard *shard);
+    void (*fail)(struct esk_log_shard *shard, const struct esk_error *error);
 };
 
-struct esk_shard {
-    struct esk_shard_options options;
+struct esk_log_shard {
+    struct esk_log_shard_options options;
     const struct eski_supervisor *supervisor;
     const struct eski_cleaner *cleaner;
     struct eski_cleaning *cleaning; /* The cleaner's private state. */
@@ -194,7 +194,7 @@ struct esk_shard {
     struct esk_executor *writer;
     struct esk_u64_map partitions;
     struct eski_producer_index producers;
-    struct esk_shard_metrics metrics;
+    struct esk_log_shard_metrics metrics;
 
     struct eski_write_admission admission;
     struct eski_segment_writer segment_writer;

@@ -23,7 +23,7 @@ struct job {
 
 static void on_stored(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_shard *shard = job->partition->shard;
+    struct esk_log_shard *shard = job->partition->shard;
     eski_partition_release(job->partition);
     free(job->summaries.items);
     free(job);
@@ -33,7 +33,7 @@ static void on_stored(struct esk_mail *mail) {
 
 static void store(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
-    struct esk_shard *shard = job->partition->shard;
+    struct esk_log_shard *shard = job->partition->shard;
     if (!atomic_load(&shard->files_stay)) {
         esk_summaries_store(shard->options.storage, job->partition->group_id, &job->summaries);
     }
@@ -42,10 +42,10 @@ static void store(struct esk_mail *mail) {
 }
 
 void eski_summaries_update(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (partition->segment_count <= SEGMENTS_MIN || eski_is_removed(partition) ||
         partition->state == ESKI_PARTITION_INSTALLING || shard->closing || shard->failed ||
-        !esk_shard_has_level(shard, ESK_LEVEL_4)) {
+        !esk_log_shard_has_level(shard, ESK_LEVEL_4)) {
         return;
     }
     size_t count = 0, lacking = 0;

@@ -39,8 +39,8 @@ static void restore_aborted(struct eski_transactions *transactions, struct esk_s
 /* Moves an empty log to the end of a restored manifest. */
 static enum esk_err restore_log(struct esk_partition *partition, struct esk_slice bytes,
                                 bool takes_manifest, struct esk_error *error) {
-    struct esk_manifest_copy copy;
-    enum esk_err err = esk_manifest_copy_decode(bytes, &copy, error);
+    struct esk_uploaded_manifest copy;
+    enum esk_err err = esk_uploaded_manifest_decode(bytes, &copy, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -155,8 +155,8 @@ struct esk_tier_stats esk_partition_tier_stats(const struct esk_partition *parti
 
 void esk_partition_encode_manifest(const struct esk_partition *partition, bool with_aborted,
                                    struct esk_buffer *out) {
-    struct esk_manifest_copy copy = {.start_offset = partition->log_start,
-                                     .manifest = eski_manifest_of(partition)};
+    struct esk_uploaded_manifest copy = {.start_offset = partition->log_start,
+                                         .manifest = eski_manifest_of(partition)};
     struct esk_buffer aborted = {0};
     if (copy.manifest == NULL) {
         return;
@@ -165,6 +165,6 @@ void esk_partition_encode_manifest(const struct esk_partition *partition, bool w
         eski_remote_aborted(partition, copy.start_offset, copy.manifest->end_offset, &aborted);
     }
     copy.aborted = esk_buffer_slice(&aborted);
-    esk_manifest_copy_encode(&copy, out);
+    esk_uploaded_manifest_encode(&copy, out);
     esk_buffer_fini(&aborted);
 }

@@ -5,8 +5,8 @@
 #include "partition/producers/producer_state.h"
 
 #include "base/assert.h"
-#include "partition/producers/copy.h"
 #include "partition/producers/manifest.h"
+#include "partition/producers/mirrored_state.h"
 
 #define TRAILER_BYTES 17 /* The size in version 1. */
 #define LONG_TRAILER_BYTES 25
@@ -99,7 +99,7 @@ void eski_windows_begin(struct eski_producers *producers, struct esk_buffer *buf
     producers->state_cursor = producers->states.next;
     eski_transactions_encode(&producers->transactions, buffer);
     eski_manifest_encode(producers, buffer);
-    eski_copy_encode(producers->copy, buffer);
+    eski_mirrored_encode(producers->copy, buffer);
     if (producers->empty_stays_from != UINT64_MAX) {
         esk_buffer_u32(buffer, EMPTY_STAYS_BYTES);
         esk_buffer_u8(buffer, EMPTY_STAYS_KIND);
@@ -194,7 +194,7 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
         return eski_manifest_decode(producers, bytes, error);
     }
     if (is_first_version && bytes.data[0] == ESKI_COPY_KIND) {
-        return eski_copy_decode(producers, bytes, error);
+        return eski_mirrored_decode(producers, bytes, error);
     }
     if (!is_first_version || bytes.data[0] != EMPTY_STAYS_KIND) {
         return window_decode(producers, bytes, error);

@@ -13,16 +13,16 @@ void eski_manifest_encode(const struct eski_producers *producers, struct esk_buf
         esk_buffer_u32(buffer, 0);
         esk_buffer_u8(buffer, ESKI_MANIFEST_KIND);
         esk_buffer_u8(buffer, 1);
-        esk_manifest_copy_encode(&(struct esk_manifest_copy){.manifest = producers->manifest},
-                                 buffer);
+        esk_uploaded_manifest_encode(
+            &(struct esk_uploaded_manifest){.manifest = producers->manifest}, buffer);
         esk_store_u32(buffer->data + start, (uint32_t)(buffer->size - start - 4));
     }
 }
 
 enum esk_err eski_manifest_decode(struct eski_producers *producers, struct esk_slice part,
                                   struct esk_error *error) {
-    struct esk_manifest_copy copy;
-    enum esk_err err = esk_manifest_copy_decode(
+    struct esk_uploaded_manifest copy;
+    enum esk_err err = esk_uploaded_manifest_decode(
         esk_slice(part.data + HEAD_BYTES, part.size - HEAD_BYTES), &copy, error);
     esk_manifest_destroy(producers->manifest);
     producers->manifest = copy.manifest;

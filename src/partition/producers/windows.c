@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 #include "tier/manifest.h"
 
 #include <stdlib.h>
@@ -120,7 +120,7 @@ bool eski_producers_reap(struct eski_producers *producers, size_t most) {
 void eski_producers_fini(struct eski_producers *producers) {
     eski_producers_reap(producers, SIZE_MAX);
     esk_manifest_destroy(producers->manifest);
-    eski_copy_destroy(producers->copy);
+    eski_mirrored_destroy(producers->copy);
     esk_u64_map_fini(&producers->by_id);
     esk_u64_map_fini(&producers->states_by_id);
     eski_transactions_fini(&producers->transactions);

@@ -46,7 +46,7 @@ struct eski_producers {
     struct esk_u64_map states_by_id;
     struct esk_link states; /* The least recently used state comes first. */
     struct esk_link *state_cursor;
-    struct eski_copy *copy; /* NULL unless the partition is or was mirrored (copy.h). */
+    struct eski_mirrored *copy; /* NULL unless the partition is or was mirrored (copy.h). */
     struct eski_transactions transactions;
     uint64_t aborted_bytes; /* The memory of the aborted transactions, as counted in `index`. */
     /* The first offset from a writer that distinguishes null from empty values; UINT64_MAX if none.
@@ -157,7 +157,8 @@ enum esk_err eski_producer_apply(struct eski_producers *producers, struct eski_s
 /* Returns whether the state includes no entry after applied_index. */
 bool eski_producers_covered(const struct eski_producers *producers, uint64_t applied_index);
 
-/* These implement esk_shard_producer_views and the related functions of partition/sequences.h. */
+/* These implement esk_log_shard_producer_views and the related functions of partition/sequences.h.
+ */
 size_t eski_producer_views(const struct eski_producer_index *index, uint64_t producer_id,
                            size_t from, struct esk_producer_view *views, size_t most);
 bool eski_producer_forget(struct eski_producer_index *index, uint64_t producer_id, size_t *budget);

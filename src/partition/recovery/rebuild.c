@@ -141,7 +141,7 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
 }
 
 static void warn_of_damage(const struct esk_partition *partition, const struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     const struct eski_partition_name name =
         eski_partition_name_in(shard, shard->options.salvage->naming_context, partition->group_id);
     ESK_LOG(shard->options.log, ESK_LOG_WARN, "rebuild-skipped-damage",
@@ -248,7 +248,7 @@ static void merge_aborted(struct eski_producers *producers, struct esk_slice sto
 }
 
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
-                                 const struct esk_manifest_copy *stored) {
+                                 const struct esk_uploaded_manifest *stored) {
     const struct esk_manifest *own = eski_manifest_of(partition);
     if (esk_manifest_item_at(stored->manifest, stored->start_offset) == NULL) {
         return false;
@@ -274,8 +274,8 @@ static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
 }
 
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
-                                        struct esk_manifest_copy *stored, uint64_t resume_offset,
-                                        struct esk_error *error) {
+                                        struct esk_uploaded_manifest *stored,
+                                        uint64_t resume_offset, struct esk_error *error) {
     struct eski_producers *producers = &partition->producers;
     struct eski_partition_recovery *recovery = partition->recovery;
     struct esk_manifest *manifest = stored->manifest;

@@ -353,7 +353,7 @@ static enum esk_err recover_snapshot(struct esk_partition *partition, struct esk
 /* Completes or discards a snapshot installation that the previous run left unfinished. That run may
  * have ended between a rename and its sync, so the folder is synced first. */
 static enum esk_err recover_install(struct esk_partition *partition, struct esk_error *error) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     const struct esk_storage *storage = shard->options.storage;
     enum esk_err err = shard->replicas.has_synced_names
                            ? ESK_OK
@@ -366,7 +366,7 @@ static enum esk_err recover_install(struct esk_partition *partition, struct esk_
 
 /* Validates a stored state. The state is intact, but may come from a broker with capabilities that
  * this broker lacks, such as replicas on other nodes. */
-static enum esk_err check_state(const struct esk_shard *shard,
+static enum esk_err check_state(const struct esk_log_shard *shard,
                                 const struct esk_raft_group_state *state, struct esk_error *error) {
     const struct esk_checkpoint *checkpoint = &state->checkpoint;
     if (esk_replica_node(state->replica) != shard->options.node ||
@@ -394,11 +394,11 @@ void eski_partition_recovery_end(struct esk_partition *partition) {
     }
 }
 
-enum esk_err esk_shard_recover_partition(struct esk_shard *shard,
-                                         const struct esk_partition_spec *spec,
-                                         const struct esk_raft_group_state *carried,
-                                         struct esk_partition **partition,
-                                         struct esk_error *error) {
+enum esk_err esk_log_shard_recover_partition(struct esk_log_shard *shard,
+                                             const struct esk_partition_spec *spec,
+                                             const struct esk_raft_group_state *carried,
+                                             struct esk_partition **partition,
+                                             struct esk_error *error) {
     struct esk_raft_group_state state = eski_first_state(shard, spec);
     uint64_t replica = state.replica;
     const struct esk_raft_group_state *known =

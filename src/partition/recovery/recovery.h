@@ -53,7 +53,7 @@ struct eski_partition_recovery {
 void eski_partition_recovery_end(struct esk_partition *partition);
 
 /* Truncates the last valid segment as struct eski_cut describes. Call it before anything is written
- * to that segment, but only after esk_shard_verify has found the journals complete, because the
+ * to that segment, but only after esk_log_shard_verify has found the journals complete, because the
  * truncated bytes might otherwise be the only copy. */
 enum esk_err eski_partition_cut(struct esk_partition *partition, struct esk_error *error);
 /* Finishes recovery after the replay: checks that no file is missing and removes stray files. */
@@ -63,9 +63,9 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
                                            struct esk_raft_group_state *state,
                                            struct esk_error *error);
 
-/* --- salvage.c: without esk_shard_options.salvage, these fail on damage or do nothing --- */
+/* --- salvage.c: without esk_log_shard_options.salvage, these fail on damage or do nothing --- */
 
-enum esk_err eski_journal_load(struct esk_shard *shard, struct esk_error *error);
+enum esk_err eski_journal_load(struct esk_log_shard *shard, struct esk_error *error);
 /* Adjusts `state`, as read from the journal, if the replica is lost or its files are damaged. */
 enum esk_err eski_salvage_state(struct esk_partition *partition,
                                 const struct esk_partition_spec *spec,

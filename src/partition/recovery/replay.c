@@ -47,7 +47,7 @@ enum esk_err eski_partition_checkpoint_all(struct esk_partition *partition,
 /* Reserves `size` bytes of ballast and returns false if that fails. A full disk must not prevent
  * the start, nor cause an allocation attempt for each entry, because a failing allocation may take
  * milliseconds. */
-static bool reserve_room(struct esk_shard *shard, uint32_t size) {
+static bool reserve_room(struct esk_log_shard *shard, uint32_t size) {
     struct esk_ballast *ballast = shard->options.storage->ballast;
     enum esk_err err = esk_ballast_take(ballast, size);
     if (err == ESK_ERR_AGAIN &&
@@ -60,7 +60,7 @@ static bool reserve_room(struct esk_shard *shard, uint32_t size) {
 /* Reserves memory and disk space for one more batch, flushing the oldest tails if necessary. */
 static enum esk_err make_room(struct esk_partition *partition, uint32_t size,
                               struct esk_error *error) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     enum esk_err err = ESK_OK;
     struct esk_deadline *oldest = NULL;
     /* A salvaged shard must not flush: a flush truncates files, which may hold more than the
@@ -87,7 +87,7 @@ static enum esk_err check_batch(const struct esk_partition *partition,
     /* Other kinds have a trailer, which eski_apply checks. */
     bool alone = entry->kind == ESK_ENTRY_BATCH;
     if ((alone && held_bytes != entry->payload.size) ||
-        header->record_count < (entry->kind == ESK_ENTRY_COPIED_BATCH ? 0 : 1) ||
+        header->record_count < (entry->kind == ESK_ENTRY_MIRRORED_BATCH ? 0 : 1) ||
         header->last_offset_delta < 0 || (uint64_t)header->base_offset != partition->next_offset) {
         return esk_fail(error, ESK_ERR_CORRUPT, "its batch begins at offset %lld, not %llu",
                         (long long)header->base_offset, (unsigned long long)partition->next_offset);
@@ -157,8 +157,8 @@ static enum esk_err keep_pending(struct esk_partition *partition, const struct e
 
 static enum esk_err replay_entry(void *context, uint64_t group_id, const struct esk_entry *entry,
                                  struct esk_error *error) {
-    struct esk_shard *shard = context;
-    struct esk_partition *partition = esk_shard_find(shard, group_id);
+    struct esk_log_shard *shard = context;
+    struct esk_partition *partition = esk_log_shard_find(shard, group_id);
     if (partition == NULL || partition->recovery->has_failed_to_load ||
         entry->index <= partition->durable_index) {
         /* The partition is deleted or failed to load, or an earlier pass replayed the entry. */
@@ -210,8 +210,8 @@ static enum esk_err replay_entry(void *context, uint64_t group_id, const struct 
     return ESK_OK;
 }
 
-enum esk_err esk_shard_replay(struct esk_shard *shard, uint64_t only_group,
-                              struct esk_error *error) {
+enum esk_err esk_log_shard_replay(struct esk_log_shard *shard, uint64_t only_group,
+                                  struct esk_error *error) {
     return esk_journal_recovery_replay(shard->recovery, only_group, replay_entry, shard, error);
 }
 
@@ -222,7 +222,7 @@ enum esk_err esk_shard_replay(struct esk_shard *shard, uint64_t only_group,
  * hold in a group that had other replicas: a snapshot installation may have left such files, and
  * the leader detects a loss there. */
 static enum esk_err verify(struct esk_partition *partition, struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     uint64_t snapshot_index = 0;
     enum esk_err err = ESK_OK;
     if (partition->machine != NULL) {
@@ -250,7 +250,7 @@ static enum esk_err verify(struct esk_partition *partition, struct esk_error *er
     return err == ESK_OK ? eski_salvage_check_replay(partition, error) : err;
 }
 
-enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *error) {
+enum esk_err esk_log_shard_verify(const struct esk_log_shard *shard, struct esk_error *error) {
     size_t position = 0;
     uint64_t group_id;
     void *value;
@@ -266,8 +266,9 @@ enum esk_err esk_shard_verify(const struct esk_shard *shard, struct esk_error *e
 
 /* --- Carrying partitions across a change in the number of shards --- */
 
-enum esk_err esk_shard_checkpoint_all(struct esk_shard *shard, struct esk_raft_group_state **states,
-                                      size_t *count, struct esk_error *error) {
+enum esk_err esk_log_shard_checkpoint_all(struct esk_log_shard *shard,
+                                          struct esk_raft_group_state **states, size_t *count,
+                                          struct esk_error *error) {
     struct esk_raft_group_state *all = esk_alloc_zeroed(shard->partitions.count + 1, sizeof(*all));
     size_t position = 0;
     size_t made = 0;
@@ -302,10 +303,11 @@ struct packed_entry {
     struct esk_entry entry;
 };
 
-void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffer *entries) {
+void esk_log_shard_pack_open_entries(const struct esk_log_shard *shard,
+                                     struct esk_buffer *entries) {
     const struct esk_partition *partition;
     size_t position = 0;
-    while ((partition = esk_shard_next_partition(shard, &position)) != NULL &&
+    while ((partition = esk_log_shard_next_partition(shard, &position)) != NULL &&
            !ESK_MUTATED(LAYOUT_DROPS_OPEN_ENTRIES)) {
         for (struct eski_pending_entry *pending = eski_pending_at(partition, partition->unapplied);
              pending != NULL; pending = eski_pending_at(partition, pending->link.next)) {
@@ -318,15 +320,15 @@ void esk_shard_pack_open_entries(const struct esk_shard *shard, struct esk_buffe
     }
 }
 
-enum esk_err esk_shard_unpack_open_entries(struct esk_shard *shard, struct esk_slice entries,
-                                           struct esk_error *error) {
+enum esk_err esk_log_shard_unpack_open_entries(struct esk_log_shard *shard,
+                                               struct esk_slice entries, struct esk_error *error) {
     enum esk_err err = ESK_OK;
     for (size_t at = 0; at < entries.size && err == ESK_OK;) {
         struct packed_entry packed;
         memcpy(&packed, entries.data + at, sizeof(packed));
         packed.entry.payload.data = entries.data + at + sizeof(packed);
         at += sizeof(packed) + packed.entry.payload.size;
-        struct esk_partition *partition = esk_shard_find(shard, packed.group_id);
+        struct esk_partition *partition = esk_log_shard_find(shard, packed.group_id);
         if (partition != NULL) {
             partition->recovery->cut.reference_index = packed.reference_index;
             esk_journal_recovery_add(shard->recovery, packed.group_id, &packed.entry);

@@ -77,8 +77,8 @@ enum esk_err eski_salvage_record_failure(struct esk_partition *partition, enum e
 
 /* --- Recovering a journal that may be damaged --- */
 
-enum esk_err eski_journal_load(struct esk_shard *shard, struct esk_error *error) {
-    const struct esk_shard_options *options = &shard->options;
+enum esk_err eski_journal_load(struct esk_log_shard *shard, struct esk_error *error) {
+    const struct esk_log_shard_options *options = &shard->options;
     enum esk_err err = esk_journal_recover(&options->journal, &shard->recovery, error);
     if (err == ESK_OK && options->has_journal && esk_journal_recovery_is_new(shard->recovery)) {
         esk_journal_recovery_destroy(shard->recovery);
@@ -99,16 +99,17 @@ enum esk_err eski_journal_load(struct esk_shard *shard, struct esk_error *error)
     return esk_journal_salvage(&options->journal, &shard->recovery, error);
 }
 
-bool esk_shard_is_salvaged(const struct esk_shard *shard) {
+bool esk_log_shard_is_salvaged(const struct esk_log_shard *shard) {
     return shard->is_salvaged;
 }
 
-bool esk_shard_stores_lost(const struct esk_shard *shard, uint64_t group_id) {
+bool esk_log_shard_stores_lost(const struct esk_log_shard *shard, uint64_t group_id) {
     const struct esk_raft_group_state *state = esk_journal_recovery_find(shard->recovery, group_id);
     return state != NULL && state->voted_for == ESK_VOTE_LOST;
 }
 
-bool esk_shard_stored_group(const struct esk_shard *shard, size_t index, uint64_t *group_id) {
+bool esk_log_shard_stored_group(const struct esk_log_shard *shard, size_t index,
+                                uint64_t *group_id) {
     if (index >= esk_journal_recovery_count(shard->recovery)) {
         return false;
     }
@@ -116,18 +117,18 @@ bool esk_shard_stored_group(const struct esk_shard *shard, size_t index, uint64_
     return true;
 }
 
-bool esk_shard_drops_entries(const struct esk_shard *shard) {
+bool esk_log_shard_drops_entries(const struct esk_log_shard *shard) {
     bool drops_entries = shard->is_salvaged;
     size_t position = 0;
     for (struct esk_partition *partition;
-         !drops_entries && (partition = esk_shard_next_partition(shard, &position)) != NULL;) {
+         !drops_entries && (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
         drops_entries = partition->recovery->is_from_files;
     }
     return drops_entries;
 }
 
-enum esk_err esk_shard_preserve_journal(const struct esk_shard *shard, const char *target,
-                                        struct esk_error *error) {
+enum esk_err esk_log_shard_preserve_journal(const struct esk_log_shard *shard, const char *target,
+                                            struct esk_error *error) {
     return esk_journal_recovery_preserve(shard->recovery, target, error);
 }
 
@@ -221,7 +222,7 @@ static uint64_t larger(uint64_t one, uint64_t other) {
  * journal entries, so that none of them is replayed. */
 static enum esk_err derive_state(struct esk_partition *partition, enum source source,
                                  struct esk_raft_group_state *state, struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     struct esk_checkpoint checkpoint = {.segment_limit_bytes = partition->settings.segment_bytes,
                                         .segment_timestamp_ms = -1};
     struct esk_segment_end end = {0};
@@ -268,7 +269,7 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
 enum esk_err eski_salvage_state(struct esk_partition *partition,
                                 const struct esk_partition_spec *spec,
                                 struct esk_raft_group_state *state, struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     const struct esk_salvage *salvage = shard->options.salvage;
     if (salvage == NULL) {
         return ESK_OK;
@@ -326,7 +327,7 @@ enum esk_err eski_salvage_check_files(struct esk_partition *partition, struct es
 }
 
 enum esk_err eski_salvage_check_replay(struct esk_partition *partition, struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     if (shard->options.salvage == NULL) {
         return ESK_OK;
     }

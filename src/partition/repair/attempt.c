@@ -6,7 +6,7 @@
  * it over the damage, and verifies it again. A place that no copy can supply stays as it is and the
  * attempt continues behind it, so two replicas with damage in different places repair each other.
  * If either side has compacted the segment, rewrite.c takes over. A copy in this node's lost/
- * folder is tried before all others (lost_copy.c).
+ * folder is tried before all others (from_set_aside.c).
  *
  * Jobs run on the shard's writer thread, which orders them with appends and removals. */
 #include "partition/repair/repair_private.h"
@@ -63,7 +63,7 @@ void eski_attempt_run(struct eski_repair_attempt *attempt,
 
 static enum esk_err close_files(struct eski_repair_attempt *attempt) {
     if (attempt->outcome == ESKI_REPAIR_FAILED && !attempt->file.is_snapshot) {
-        eski_mention_lost_copies(attempt);
+        eski_mention_set_aside(attempt);
     }
     esk_rewriter_destroy(attempt->rewriter);
     if (attempt->io != NULL) {
@@ -89,7 +89,7 @@ static void forget_damaged_state(struct eski_repair_attempt *attempt) {
 
 static void destroy_attempt(struct eski_repair_attempt *attempt) {
     struct esk_partition *partition = attempt->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (attempt->has_patched || attempt->had_bad_header || attempt->had_bad_index ||
         attempt->adds_checksums) {
         forget_damaged_state(attempt);
@@ -139,7 +139,7 @@ static void reindexed(struct eski_repair_attempt *attempt) {
 
 bool eski_lacks_header_checksums(const struct eski_segment_read *io) {
     return io->revision > 0 && io->index.count > 0 && io->index.head_count == 0 &&
-           esk_shard_has_level(io->shard, ESK_LEVEL_REPAIR);
+           esk_log_shard_has_level(io->shard, ESK_LEVEL_REPAIR);
 }
 
 static void finish_segment(struct eski_repair_attempt *attempt) {
@@ -296,7 +296,7 @@ static void repair_batch(struct eski_repair_attempt *attempt) {
     confirm(attempt, attempt->error.text);
     attempt->matched.size = 0;
     if (can_patch(attempt)) {
-        eski_attempt_run(attempt, eski_match_lost_copies, choose_source);
+        eski_attempt_run(attempt, eski_match_set_aside, choose_source);
     } else {
         choose_source(attempt);
     }

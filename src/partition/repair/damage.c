@@ -21,7 +21,7 @@ static struct eski_damage *damage_at(struct esk_link *link) {
     return ESK_CONTAINER(link, struct eski_damage, link);
 }
 
-static void schedule(struct esk_shard *shard) {
+static void schedule(struct esk_log_shard *shard) {
     struct eski_repairs *repairs = shard->repairs;
     if (repairs->attempt == NULL && !eski_cleaning_is_stopping(shard)) {
         esk_timer_start(shard->loop, &repairs->timer, esk_loop_now_ns(shard->loop));
@@ -38,7 +38,8 @@ struct eski_segment *eski_segment_named(const struct esk_partition *partition,
                : NULL;
 }
 
-struct eski_damage *eski_damage_find(const struct esk_shard *shard, struct eski_file_name file) {
+struct eski_damage *eski_damage_find(const struct esk_log_shard *shard,
+                                     struct eski_file_name file) {
     const struct esk_link *damages = &shard->repairs->damages;
     for (struct esk_link *link = damages->next; link != damages; link = link->next) {
         const struct eski_file_name *known = &damage_at(link)->file;
@@ -50,7 +51,7 @@ struct eski_damage *eski_damage_find(const struct esk_shard *shard, struct eski_
     return NULL;
 }
 
-struct eski_damage *eski_damage_report(struct esk_shard *shard, struct eski_file_name file) {
+struct eski_damage *eski_damage_report(struct esk_log_shard *shard, struct eski_file_name file) {
     if (eski_cleaning_is_stopping(shard)) {
         return NULL;
     }
@@ -64,13 +65,13 @@ struct eski_damage *eski_damage_report(struct esk_shard *shard, struct eski_file
     return damage;
 }
 
-void eski_damage_await(struct esk_shard *shard, struct eski_damage *damage) {
+void eski_damage_await(struct esk_log_shard *shard, struct eski_damage *damage) {
     damage->is_awaited = true;
     damage->due_ns = 0;
     schedule(shard);
 }
 
-static void log_file(const struct esk_shard *shard, enum esk_log_level level, const char *event,
+static void log_file(const struct esk_log_shard *shard, enum esk_log_level level, const char *event,
                      const char *text, const struct eski_damage *damage, const char *detail) {
     const struct eski_file_name *file = &damage->file;
     const struct eski_partition_name name = eski_partition_name(shard, file->group_id);
@@ -89,7 +90,8 @@ static void log_file(const struct esk_shard *shard, enum esk_log_level level, co
                  file->is_snapshot ? count - 2 : count);
 }
 
-void eski_damage_confirm(struct esk_shard *shard, struct eski_damage *damage, const char *detail) {
+void eski_damage_confirm(struct esk_log_shard *shard, struct eski_damage *damage,
+                         const char *detail) {
     if (!damage->is_confirmed) {
         damage->is_confirmed = true;
         esk_counter_add(&shard->metrics.damaged_files, 1);
@@ -98,7 +100,7 @@ void eski_damage_confirm(struct esk_shard *shard, struct eski_damage *damage, co
     }
 }
 
-void eski_damage_complete(struct esk_shard *shard, struct eski_damage *damage,
+void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damage,
                           enum eski_repair_outcome outcome, const char *detail) {
     struct esk_counter *damaged_files = &shard->metrics.damaged_files;
     if (damage->is_awaited) {
@@ -143,13 +145,13 @@ static bool is_hopeless(const struct esk_partition *partition, const struct eski
 
 static void begin_due(struct esk_timer *timer) {
     struct eski_repairs *repairs = ESK_CONTAINER(timer, struct eski_repairs, timer);
-    struct esk_shard *shard = repairs->shard;
+    struct esk_log_shard *shard = repairs->shard;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     uint64_t next_ns = UINT64_MAX;
     for (struct esk_link *link = repairs->damages.next; link != &repairs->damages;
          link = link->next) {
         struct eski_damage *damage = damage_at(link);
-        struct esk_partition *partition = esk_shard_find(shard, damage->file.group_id);
+        struct esk_partition *partition = esk_log_shard_find(shard, damage->file.group_id);
         if (is_gone(partition, damage->file)) {
             eski_damage_complete(shard, damage, ESKI_REPAIR_NOT_NEEDED, NULL);
             return;
@@ -193,7 +195,7 @@ static const struct eski_repairer repairer = {
     .receive = receive,
 };
 
-void eski_repairs_init(struct esk_shard *shard) {
+void eski_repairs_init(struct esk_log_shard *shard) {
     struct eski_repairs *repairs = esk_alloc_zeroed(1, sizeof(*repairs));
     shard->repairer = &repairer;
     shard->repairs = repairs;
@@ -205,7 +207,7 @@ void eski_repairs_init(struct esk_shard *shard) {
     eski_file_checks_init(shard);
 }
 
-void eski_repairs_fini(struct esk_shard *shard) {
+void eski_repairs_fini(struct esk_log_shard *shard) {
     struct esk_link *link;
     while ((link = esk_list_first(&shard->repairs->damages)) != NULL) {
         esk_list_remove(link);
@@ -214,19 +216,19 @@ void eski_repairs_fini(struct esk_shard *shard) {
     free(shard->repairs);
 }
 
-void eski_repairs_start(struct esk_shard *shard) {
+void eski_repairs_start(struct esk_log_shard *shard) {
     /* Seeds the ids so that a response to an earlier process cannot match a new request. */
     shard->repairs->last_request_id = esk_loop_now_ns(shard->loop);
     eski_scrub_start(shard);
 }
 
-void eski_repairs_stop(struct esk_shard *shard) {
+void eski_repairs_stop(struct esk_log_shard *shard) {
     esk_timer_stop(shard->loop, &shard->repairs->timer);
     eski_repair_reads_stop(shard);
     eski_scrub_stop(shard);
 }
 
-bool eski_repairs_are_busy(const struct esk_shard *shard) {
+bool eski_repairs_are_busy(const struct esk_log_shard *shard) {
     const struct eski_repairs *repairs = shard->repairs;
     return repairs->attempt != NULL || !esk_list_empty(&repairs->remote_reads) ||
            repairs->served_reads > 0 || repairs->scrubs.running != NULL ||

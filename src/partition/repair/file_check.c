@@ -76,7 +76,7 @@ static void report_failures(struct esk_mail *mail);
 
 static void check_files(struct esk_mail *mail) {
     struct check *check = ESK_CONTAINER(mail, struct check, pass.mail);
-    const struct esk_shard *shard = check->pass.shard;
+    const struct esk_log_shard *shard = check->pass.shard;
     const struct esk_storage *storage = shard->options.storage;
     struct checked_file *files = (void *)check->files.data;
     size_t count = check->files.size / sizeof(*files);
@@ -171,7 +171,7 @@ static bool may_be_repaired_soon(const struct eski_damage *damage) {
 
 static void poll_repairs(struct esk_timer *timer) {
     struct check *check = ESK_CONTAINER(timer, struct check, pass.timer);
-    struct esk_shard *shard = check->pass.shard;
+    struct esk_log_shard *shard = check->pass.shard;
     struct esk_link *damages = &shard->repairs->damages;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     bool may_wait = now_ns < check->deadline_ns && !eski_cleaning_is_stopping(shard);
@@ -202,7 +202,7 @@ static void poll_repairs(struct esk_timer *timer) {
 }
 
 static void await_repairs(struct eski_pass *pass) {
-    struct esk_shard *shard = pass->shard;
+    struct esk_log_shard *shard = pass->shard;
     struct esk_link *damages = &shard->repairs->damages;
     for (struct esk_link *link = damages->next; link != damages; link = link->next) {
         eski_damage_await(shard, ESK_CONTAINER(link, struct eski_damage, link));
@@ -269,13 +269,13 @@ static const struct eski_pass_kind check_kind = {
     .answer = answer,
 };
 
-void eski_file_checks_init(struct esk_shard *shard) {
+void eski_file_checks_init(struct esk_log_shard *shard) {
     struct eski_passes *checks = &shard->repairs->file_checks;
     checks->kind = &check_kind;
     esk_list_init(&checks->waiting);
     esk_list_init(&checks->served);
 }
 
-void esk_shard_check_files(struct esk_shard *shard, struct esk_file_check *check) {
+void esk_log_shard_check_files(struct esk_log_shard *shard, struct esk_file_check *check) {
     eski_pass_request(&shard->repairs->file_checks, shard, &check->link);
 }

@@ -14,7 +14,7 @@ struct read_through {
 static void remote_done(struct eski_repair_read *remote, enum esk_err err) {
     struct read_through *through = ESK_CONTAINER(remote, struct read_through, remote);
     struct esk_read *read = through->read;
-    struct esk_shard *shard = remote->partition->shard;
+    struct esk_log_shard *shard = remote->partition->shard;
     if (err == ESK_OK) {
         esk_counter_add(&shard->metrics.remote_reads, 1);
         if (remote->batches->size > 0) {

@@ -7,13 +7,13 @@
 
 #include "partition/log/log.h"
 
-void eski_repairs_init(struct esk_shard *shard);
-void eski_repairs_fini(struct esk_shard *shard);
+void eski_repairs_init(struct esk_log_shard *shard);
+void eski_repairs_fini(struct esk_log_shard *shard);
 /* Schedules the first background scrub. */
-void eski_repairs_start(struct esk_shard *shard);
+void eski_repairs_start(struct esk_log_shard *shard);
 /* Stops repairs when the shard stops or has failed. No new work starts, and running work ends soon.
  * May be called repeatedly. */
-void eski_repairs_stop(struct esk_shard *shard);
-bool eski_repairs_are_busy(const struct esk_shard *shard);
+void eski_repairs_stop(struct esk_log_shard *shard);
+bool eski_repairs_are_busy(const struct esk_log_shard *shard);
 
 #endif

@@ -15,7 +15,7 @@
 
 /* A shard's repair state. */
 struct eski_repairs {
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     struct esk_link damages; /* A list of struct eski_damage. */
     struct esk_timer timer;  /* Starts the next attempt. */
     struct eski_repair_attempt *attempt;
@@ -61,7 +61,7 @@ bool eski_has_other_copy(const struct esk_partition *partition, uint64_t offset)
 void eski_repair_read_begin(struct eski_repair_read *read);
 void eski_repair_read_receive(struct esk_partition *partition,
                               const struct eski_replica_message *response);
-void eski_repair_reads_stop(struct esk_shard *shard);
+void eski_repair_reads_stop(struct esk_log_shard *shard);
 
 /* --- serve.c: answering another replica's repair read --- */
 
@@ -100,13 +100,14 @@ enum eski_repair_outcome {
 };
 
 /* Lists `file` as suspect and returns its list entry, or NULL if the shard is stopping. */
-struct eski_damage *eski_damage_report(struct esk_shard *shard, struct eski_file_name file);
-struct eski_damage *eski_damage_find(const struct esk_shard *shard, struct eski_file_name file);
+struct eski_damage *eski_damage_report(struct esk_log_shard *shard, struct eski_file_name file);
+struct eski_damage *eski_damage_find(const struct esk_log_shard *shard, struct eski_file_name file);
 /* Schedules an immediate attempt, whose outcome is reported to the scrubber. */
-void eski_damage_await(struct esk_shard *shard, struct eski_damage *damage);
-void eski_damage_confirm(struct esk_shard *shard, struct eski_damage *damage, const char *detail);
+void eski_damage_await(struct esk_log_shard *shard, struct eski_damage *damage);
+void eski_damage_confirm(struct esk_log_shard *shard, struct eski_damage *damage,
+                         const char *detail);
 /* Records the end of an attempt. `detail` is the reason for a failure. May free `damage`. */
-void eski_damage_complete(struct esk_shard *shard, struct eski_damage *damage,
+void eski_damage_complete(struct esk_log_shard *shard, struct eski_damage *damage,
                           enum eski_repair_outcome outcome, const char *detail);
 /* Returns the segment that `file` identifies, or NULL if retention, compaction or a snapshot
  * installation has removed or replaced it. */
@@ -148,7 +149,8 @@ struct eski_repair_attempt {
     uint64_t cursor, appended_end;
     bool prefers_remote;
 
-    struct esk_buffer matched; /* Batches from lost/ that match the damaged range (lost_copy.c). */
+    struct esk_buffer
+        matched; /* Batches from lost/ that match the damaged range (from_set_aside.c). */
 
     /* Used by snapshot.c. */
     struct esk_buffer snapshot;
@@ -179,22 +181,22 @@ enum esk_err eski_snapshot_verify(const struct esk_storage *storage, struct eski
 
 /* --- file_check.c: the quick check of all files before a backup --- */
 
-void eski_file_checks_init(struct esk_shard *shard);
+void eski_file_checks_init(struct esk_log_shard *shard);
 
-/* --- lost_copy.c: repairing from the files set aside in lost/ --- */
+/* --- from_set_aside.c: repairing from the files set aside in lost/ --- */
 
 /* A job that fills attempt->matched with matching batches from lost/. */
-enum esk_err eski_match_lost_copies(struct eski_repair_attempt *attempt);
+enum esk_err eski_match_set_aside(struct eski_repair_attempt *attempt);
 /* Adds a hint about the files in lost/ to the attempt's error. Called in a job. */
-void eski_mention_lost_copies(struct eski_repair_attempt *attempt);
+void eski_mention_set_aside(struct eski_repair_attempt *attempt);
 
 /* --- scrub.c: the scrubber --- */
 
-void eski_scrub_init(struct esk_shard *shard);
-void eski_scrub_start(struct esk_shard *shard);
-void eski_scrub_stop(struct esk_shard *shard);
+void eski_scrub_init(struct esk_log_shard *shard);
+void eski_scrub_start(struct esk_log_shard *shard);
+void eski_scrub_stop(struct esk_log_shard *shard);
 /* Reports the outcome of the attempt that eski_damage_await requested. */
-void eski_scrub_record_outcome(struct esk_shard *shard, const struct eski_damage *damage,
+void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_damage *damage,
                                enum eski_repair_outcome outcome);
 
 #endif

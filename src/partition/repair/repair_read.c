@@ -21,7 +21,7 @@ static uint32_t list_replicas(const struct esk_partition *partition, uint64_t on
     uint32_t count = 0;
     /* A lost replica may have different records at these offsets than the rest of its group. */
     if (replica == NULL || esk_raft_group_is_lost(partition->group) ||
-        !esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
+        !esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
         return 0;
     }
     for (uint32_t i = 0; i < replica->peer_count; i++) {
@@ -52,7 +52,7 @@ bool eski_has_other_copy(const struct esk_partition *partition, uint64_t offset)
 /* --- Verifying the received batches and completing the read --- */
 
 static void finish(struct eski_repair_read *read, enum esk_err err) {
-    struct esk_shard *shard = read->partition->shard;
+    struct esk_log_shard *shard = read->partition->shard;
     esk_list_remove(&read->link);
     esk_list_remove(&read->remote_watch.link);
     esk_timer_stop(shard->loop, &read->timer);
@@ -106,7 +106,7 @@ static void cache_entry_loaded(struct esk_watch *watch) {
 /* Reads from tiered storage. Returns ESK_ERR_AGAIN while the object is being loaded. */
 static enum esk_err read_remote(struct eski_repair_read *read) {
     struct esk_partition *partition = read->partition;
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     const struct esk_manifest *manifest = eski_manifest_of(partition);
     esk_list_remove(&read->remote_watch.link);
     if (!is_in_tier(partition, read->offset)) {
@@ -223,7 +223,7 @@ void eski_repair_read_receive(struct esk_partition *partition,
     }
 }
 
-void eski_repair_reads_stop(struct esk_shard *shard) {
+void eski_repair_reads_stop(struct esk_log_shard *shard) {
     struct esk_link *reads = &shard->repairs->remote_reads;
     for (struct esk_link *link = reads->next; link != reads; link = link->next) {
         struct eski_repair_read *read = ESK_CONTAINER(link, struct eski_repair_read, link);

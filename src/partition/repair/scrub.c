@@ -36,7 +36,7 @@ struct scrub {
     enum esk_err err;
 };
 
-static struct scrub *running(const struct esk_shard *shard) {
+static struct scrub *running(const struct esk_log_shard *shard) {
     return (struct scrub *)shard->repairs->scrubs.running;
 }
 
@@ -47,7 +47,7 @@ static void continue_after(struct scrub *scrub, uint64_t pause_ns) {
 
 /* Returns the current rate limit in bytes per second, or 0 for no limit. */
 static uint64_t rate_of(const struct scrub *scrub) {
-    const struct esk_shard *shard = scrub->pass.shard;
+    const struct esk_log_shard *shard = scrub->pass.shard;
     if (!scrub->pass.everything) {
         return shard->options.scrub_bytes_per_second;
     }
@@ -99,7 +99,7 @@ static void job_returned(struct esk_mail *mail);
 
 static void run_job(struct esk_mail *mail) {
     struct scrub *scrub = ESK_CONTAINER(mail, struct scrub, pass.mail);
-    const struct esk_shard *shard = scrub->pass.shard;
+    const struct esk_log_shard *shard = scrub->pass.shard;
     struct esk_error error;
     scrub->bytes = 0;
     scrub->is_file_done = true;
@@ -125,14 +125,14 @@ static void post_job(struct scrub *scrub) {
 /* Returns true if the pass must end early: the shard is stopping, or this is a background pass and
  * a requested pass is waiting. */
 static bool is_cut_short(const struct scrub *scrub) {
-    const struct esk_shard *shard = scrub->pass.shard;
+    const struct esk_log_shard *shard = scrub->pass.shard;
     return eski_cleaning_is_stopping(shard) ||
            (!scrub->pass.everything && !esk_list_empty(&shard->repairs->scrubs.waiting));
 }
 
 static void job_returned(struct esk_mail *mail) {
     struct scrub *scrub = ESK_CONTAINER(mail, struct scrub, pass.mail);
-    struct esk_shard *shard = scrub->pass.shard;
+    struct esk_log_shard *shard = scrub->pass.shard;
     struct eski_damage *damage = NULL;
     scrub->is_job_out = false;
     scrub->totals.files_checked += scrub->is_file_done;
@@ -158,7 +158,7 @@ static void job_returned(struct esk_mail *mail) {
     }
 }
 
-void eski_scrub_record_outcome(struct esk_shard *shard, const struct eski_damage *damage,
+void eski_scrub_record_outcome(struct esk_log_shard *shard, const struct eski_damage *damage,
                                enum eski_repair_outcome outcome) {
     struct scrub *scrub = running(shard);
     if (scrub != NULL && scrub->awaited == damage) {
@@ -193,7 +193,7 @@ static bool open_next_segment(struct scrub *scrub, struct esk_partition *partiti
 
 static void take_step(struct esk_timer *timer) {
     struct scrub *scrub = ESK_CONTAINER(timer, struct scrub, pass.timer);
-    struct esk_partition *partition = esk_shard_find(scrub->pass.shard, scrub->file.group_id);
+    struct esk_partition *partition = esk_log_shard_find(scrub->pass.shard, scrub->file.group_id);
     scrub->awaited = NULL;
     if (is_cut_short(scrub)) {
         scrub->pass.next = scrub->pass.count;
@@ -262,7 +262,7 @@ static void answer(const struct eski_pass *pass, struct esk_link *asked) {
     waiter->done(waiter);
 }
 
-static void schedule_background(struct esk_shard *shard, uint64_t after_ms) {
+static void schedule_background(struct esk_log_shard *shard, uint64_t after_ms) {
     if (shard->options.scrub_bytes_per_second > 0 && !eski_cleaning_is_stopping(shard)) {
         esk_timer_start(shard->loop, &shard->repairs->scrub_timer,
                         esk_loop_now_ns(shard->loop) + after_ms * ESK_NS_PER_MS);
@@ -270,7 +270,7 @@ static void schedule_background(struct esk_shard *shard, uint64_t after_ms) {
 }
 
 static void background_done(struct esk_scrub_pass *pass) {
-    struct esk_shard *shard = ESK_CONTAINER(pass, struct eski_repairs, background_scrub)->shard;
+    struct esk_log_shard *shard = ESK_CONTAINER(pass, struct eski_repairs, background_scrub)->shard;
     schedule_background(shard, shard->options.scrub_interval_ms);
 }
 
@@ -293,19 +293,19 @@ static const struct eski_pass_kind scrub_kind = {
 };
 
 /* Wakes a pass that must end early from its pause or from its wait for a repair. */
-static void wake_if_cut_short(const struct esk_shard *shard) {
+static void wake_if_cut_short(const struct esk_log_shard *shard) {
     struct scrub *scrub = running(shard);
     if (scrub != NULL && scrub->is_visiting && !scrub->is_job_out && is_cut_short(scrub)) {
         continue_after(scrub, 0);
     }
 }
 
-void esk_shard_run_scrub(struct esk_shard *shard, struct esk_scrub_pass *pass) {
+void esk_log_shard_run_scrub(struct esk_log_shard *shard, struct esk_scrub_pass *pass) {
     eski_pass_request(&shard->repairs->scrubs, shard, &pass->link);
     wake_if_cut_short(shard);
 }
 
-void eski_scrub_init(struct esk_shard *shard) {
+void eski_scrub_init(struct esk_log_shard *shard) {
     struct eski_repairs *repairs = shard->repairs;
     repairs->scrubs.kind = &scrub_kind;
     esk_list_init(&repairs->scrubs.waiting);
@@ -314,12 +314,12 @@ void eski_scrub_init(struct esk_shard *shard) {
     repairs->scrub_timer.run = background_is_due;
 }
 
-void eski_scrub_start(struct esk_shard *shard) {
+void eski_scrub_start(struct esk_log_shard *shard) {
     uint64_t interval_ms = shard->options.scrub_interval_ms;
     schedule_background(shard, interval_ms < FIRST_PASS_MS ? interval_ms : FIRST_PASS_MS);
 }
 
-void eski_scrub_stop(struct esk_shard *shard) {
+void eski_scrub_stop(struct esk_log_shard *shard) {
     esk_timer_stop(shard->loop, &shard->repairs->scrub_timer);
     wake_if_cut_short(shard);
 }

@@ -87,7 +87,7 @@ static bool is_compacted_enough(struct esk_partition *partition,
     }
     if (pass->done == NULL) {
         pass->done = compacted;
-        esk_shard_run_compaction(partition->shard, pass);
+        esk_log_shard_run_compaction(partition->shard, pass);
     }
     return false;
 }

@@ -25,7 +25,7 @@ static struct eski_cleaned_report own_report(const struct esk_partition *partiti
 
 static void send_cleaned(struct esk_partition *partition, uint64_t to,
                          struct eski_cleaned_report report) {
-    bool has_level = esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
+    bool has_level = esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
     struct eski_replica_message message = {
         .kind = has_level ? ESKI_REPLICA_COMPACTED : ESKI_REPLICA_CLEANED,
         .applied_index = partition->applied_index,

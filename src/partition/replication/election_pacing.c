@@ -106,7 +106,7 @@ static bool is_deferred(const struct esk_partition *partition) {
 
 /* --- The pacing functions that elections and the scheduler call --- */
 
-void eski_pacing_record_tick(struct esk_shard *shard, uint64_t late_ns) {
+void eski_pacing_record_tick(struct esk_log_shard *shard, uint64_t late_ns) {
     struct eski_election_pacer *pacer = &shard->replicas.pacer;
     late_ns = late_ns < LATENESS_NS_MAX ? late_ns : LATENESS_NS_MAX;
     pacer->lateness_ns = (7 * pacer->lateness_ns + late_ns) / 8;

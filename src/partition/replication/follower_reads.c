@@ -26,7 +26,7 @@ static bool is_being_rebuilt(const struct esk_partition *partition) {
 }
 
 static bool keeps_up(const struct esk_partition *partition) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     uint64_t stuck_since_ns = partition->replica->stuck_since_ns;
     return !shard->failed && !shard->replicas.is_leaving && !shard->replicas.is_slow &&
            esk_counter_get(&shard->metrics.is_full) == 0 &&
@@ -60,7 +60,7 @@ void eski_follower_reads_interrupt(struct esk_partition *partition) {
     }
 }
 
-void esk_shard_set_impaired(struct esk_shard *shard, bool is_impaired) {
+void esk_log_shard_set_impaired(struct esk_log_shard *shard, bool is_impaired) {
     eski_assert_in_loop(shard);
     shard->reads.is_impaired = is_impaired;
 }

@@ -73,7 +73,7 @@ struct eski_install_snapshot {
     struct esk_raft_group_state state;
 };
 
-static void begin_offered(struct esk_shard *shard);
+static void begin_offered(struct esk_log_shard *shard);
 
 static void set_stage(struct eski_install_snapshot *install, enum stage stage) {
     ESK_ASSERT(stage_may_follow[install->stage][stage]);
@@ -100,7 +100,7 @@ void eski_install_snapshot_destroy(struct eski_install_snapshot *install) {
 
 static void end_install_snapshot(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     eski_install_snapshot_destroy(install);
     if (!eski_is_removed(partition)) {
         eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
@@ -113,7 +113,7 @@ static void end_install_snapshot(struct eski_install_snapshot *install) {
 
 static void job_returns(struct esk_mail *mail) {
     struct eski_install_snapshot *install = ESK_CONTAINER(mail, struct eski_install_snapshot, mail);
-    struct esk_shard *shard = install->partition->shard;
+    struct esk_log_shard *shard = install->partition->shard;
     ESK_ASSERT(shard->replicas.jobs_out > 0);
     shard->replicas.jobs_out--;
     if (install->err == ESK_ERR_IO || (install->err != ESK_OK && install->stage == SWITCHING)) {
@@ -136,7 +136,7 @@ static void start_job(struct eski_install_snapshot *install, enum stage stage,
                       enum esk_err (*job)(struct eski_snapshot_writer *writer,
                                           struct esk_error *error),
                       void (*done)(struct eski_install_snapshot *install)) {
-    struct esk_shard *shard = install->partition->shard;
+    struct esk_log_shard *shard = install->partition->shard;
     set_stage(install, stage);
     install->job = job;
     install->job_done = done;
@@ -180,7 +180,7 @@ void eski_install_snapshot_abort_if_stale(struct esk_partition *partition) {
 
 static void adopt_snapshot(struct eski_install_snapshot *install) {
     struct esk_partition *partition = install->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (eski_is_removed(partition)) {
         end_install_snapshot(install);
         return;
@@ -296,7 +296,7 @@ static bool would_fit_in_place(const struct eski_install_snapshot *install) {
            writer->lacking_bytes <= sealed_bytes &&
            partition->log_start < partition->checkpoint.segment_offset &&
            esk_raft_group_last_index(partition->group) < writer->snapshot.metadata.index &&
-           esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
+           esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
 }
 
 /* Returns true if the last chunk revealed damage at offsets that the sealed segments cover. */
@@ -465,7 +465,7 @@ static void chunk_written(struct eski_install_snapshot *install) {
 /* Returns the buffer for writing a chunk past the page cache, or NULL for a cached write. Caching
  * old records would evict pages that readers need and cost most of the copy's CPU time. The writer
  * thread handles one chunk at a time, so a shard's installations share one buffer. */
-static uint8_t *stage_for(struct esk_shard *shard, size_t chunk_bytes) {
+static uint8_t *stage_for(struct esk_log_shard *shard, size_t chunk_bytes) {
     if (shard->options.range_bytes_min == 0 || chunk_bytes < shard->options.range_bytes_min) {
         return NULL;
     }
@@ -583,7 +583,7 @@ static void install_is_due(struct esk_timer *timer) {
 
 static void begin_install_snapshot(struct esk_partition *partition) {
     struct eski_replica *replica = partition->replica;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     uint64_t leader = esk_raft_group_leader_replica(partition->group);
     uint64_t now_ns = eski_now_ns(partition);
     if (leader == 0 || leader == replica->id) {
@@ -612,7 +612,7 @@ static void begin_install_snapshot(struct esk_partition *partition) {
     esk_timer_start(shard->loop, &install->timer, now_ns);
 }
 
-static void begin_offered(struct esk_shard *shard) {
+static void begin_offered(struct esk_log_shard *shard) {
     struct esk_link *link;
     while (shard->replicas.installs < ESKI_INSTALLS_MAX && !shard->stopping &&
            (link = esk_list_first(&shard->replicas.offered)) != NULL) {

@@ -141,7 +141,7 @@ static bool is_replaced(const struct esk_partition *partition) {
 }
 
 bool eski_leadership_transfer_is_needed(const struct esk_partition *partition) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     if (!eski_is_leading(partition)) {
         return is_stalled(partition);
     }

@@ -69,10 +69,10 @@ bool esk_partition_is_idle(const struct esk_partition *partition) {
            partition->unapplied == NULL;
 }
 
-bool esk_shard_has_stored_losses(const struct esk_shard *shard) {
+bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_shard_next_partition(shard, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
         if (esk_partition_is_lost(partition) && !esk_partition_is_idle(partition)) {
             return false;
         }
@@ -103,11 +103,11 @@ uint64_t esk_partition_stored_end(const struct esk_partition *partition) {
     return end;
 }
 
-void esk_shard_set_muted(struct esk_shard *shard, bool is_muted) {
+void esk_log_shard_set_muted(struct esk_log_shard *shard, bool is_muted) {
     size_t position = 0;
     shard->replicas.is_muted = is_muted;
     for (struct esk_partition *partition;
-         shard->started && (partition = esk_shard_next_partition(shard, &position)) != NULL;) {
+         shard->started && (partition = esk_log_shard_next_partition(shard, &position)) != NULL;) {
         if (partition->replica != NULL) {
             eski_partition_mark_ready(partition);
         }
@@ -146,7 +146,7 @@ bool eski_contradiction_receive(struct esk_partition *partition,
                                 const struct esk_entry *entries) {
     const struct esk_raft_message *raft = &message->raft;
     uint64_t term = esk_raft_group_term(partition->group);
-    if (raft->term < term || !esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
+    if (raft->term < term || !esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
         return false;
     }
     if (message->kind == ESKI_REPLICA_CONTRADICTED) {

@@ -127,7 +127,7 @@ static void step_membership(struct esk_partition *partition) {
                         (peer->has_answered || ESK_MUTATED(SILENT_VOTER_COUNTS));
         live |= (uint32_t)is_there << i;
     }
-    bool may_be_joint = esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
+    bool may_be_joint = esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
     if (!esk_raft_group_step_membership(partition->group, partition->leadership.wanted, live,
                                         may_be_joint, &next)) {
         return;

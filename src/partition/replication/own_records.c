@@ -2,7 +2,7 @@
 /* Preserves a follower's own records where the snapshot that replaces them is damaged, since they
  * may be the last intact copy. They are copied to lost/ before the journal records the
  * installation. Unapplied entries may never have been committed, so it is left to the repair to
- * prove which batches are the originals (partition/repair/lost_copy.c). */
+ * prove which batches are the originals (partition/repair/from_set_aside.c). */
 #include "partition/replication/snapshot_writer_private.h"
 
 #include <stdlib.h>
@@ -62,8 +62,8 @@ bool eski_own_records_collect(struct eski_snapshot_writer *writer,
 
 enum esk_err eski_own_records_set_aside(struct eski_snapshot_writer *writer,
                                         struct esk_error *error) {
-    return esk_segment_copies_set_aside(writer->storage, writer->group_id, writer->copies,
-                                        writer->copy_count, error);
+    return esk_segment_files_set_aside(writer->storage, writer->group_id, writer->copies,
+                                       writer->copy_count, error);
 }
 
 void eski_own_records_fini(struct eski_snapshot_writer *writer) {

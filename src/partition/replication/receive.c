@@ -104,13 +104,13 @@ static void receive_raft_message(struct esk_partition *partition,
     }
 }
 
-void esk_shard_receive(struct esk_shard *shard, uint32_t node, uint64_t group_id,
-                       struct esk_slice bytes) {
+void esk_log_shard_receive(struct esk_log_shard *shard, uint32_t node, uint64_t group_id,
+                           struct esk_slice bytes) {
     eski_assert_in_loop(shard);
     if (!shard->started || shard->stopping || shard->failed) {
         return;
     }
-    struct esk_partition *partition = esk_shard_find(shard, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard, group_id);
     struct esk_entry *entries = eski_message_scratch_obtain(shard)->arrived;
     struct eski_replica_message message;
     if (partition == NULL || partition->replica == NULL ||

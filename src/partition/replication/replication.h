@@ -5,9 +5,9 @@
 
 #include "partition/log/raft/raft.h"
 
-void eski_replication_init(struct esk_shard *shard);
+void eski_replication_init(struct esk_log_shard *shard);
 /* Call before the shard's partitions are destroyed. */
-void eski_replication_fini(struct esk_shard *shard);
+void eski_replication_fini(struct esk_log_shard *shard);
 /* Schedules the first election for a new replica whose initial state was appended to the
  * journal. */
 void eski_replication_bootstrap(struct esk_partition *partition, bool campaigns_first);
@@ -15,7 +15,7 @@ void eski_replication_bootstrap(struct esk_partition *partition, bool campaigns_
  * reference to the partition. */
 void eski_replication_end(struct esk_partition *partition);
 /* Ends replication for a stopping shard, which then sends and accepts no more messages. */
-void eski_replication_stop(struct esk_shard *shard);
-bool eski_replication_is_busy(const struct esk_shard *shard);
+void eski_replication_stop(struct esk_log_shard *shard);
+bool eski_replication_is_busy(const struct esk_log_shard *shard);
 
 #endif

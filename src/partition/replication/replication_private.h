@@ -46,7 +46,7 @@ static inline uint64_t eski_forgotten_index(const struct esk_partition *partitio
 
 /* --- send.c: sending replica messages --- */
 
-struct eski_message_scratch *eski_message_scratch_obtain(struct esk_shard *shard);
+struct eski_message_scratch *eski_message_scratch_obtain(struct esk_log_shard *shard);
 /* Sends `message` after filling in its sender, receiver and term. `part` is a payload or NULL. */
 void eski_replica_message_send(struct esk_partition *partition, uint64_t to,
                                struct eski_replica_message *message,
@@ -123,7 +123,7 @@ bool eski_contradiction_receive(struct esk_partition *partition,
  * number of voters that campaign before this replica. `cause` is used only if the rank is 0. */
 void eski_pacing_plan(struct esk_partition *partition, enum eski_campaign_cause cause,
                       uint64_t rank);
-void eski_pacing_record_tick(struct esk_shard *shard, uint64_t late_ns);
+void eski_pacing_record_tick(struct esk_log_shard *shard, uint64_t late_ns);
 /* Removes the replica from pacing. Safe to call if no campaign was planned. */
 void eski_pacing_end(struct esk_partition *partition);
 /* Decides whether a due campaign may start. On true, the replica holds a slot until its next
@@ -162,7 +162,7 @@ void eski_snapshot_senders_sweep(struct esk_partition *partition, bool all);
 bool eski_throttle_ask(const struct esk_partition *partition, bool is_leader, uint32_t bytes,
                        struct esk_copy_grant *grant);
 /* Returns true if clients wrote to this node within the last second. */
-bool eski_node_is_busy(const struct esk_shard *shard);
+bool eski_node_is_busy(const struct esk_log_shard *shard);
 
 /* --- install_snapshot.c: the follower's side of snapshot installation --- */
 

@@ -22,7 +22,7 @@
  * rotation. */
 #define REPLICAS_PER_TICK 2048
 
-static void schedule_tick(struct esk_shard *shard) {
+static void schedule_tick(struct esk_log_shard *shard) {
     if (!shard->replicas.timer_runs && !shard->stopping) {
         shard->replicas.timer_runs = true;
         shard->replicas.timer_due_ns = esk_loop_now_ns(shard->loop) + TICK_NS;
@@ -31,7 +31,7 @@ static void schedule_tick(struct esk_shard *shard) {
 }
 
 static void wake_replica(struct eski_replica *replica) {
-    struct esk_shard *shard = replica->partition->shard;
+    struct esk_log_shard *shard = replica->partition->shard;
     if (!esk_list_empty(&replica->awake)) {
         return;
     }
@@ -79,7 +79,7 @@ static void notify_cluster(struct esk_partition *partition) {
         !partition->replica->notified_lost) {
         partition->replica->notified_lost = true;
         esk_counter_add(&partition->shard->metrics.lost_replicas, 1);
-        if (esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
+        if (esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
             esk_partition_mark_lost(partition);
         }
         const struct eski_partition_name name =
@@ -128,7 +128,7 @@ static void process_partition(struct esk_partition *partition) {
 }
 
 static void process_ready(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, replicas.mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, replicas.mail);
     struct esk_link *ready = &shard->replicas.ready;
     for (int i = 0; i < READY_PER_ITERATION && !esk_list_empty(ready); i++) {
         struct esk_partition *partition =
@@ -196,7 +196,7 @@ static bool tick_replica(struct esk_partition *partition) {
 
 /* Returns how many replicas to tick. A late timer means that the loop is short of CPU, which is
  * then better spent on messages. */
-static size_t tick_budget(const struct esk_shard *shard, uint64_t late_ns) {
+static size_t tick_budget(const struct esk_log_shard *shard, uint64_t late_ns) {
     if (shard->replicas.left != NULL) {
         return SIZE_MAX;
     }
@@ -204,7 +204,7 @@ static size_t tick_budget(const struct esk_shard *shard, uint64_t late_ns) {
 }
 
 static void tick_awake_replicas(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, replicas.timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, replicas.timer);
     struct eski_replication *replicas = &shard->replicas;
     bool still_leads = false;
     replicas->timer_runs = false;
@@ -244,10 +244,10 @@ static void tick_awake_replicas(struct esk_timer *timer) {
 /* --- Reacting to changes in the health of other nodes --- */
 
 /* Returns the shard's next replicated partition, or NULL. Start with *position at 0. */
-static struct esk_partition *next_replicated(const struct esk_shard *shard, size_t *position) {
+static struct esk_partition *next_replicated(const struct esk_log_shard *shard, size_t *position) {
     struct esk_partition *partition;
     do {
-        partition = esk_shard_next_partition(shard, position);
+        partition = esk_log_shard_next_partition(shard, position);
     } while (partition != NULL && partition->replica == NULL);
     return partition;
 }
@@ -265,8 +265,8 @@ static struct esk_node_health *obtain_health(struct eski_replication *replicas, 
     return &replicas->nodes[i].health;
 }
 
-void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
-                               struct esk_node_health health) {
+void esk_log_shard_set_node_health(struct esk_log_shard *shard, uint32_t node,
+                                   struct esk_node_health health) {
     eski_assert_in_loop(shard);
     ESK_ASSERT(shard->options.peers != NULL);
     ESK_ASSERT(node != shard->options.node);
@@ -293,7 +293,7 @@ void esk_shard_set_node_health(struct esk_shard *shard, uint32_t node,
     }
 }
 
-void esk_shard_set_slow(struct esk_shard *shard, bool is_slow) {
+void esk_log_shard_set_slow(struct esk_log_shard *shard, bool is_slow) {
     eski_assert_in_loop(shard);
     struct esk_partition *partition;
     size_t position = 0;
@@ -305,8 +305,8 @@ void esk_shard_set_slow(struct esk_shard *shard, bool is_slow) {
     }
 }
 
-void esk_shard_transfer_leaderships(struct esk_shard *shard, void (*done)(void *context),
-                                    void *context) {
+void esk_log_shard_transfer_leaderships(struct esk_log_shard *shard, void (*done)(void *context),
+                                        void *context) {
     eski_assert_in_loop(shard);
     ESK_ASSERT(!shard->stopping);
     struct esk_partition *partition;
@@ -326,7 +326,7 @@ void esk_shard_transfer_leaderships(struct esk_shard *shard, void (*done)(void *
 
 /* --- Starting and stopping replication --- */
 
-void eski_replication_init(struct esk_shard *shard) {
+void eski_replication_init(struct esk_log_shard *shard) {
     struct eski_replication *replicas = &shard->replicas;
     esk_list_init(&replicas->keeping);
     esk_list_init(&replicas->ready);
@@ -361,7 +361,7 @@ void eski_replication_end(struct esk_partition *partition) {
     }
 }
 
-void eski_replication_stop(struct esk_shard *shard) {
+void eski_replication_stop(struct esk_log_shard *shard) {
     struct esk_partition *partition;
     size_t position = 0;
     esk_timer_stop(shard->loop, &shard->replicas.timer);
@@ -370,11 +370,11 @@ void eski_replication_stop(struct esk_shard *shard) {
     }
 }
 
-bool eski_replication_is_busy(const struct esk_shard *shard) {
+bool eski_replication_is_busy(const struct esk_log_shard *shard) {
     return shard->replicas.posted || shard->replicas.jobs_out > 0;
 }
 
-void eski_replication_fini(struct esk_shard *shard) {
+void eski_replication_fini(struct esk_log_shard *shard) {
     struct esk_partition *partition;
     size_t position = 0;
     while ((partition = next_replicated(shard, &position)) != NULL) {

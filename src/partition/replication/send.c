@@ -7,7 +7,7 @@
  * limit. */
 #define APPEND_BYTES_MAX (6u << 20)
 
-struct eski_message_scratch *eski_message_scratch_obtain(struct esk_shard *shard) {
+struct eski_message_scratch *eski_message_scratch_obtain(struct esk_log_shard *shard) {
     if (shard->replicas.scratch == NULL) {
         shard->replicas.scratch = esk_alloc_zeroed(1, sizeof(struct eski_message_scratch));
     }
@@ -17,7 +17,7 @@ struct eski_message_scratch *eski_message_scratch_obtain(struct esk_shard *shard
 static bool post_message(struct esk_partition *partition,
                          const struct eski_replica_message *message,
                          const struct esk_frame_part *parts, size_t part_count) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     struct eski_message_scratch *scratch = eski_message_scratch_obtain(shard);
     if (!eski_replica_health(shard, message->raft.to).is_alive) {
         return false;

@@ -52,7 +52,7 @@ const struct eski_segment *eski_snapshot_plan(const struct esk_partition *partit
                                               struct eski_partition_snapshot *snapshot) {
     list_all(partition, snapshot);
     bool accepts_compacted = pull->kind == ESKI_REPLICA_SNAPSHOT_PULL_FROM &&
-                             esk_shard_has_level(partition->shard, ESK_LEVEL_4) &&
+                             esk_log_shard_has_level(partition->shard, ESK_LEVEL_4) &&
                              pull->offset >= partition->replica->all_cleaned_offset;
     size_t at = find_segment(snapshot, pull->segment_offset);
     const struct esk_segment_summary *segment = &snapshot->segments[at];

@@ -17,7 +17,7 @@ static uint64_t lesser(uint64_t one, uint64_t other) {
 }
 
 /* The leader's node is known, because the shard accepts no messages from other nodes. */
-static struct eski_copy_window *window_of(const struct eski_snapshot_puller *puller) {
+static struct eski_catch_up_window *window_of(const struct eski_snapshot_puller *puller) {
     const struct eski_replication *replicas = &puller->partition->shard->replicas;
     for (size_t i = 0;; i++) {
         ESK_ASSERT(i < replicas->node_count);
@@ -37,7 +37,7 @@ static uint64_t chunk_bytes(const struct eski_snapshot_puller *puller) {
 
 /* Returns this puller's share of the window, which is at least one chunk. */
 static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
-    const struct eski_copy_window *window = window_of(puller);
+    const struct eski_catch_up_window *window = window_of(puller);
     return lesser((window->chunks + window->users - 1) / window->users,
                   memory_bytes(puller) / chunk_bytes(puller));
 }
@@ -47,7 +47,7 @@ static uint64_t allowed_chunks(const struct eski_snapshot_puller *puller) {
 /* Returns whether compacted segments may continue the log (snapshot_plan.c). The first of them
  * could not take the place of an active segment whose file exists but is empty. */
 static bool accepts_compacted(const struct esk_partition *partition) {
-    if (partition->machine != NULL || !esk_shard_has_level(partition->shard, ESK_LEVEL_4)) {
+    if (partition->machine != NULL || !esk_log_shard_has_level(partition->shard, ESK_LEVEL_4)) {
         return false;
     }
     const struct eski_segment *open = eski_active_segment(partition);
@@ -183,10 +183,10 @@ static void end_pause(struct esk_timer *timer) {
 void eski_puller_request_batches(struct eski_snapshot_puller *puller, uint64_t batch_bytes) {
     puller->written = puller->received;
     puller->bytes = puller->received + batch_bytes;
-    puller->is_pipelined = esk_shard_has_level(puller->partition->shard, ESK_LEVEL_3);
+    puller->is_pipelined = esk_log_shard_has_level(puller->partition->shard, ESK_LEVEL_3);
     puller->pause_timer.run = end_pause;
     puller->uses_window = true;
-    eski_copy_window_join(window_of(puller), eski_now_ns(puller->partition));
+    eski_catch_up_window_join(window_of(puller), eski_now_ns(puller->partition));
     request_more(puller);
 }
 
@@ -201,9 +201,9 @@ void eski_puller_advance(struct eski_snapshot_puller *puller, uint64_t bytes) {
     ESK_ASSERT(puller->written <= puller->received);
     while (puller->request_count > 0 && oldest->end_position <= puller->written) {
         if (oldest->is_whole) {
-            pause_for(puller,
-                      eski_copy_window_record(window_of(puller), oldest->sent_ns,
-                                              eski_now_ns(puller->partition), is_paced(puller)));
+            pause_for(puller, eski_catch_up_window_record(window_of(puller), oldest->sent_ns,
+                                                          eski_now_ns(puller->partition),
+                                                          is_paced(puller)));
         }
         memmove(oldest, oldest + 1, --puller->request_count * sizeof(*oldest));
     }

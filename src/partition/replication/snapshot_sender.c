@@ -66,7 +66,7 @@ struct eski_snapshot_sender {
     struct esk_error error;
 };
 
-bool eski_node_is_busy(const struct esk_shard *shard) {
+bool eski_node_is_busy(const struct esk_log_shard *shard) {
     uint64_t active_ns = shard->segment_writer.active_ns;
     if (shard->options.active_ns != NULL) {
         active_ns = atomic_load_explicit(shard->options.active_ns, memory_order_relaxed);
@@ -76,7 +76,7 @@ bool eski_node_is_busy(const struct esk_shard *shard) {
 
 bool eski_throttle_ask(const struct esk_partition *partition, bool is_leader, uint32_t bytes,
                        struct esk_copy_grant *grant) {
-    const struct esk_shard_options *options = &partition->shard->options;
+    const struct esk_log_shard_options *options = &partition->shard->options;
     return options->peers->throttle != NULL &&
            options->peers->throttle(options->peers_context, partition->group_id, is_leader, bytes,
                                     grant);
@@ -205,7 +205,7 @@ static void describe(struct eski_snapshot_sender *sender) {
 static void looked_up(struct esk_mail *mail) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
     struct esk_partition *partition = sender->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     struct eski_segment_read *io = sender->lookup;
     const struct eski_replica_message pull = sender->first_pull;
     sender->lookup = NULL;
@@ -238,7 +238,7 @@ static void look_up(struct esk_mail *mail) {
 
 /* Runs `job` on a helper thread. Its continuation releases the partition. */
 static void start_job(struct eski_snapshot_sender *sender, void (*job)(struct esk_mail *mail)) {
-    struct esk_shard *shard = sender->partition->shard;
+    struct esk_log_shard *shard = sender->partition->shard;
     sender->mail.run = job;
     eski_partition_retain(sender->partition);
     shard->replicas.jobs_out++;
@@ -292,7 +292,7 @@ static void withdraw(struct eski_snapshot_sender *sender) {
 }
 
 static enum eski_leader_load load_of(const struct esk_partition *partition) {
-    if (esk_shard_has_level(partition->shard, ESK_LEVEL_3) &&
+    if (esk_log_shard_has_level(partition->shard, ESK_LEVEL_3) &&
         eski_writes_await_catch_up(partition)) {
         return ESKI_LEADER_BLOCKED;
     }
@@ -340,7 +340,7 @@ static void send_requested(struct eski_snapshot_sender *sender);
 static void chunk_was_read(struct esk_mail *mail) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
     struct esk_partition *partition = sender->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     struct esk_block *block = sender->chunk;
     sender->chunk = NULL;
     if (esk_list_empty(&sender->link)) {
@@ -368,7 +368,7 @@ static void chunk_was_read(struct esk_mail *mail) {
 
 static void read_chunk(struct esk_mail *mail) {
     struct eski_snapshot_sender *sender = ESK_CONTAINER(mail, struct eski_snapshot_sender, mail);
-    const struct esk_shard *shard = sender->partition->shard;
+    const struct esk_log_shard *shard = sender->partition->shard;
     struct esk_segment *file = NULL;
     size_t got;
     sender->err = esk_segment_open_revision(shard->options.storage, sender->partition->group_id,

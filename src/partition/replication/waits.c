@@ -54,7 +54,7 @@ static void log_stuck_leader(const struct esk_partition *partition, bool awaits_
 
 /* `next` is the entry that has waited since the last tick, or NULL. */
 static void count_waits(struct esk_partition *partition, const struct eski_pending_entry *next) {
-    struct esk_shard_metrics *metrics = &partition->shard->metrics;
+    struct esk_log_shard_metrics *metrics = &partition->shard->metrics;
     struct eski_entry_wait *wait = &partition->replica->wait;
     bool awaits_disk = next != NULL && !next->durable;
     (void)count_wait(&wait->disk_ticks, awaits_disk, DISK_TICKS, &metrics->replicas_awaiting_disk);

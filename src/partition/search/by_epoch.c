@@ -12,7 +12,7 @@
 #include "partition/search/job_private.h"
 
 #include "partition/log/tier.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 
 struct epoch_job {
     struct eski_search_job job;
@@ -91,7 +91,7 @@ void eski_search_by_epoch(struct esk_partition *partition, struct esk_search *se
     struct epoch_job *range = esk_alloc_zeroed(1, sizeof(*range));
     int32_t current = esk_partition_leader_epoch(partition);
     search->is_found = search->value <= current;
-    const struct eski_copy *copy = partition->producers.copy;
+    const struct eski_mirrored *copy = partition->producers.copy;
     if (search->value != 0 && search->value < current) {
         search->offset = partition->epoch_start;
         range->high = search->value < current - 1 ? partition->epoch_start : 0;

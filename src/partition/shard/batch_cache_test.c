@@ -112,7 +112,7 @@ static void cached_batches_expire_and_are_then_read_from_the_file(void **state) 
 
 static void the_cache_and_the_tails_share_one_limit(void **state) {
     struct world *world = *state;
-    const struct esk_shard *shard = world->shard;
+    const struct esk_log_shard *shard = world->shard;
     assert_true(read_is_from_memory(world, 0));
     for (int i = 0; i < 100; i++) {
         write_numbers(world, 1);

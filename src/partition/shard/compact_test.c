@@ -150,7 +150,7 @@ static void pass_done(struct esk_compaction_pass *base) {
 
 static void pass_begin(struct world *world, struct pass *pass) {
     *pass = (struct pass){.pass = {.done = pass_done, .everything = true}};
-    esk_shard_run_compaction(world->shard, &pass->pass);
+    esk_log_shard_run_compaction(world->shard, &pass->pass);
 }
 
 static void run_pass(struct world *world, struct pass *pass) {
@@ -253,7 +253,7 @@ static void a_pass_keeps_the_newest_of_each_key_and_all_offsets(void **state) {
 static void run_quiet_pass(struct world *world, struct pass *pass) {
     advance(world, UINT64_C(5000000000)); /* An idle shard checkpoints its sealed segments. */
     *pass = (struct pass){.pass = {.done = pass_done}};
-    esk_shard_run_compaction(world->shard, &pass->pass);
+    esk_log_shard_run_compaction(world->shard, &pass->pass);
     advance(world, UINT64_C(1000000000));
     assert_int_equal(pass->done, 1);
 }
@@ -432,7 +432,7 @@ static void retention_waits_for_a_running_rewrite(void **state) {
     advance(world, UINT64_C(5000000000));
     run_to_rewrite(world, &pass);
     uint64_t first = world->partitions[0]->segments[0]->base_offset;
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     run_others(world);
     assert_true(world->partitions[0]->log_start > 100);
     assert_int_equal(world->partitions[0]->segments[0]->base_offset, first);
@@ -460,11 +460,11 @@ static void emptied_segments_expire_only_with_later_records(void **state) {
         assert_true(run_one(cleaner_of(world)));
         run_others(world);
     }
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     run_others(world);
     assert_int_equal(partition->log_start, 0);
     partition->settings.retention_ms = 1000;
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     run_all(world);
     assert_true(partition->log_start > 100);
 }
@@ -479,13 +479,13 @@ static void retention_on_demand_first_checkpoints_expired_segments(void **state)
     assert_int_equal(world_start(world), ESK_OK);
     write_many(world, 0, RECORDS); /* All records are still in the memory tail. */
     assert_int_equal(world->partitions[0]->flush.offset, 0);
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     run_all(world);
     assert_int_equal(retention.segments_deleted, 0);
     assert_null(world->shard->cleaning->retention.running);
     write_many(world, RECORDS, 2 * RECORDS);
     retention.everything = true;
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     run_all(world);
     assert_null(world->shard->cleaning->retention.running);
     assert_true(retention.segments_deleted > 8);
@@ -493,7 +493,7 @@ static void retention_on_demand_first_checkpoints_expired_segments(void **state)
     /* On a full disk, no checkpoint can complete. */
     world->fake.disk.capacity = world->fake.disk.used;
     write_many(world, 2 * RECORDS, 3 * RECORDS);
-    esk_shard_run_retention(world->shard, &retention);
+    esk_log_shard_run_retention(world->shard, &retention);
     advance(world, UINT64_C(20000000000));
     assert_null(world->shard->cleaning->retention.running);
     world->fake.disk.capacity = 1u << 30;
@@ -512,7 +512,7 @@ static void a_removed_partitions_files_are_deleted_after_the_job(void **state) {
     write_many(world, 0, RECORDS);
     advance(world, UINT64_C(5000000000));
     run_to_rewrite(world, &pass);
-    esk_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_remove_partitions(world->shard, &removal);
     run_others(world);
     assert_int_equal(removal.count, 1);
     assert_true(fake_disk_has(&world->fake.disk, "/data/groups/0000000000000064"));

@@ -73,7 +73,7 @@ static void a_removal_waits_for_the_checkpoint_that_creates_its_files(void **sta
     struct world *world = *state;
     const uint64_t group_id = FIRST_GROUP;
     struct esk_partition_removal removal = {.group_ids = &group_id, .count = 1, .done = removed};
-    esk_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_remove_partitions(world->shard, &removal);
     while (run_one((struct executor *)world->shard->writer)) {
         fake_run_loop(&world->fake);
     }

@@ -48,7 +48,7 @@ static void store_bootstrap(struct esk_partition *partition, struct bootstrap *b
     esk_journal_append(partition->shard->journal, &bootstrap->append);
 }
 
-static void bootstrap_replica(struct esk_shard *shard, const struct esk_partition_spec *spec,
+static void bootstrap_replica(struct esk_log_shard *shard, const struct esk_partition_spec *spec,
                               struct esk_partition_creation *creation) {
     struct esk_partition *partition = eski_partition_create(shard, spec);
     partition->recovered = eski_first_state(shard, spec);
@@ -67,7 +67,8 @@ static void bootstrap_replica(struct esk_shard *shard, const struct esk_partitio
     }
 }
 
-void esk_shard_create_partitions(struct esk_shard *shard, struct esk_partition_creation *creation) {
+void esk_log_shard_create_partitions(struct esk_log_shard *shard,
+                                     struct esk_partition_creation *creation) {
     eski_assert_in_loop(shard);
     ESK_ASSERT(creation->count > 0);
     creation->waiting = creation->count;
@@ -116,7 +117,7 @@ bool esk_partition_resume_alone(struct esk_partition *partition, uint64_t replic
 
 static void files_gone(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_shard *shard = removal->shard;
+    struct esk_log_shard *shard = removal->shard;
     shard->removing--;
     if (removal->err != ESK_OK) {
         eski_shard_fail(shard, &removal->error);
@@ -129,7 +130,7 @@ static void files_gone(struct esk_mail *mail) {
 
 static void remove_files(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_shard *shard = removal->shard;
+    struct esk_log_shard *shard = removal->shard;
     for (size_t i = 0; i < removal->count && !removal->incomplete; i++) {
         struct esk_error error;
         if (atomic_load(&shard->files_stay)) {
@@ -168,13 +169,13 @@ static void remove_files(struct esk_mail *mail) {
  * reference frees more producers or, at last, the partition. */
 static void reap_run(struct esk_mail *mail) {
     struct esk_partition *partition = ESK_CONTAINER(mail, struct esk_partition, reap_mail);
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     shard->removing--;
     eski_partition_release(partition);
     eski_shard_step_stop(shard);
 }
 
-static void drop(struct esk_shard *shard, struct esk_partition *partition) {
+static void drop(struct esk_log_shard *shard, struct esk_partition *partition) {
     eski_partition_retain(partition);
     partition->reap_mail.run = reap_run;
     eski_partition_set_state(partition, ESKI_PARTITION_REMOVED);
@@ -206,7 +207,7 @@ static void drop(struct esk_shard *shard, struct esk_partition *partition) {
  * flush would recreate its folder and file. */
 static void remove_after_flushes(struct esk_mail *mail) {
     struct esk_partition_removal *removal = ESK_CONTAINER(mail, struct esk_partition_removal, mail);
-    struct esk_shard *shard = removal->shard;
+    struct esk_log_shard *shard = removal->shard;
     if (shard->segment_writer.out_removed > 0 && !ESK_MUTATED(REMOVAL_BESIDE_RANGE)) {
         ESK_REACHED(REMOVAL_AWAITS_RANGE);
         mail->run = remove_after_flushes;
@@ -220,13 +221,14 @@ static void remove_after_flushes(struct esk_mail *mail) {
     }
 }
 
-void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_removal *removal) {
+void esk_log_shard_remove_partitions(struct esk_log_shard *shard,
+                                     struct esk_partition_removal *removal) {
     eski_assert_in_loop(shard);
     removal->shard = shard;
     removal->err = ESK_OK;
     removal->incomplete = false;
     for (size_t i = 0; i < removal->count; i++) {
-        struct esk_partition *partition = esk_shard_find(shard, removal->group_ids[i]);
+        struct esk_partition *partition = esk_log_shard_find(shard, removal->group_ids[i]);
         if (partition != NULL) {
             drop(shard, partition);
         }
@@ -236,9 +238,10 @@ void esk_shard_remove_partitions(struct esk_shard *shard, struct esk_partition_r
     remove_after_flushes(&removal->mail);
 }
 
-void esk_shard_replace_partition(struct esk_shard *shard, struct esk_partition_creation *creation) {
+void esk_log_shard_replace_partition(struct esk_log_shard *shard,
+                                     struct esk_partition_creation *creation) {
     ESK_ASSERT(creation->count == 1);
     ESK_ASSERT(creation->specs[0].machine != NULL);
-    drop(shard, esk_shard_find(shard, creation->specs[0].group_id));
-    esk_shard_create_partitions(shard, creation);
+    drop(shard, esk_log_shard_find(shard, creation->specs[0].group_id));
+    esk_log_shard_create_partitions(shard, creation);
 }

@@ -7,12 +7,13 @@
 #include "base/assert.h"
 #include "partition/log/state.h"
 
-void esk_shard_prefetch(const struct esk_shard *shard, const uint64_t *group_ids, size_t count) {
+void esk_log_shard_prefetch(const struct esk_log_shard *shard, const uint64_t *group_ids,
+                            size_t count) {
     const struct esk_partition *found[ESK_PREFETCH_PARTITIONS_MAX];
     size_t found_count = 0;
     ESK_ASSERT(count <= ESK_PREFETCH_PARTITIONS_MAX);
     for (size_t i = 0; i < count; i++) {
-        const struct esk_partition *partition = esk_shard_find(shard, group_ids[i]);
+        const struct esk_partition *partition = esk_log_shard_find(shard, group_ids[i]);
         if (partition != NULL) {
             __builtin_prefetch(&partition->shard);
             __builtin_prefetch(&partition->group);

@@ -81,7 +81,7 @@ static void a_window_ends_after_a_day_unused_and_stays_ended(void **state) {
     advance(world, 23 * ESK_NS_PER_HOUR);
     assert_int_equal(world_crash(world), ESK_OK);
     assert_int_equal(send_one(world, 2, 50), -1);
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
     assert_int_equal(world_crash(world), ESK_OK);
     assert_int_equal(send_one(world, 0, 50), -1);
@@ -99,7 +99,7 @@ static void full_memory_forgets_the_longest_unused(void **state) {
     /* The evicted producer starts over, and a replay must do the same. */
     assert_int_equal(send_one(world, 1, 70), 41);
     for (int life = 0; life < 3; life++) {
-        assert_in_range(esk_counter_get(&esk_shard_metrics(world->shard)->producer_bytes), 3000,
+        assert_in_range(esk_counter_get(&esk_log_shard_metrics(world->shard)->producer_bytes), 3000,
                         4000);
         assert_int_equal(send_one(world, 0, 36), 36);
         assert_int_equal(send_one(world, 1, 70), 41);
@@ -134,7 +134,7 @@ static void recent_producers_are_kept_and_the_largest_client_is_refused_first(vo
     while (send_as(world, (uint64_t)id, id + 1, 0) == ESK_OK) {
         id++;
     }
-    struct esk_limit_usage usage = esk_shard_producer_state_usage(world->shard);
+    struct esk_limit_usage usage = esk_log_shard_producer_state_usage(world->shard);
     assert_in_range(usage.used, usage.max * 9 / 10, usage.max);
     advance(world, 570 * ESK_NS_PER_S);
     assert_int_equal(world_crash(world), ESK_OK);
@@ -173,7 +173,7 @@ static void a_producer_with_an_open_transaction_is_never_forgotten(void **state)
         assert_int_equal(send_as(world, 1, id, 0), ESK_OK);
         advance(world, ESK_NS_PER_HOUR);
     }
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
     assert_int_equal(send_in_transaction(world), 0);
     assert_int_equal(world_crash(world), ESK_OK);

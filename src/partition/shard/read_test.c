@@ -25,7 +25,7 @@ static int setup(void **state) {
 }
 
 /* A stand-in for another shard, with only the members that reading needs. */
-static struct esk_shard reader;
+static struct esk_log_shard reader;
 
 /* Sets up reads from `reader`, with segments large enough that the reader's loop reads the
  * files. */
@@ -35,7 +35,7 @@ static int setup_away(void **state) {
     world->segment_bytes = 128u << 10;
     setup_records(world, 2000);
     struct executor *executor = fake_add_worker(&world->fake);
-    reader = (struct esk_shard){.loop = &executor->loop};
+    reader = (struct esk_log_shard){.loop = &executor->loop};
     eski_reads_init(&reader.reads);
     world->reader = &reader;
     return 0;
@@ -119,8 +119,8 @@ static void a_partition_and_its_shard_may_end_while_a_read_is_away(void **state)
     read_begin(world, 0, &second, 3, UINT64_MAX, 0);
     uint64_t id = FIRST_GROUP;
     struct esk_partition_removal removal = {.group_ids = &id, .count = 1, .done = removed};
-    esk_shard_remove_partitions(world->shard, &removal);
-    esk_shard_stop(world->shard, on_stopped, world);
+    esk_log_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_stop(world->shard, on_stopped, world);
     struct executor *executor = (struct executor *)reader.loop;
     struct executor held = *executor; /* Holds back the reader's mails. */
     executor_clear(executor);
@@ -139,7 +139,7 @@ static void a_partition_and_its_shard_may_end_while_a_read_is_away(void **state)
     assert_int_equal(second.err, ESK_ERR_NOT_FOUND);
     esk_read_release(&first.read);
     esk_read_release(&second.read);
-    esk_shard_destroy(world->shard);
+    esk_log_shard_destroy(world->shard);
     world->shard = NULL;
 }
 
@@ -216,7 +216,7 @@ static void waits_end_when_cancelled_and_before_a_stop(void **state) {
     esk_partition_read_cancel(&first.read);
     assert_int_equal(first.done, 1);
     read_begin(world, 0, &second, RECORDS, 1, 30000);
-    esk_shard_end_waits(world->shard);
+    esk_log_shard_end_waits(world->shard);
     assert_int_equal(second.done, 1);
     read_begin(world, 0, &third, RECORDS, 1, 30000); /* From now on, no read waits. */
     assert_int_equal(third.done, 1);

@@ -119,7 +119,7 @@ static void what_is_left_below_the_log_start_goes(void **state) {
         assert_int_equal(world_start(world), ESK_OK);
         disk->fail_in = 0;
         struct esk_retention_pass pass = {.done = pass_done};
-        esk_shard_run_retention(world->shard, &pass);
+        esk_log_shard_run_retention(world->shard, &pass);
         /* Runs until the new log start is applied but no file is removed yet. */
         while (world->partitions[0]->log_start == bases[0]) {
             assert_true(run_one(&world->fake.loop) + run_one(&world->fake.workers[1]) +

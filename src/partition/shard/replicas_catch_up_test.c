@@ -43,7 +43,7 @@ static void compacted(struct esk_compaction_pass *pass) {
 static uint64_t cleaned_offset_after_pass(void) {
     struct esk_compaction_pass pass = {.done = compacted, .everything = true};
     records_at(1)->settings.cleanup_policy = ESK_CLEANUP_COMPACT;
-    esk_shard_run_compaction(on_node(1)->shard, &pass);
+    esk_log_shard_run_compaction(on_node(1)->shard, &pass);
     pass_ms(2000);
     assert_null(pass.done);
     return records_at(1)->cleaned.offset;

@@ -64,7 +64,7 @@ static void a_slow_leader_resigns_only_to_a_sound_voter_that_has_caught_up(void 
     net.is_on_probation[2] = net.is_mute[3] = true;
     notify_health();
     write_numbers(0, 200);
-    esk_shard_set_slow(on_node(1)->shard, true);
+    esk_log_shard_set_slow(on_node(1)->shard, true);
     pass_ms(10000);
     write_numbers(200, 201);
     assert_int_equal(leader_of(RECORDS), 1);
@@ -79,7 +79,7 @@ static void a_slow_leader_that_gets_no_acknowledgements_steps_down(void **state)
     struct write write;
     net.is_mute[2] = net.is_mute[3] = true;
     write_begin(on_node(1), RECORDS, &write, 0, 400);
-    esk_shard_set_slow(on_node(1)->shard, true);
+    esk_log_shard_set_slow(on_node(1)->shard, true);
     pass_ms(5100);
     assert_int_equal(write.err, ESK_ERR_OUTCOME_UNKNOWN);
     net.is_mute[2] = net.is_mute[3] = false;
@@ -103,7 +103,7 @@ static void slow_nodes_on_probation_still_elect_a_leader(void **state) {
     (void)state;
     for (uint32_t node = 2; node <= NODES; node++) {
         net.is_on_probation[node] = true;
-        esk_shard_set_slow(on_node(node)->shard, true);
+        esk_log_shard_set_slow(on_node(node)->shard, true);
     }
     set_dead(1, true);
     pass_ms(3000);
@@ -159,23 +159,23 @@ static void change_layout(struct world *world) {
     size_t count;
     world_stop(world);
     assert_int_equal(world_recover(world), ESK_OK);
-    assert_int_equal(esk_shard_checkpoint_all(world->shard, &states, &count, &world->error),
+    assert_int_equal(esk_log_shard_checkpoint_all(world->shard, &states, &count, &world->error),
                      ESK_OK);
-    esk_shard_pack_open_entries(world->shard, &entries);
-    esk_shard_destroy(world->shard);
+    esk_log_shard_pack_open_entries(world->shard, &entries);
+    esk_log_shard_destroy(world->shard);
     world->stopped = 0;
     world->options.journal.folder = JOURNAL "-2";
-    assert_int_equal(esk_shard_recover(&world->options, &world->shard, &world->error), ESK_OK);
+    assert_int_equal(esk_log_shard_recover(&world->options, &world->shard, &world->error), ESK_OK);
     for (size_t i = 0; i < count; i++) {
         const struct esk_partition_spec spec = {.group_id = states[i].group_id};
         assert_int_equal(
-            esk_shard_recover_partition(world->shard, &spec, &states[i], NULL, &world->error),
+            esk_log_shard_recover_partition(world->shard, &spec, &states[i], NULL, &world->error),
             ESK_OK);
     }
     assert_int_equal(
-        esk_shard_unpack_open_entries(world->shard, esk_buffer_slice(&entries), &world->error),
+        esk_log_shard_unpack_open_entries(world->shard, esk_buffer_slice(&entries), &world->error),
         ESK_OK);
-    assert_int_equal(esk_shard_open(world->shard, &world->error), ESK_OK);
+    assert_int_equal(esk_log_shard_open(world->shard, &world->error), ESK_OK);
     esk_buffer_fini(&entries);
     free(states);
 }
@@ -237,7 +237,7 @@ static void a_follower_that_missed_a_tombstone_loses_the_record_too(void **state
         struct esk_compaction_pass pass = {.done = compacted, .everything = true};
         struct esk_partition *partition = records_at(1 + turn % 2);
         partition->settings.cleanup_policy = ESK_CLEANUP_COMPACT;
-        esk_shard_run_compaction(partition->shard, &pass);
+        esk_log_shard_run_compaction(partition->shard, &pass);
         pass_ms(1000);
         assert_null(pass.done);
     }

@@ -28,7 +28,7 @@ static void create_groups(void) {
         }
         struct esk_partition_creation creation = {
             .specs = specs, .count = GROUPS, .done = record_created};
-        esk_shard_create_partitions(on_node(node)->shard, &creation);
+        esk_log_shard_create_partitions(on_node(node)->shard, &creation);
         run_nodes();
         assert_null(creation.specs);
     }
@@ -38,7 +38,8 @@ static void create_groups(void) {
 static unsigned count_led_by(uint32_t node, int32_t epoch) {
     unsigned count = 0;
     for (unsigned i = 0; i < GROUPS; i++) {
-        const struct esk_partition *group = esk_shard_find(on_node(node)->shard, FIRST_OF_MANY + i);
+        const struct esk_partition *group =
+            esk_log_shard_find(on_node(node)->shard, FIRST_OF_MANY + i);
         count += esk_partition_leads(group) &&
                  (epoch == 0 || esk_partition_leader_epoch(group) == epoch);
     }

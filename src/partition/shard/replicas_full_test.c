@@ -86,7 +86,7 @@ static void retention_frees_a_full_follower_beside_a_dead_one(void **state) {
     assert_int_equal(records_at(1)->next_offset, count);
     records_at(1)->settings.retention_bytes = 1000;
     pass = (struct esk_retention_pass){.done = retained};
-    esk_shard_run_retention(on_node(1)->shard, &pass);
+    esk_log_shard_run_retention(on_node(1)->shard, &pass);
     pass_with_heartbeats(8000);
     assert_null(pass.done);
     write_numbers(count + 1, count + 5);

@@ -378,7 +378,7 @@ static void a_restarted_leader_learns_again_how_far_all_have_compacted(void **st
 static void compact_if_due(uint32_t node) {
     struct esk_compaction_pass pass = {.done = compacted};
     records_at(node)->settings.min_cleanable_dirty_ratio = 0.9;
-    esk_shard_run_compaction(on_node(node)->shard, &pass);
+    esk_log_shard_run_compaction(on_node(node)->shard, &pass);
     pass_ms(300);
     assert_null(pass.done);
 }
@@ -476,7 +476,7 @@ static void removed(struct esk_partition_removal *removal) {
 static void remove_partition(void) {
     const uint64_t group_id = FIRST_GROUP + RECORDS;
     struct esk_partition_removal removal = {.group_ids = &group_id, .count = 1, .done = removed};
-    esk_shard_remove_partitions(on_node(1)->shard, &removal);
+    esk_log_shard_remove_partitions(on_node(1)->shard, &removal);
     pass_ms(1500);
     assert_null(removal.done);
     assert_false(fake_disk_has(&on_node(1)->fake.disk, "/data/groups/0000000000000065"));

@@ -39,8 +39,8 @@ static void a_follower_that_returns_counts_without_a_wait(void **state) {
     pass_ms(3000);
     /* Node 3 queries the leader before the leader considers it alive again. */
     net.is_dead[3] = false;
-    esk_shard_set_node_health(on_node(3)->shard, 1,
-                              (struct esk_node_health){true, true, 1, false, false});
+    esk_log_shard_set_node_health(on_node(3)->shard, 1,
+                                  (struct esk_node_health){true, true, 1, false, false});
     pass_ms(0);
     notify_health();
     pass_ms(0);
@@ -115,7 +115,7 @@ static void a_failed_leadership_transfer_admits_the_waiting_submits(void **state
 
 static void a_shard_that_leaves_leads_nothing(void **state) {
     (void)state;
-    esk_shard_transfer_leaderships(on_node(1)->shard, on_started, on_node(1));
+    esk_log_shard_transfer_leaderships(on_node(1)->shard, on_started, on_node(1));
     pass_ms(100);
     assert_int_equal(on_node(1)->started, 2);
     for (unsigned i = 0; i < PARTITIONS_MAX; i++) {
@@ -160,7 +160,7 @@ static void a_sequence_that_was_cut_is_new_again(void **state) {
 static void a_follower_obeys_a_window_that_begins_anew(void **state) {
     (void)state;
     assert_false(is_duplicate(1, 0, 0));
-    assert_true(esk_shard_forget_producer(on_node(1)->shard, 7, &(size_t){1}));
+    assert_true(esk_log_shard_forget_producer(on_node(1)->shard, 7, &(size_t){1}));
     assert_false(is_duplicate(1, 50, 1));
     lead_at(2);
     assert_true(is_duplicate(2, 50, 1));
@@ -223,10 +223,10 @@ static void a_new_group_does_not_wait_for_a_dead_first_leader(void **state) {
         const struct esk_partition_spec spec = {
             .group_id = 7, .replica = node, .initial_members = all_nodes()};
         struct esk_partition_creation creation = {.specs = &spec, .count = 1, .done = created};
-        esk_shard_create_partitions(on_node(node)->shard, &creation);
+        esk_log_shard_create_partitions(on_node(node)->shard, &creation);
         pass_ms(500);
         assert_null(creation.specs);
-        made[node] = esk_shard_find(on_node(node)->shard, 7);
+        made[node] = esk_log_shard_find(on_node(node)->shard, 7);
     }
     assert_int_equal(esk_partition_leader(made[2]), 0);
     set_dead(1, true);

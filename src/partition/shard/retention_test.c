@@ -32,7 +32,7 @@ static void pass_done(struct esk_retention_pass *pass) {
 /* Runs one retention pass and returns the number of segments that it deleted. */
 static uint64_t pass(struct world *world) {
     struct esk_retention_pass made = {.done = pass_done};
-    esk_shard_run_retention(world->shard, &made);
+    esk_log_shard_run_retention(world->shard, &made);
     run_all(world);
     assert_null(made.link.next);
     return made.segments_deleted;

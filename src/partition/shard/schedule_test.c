@@ -60,8 +60,8 @@ static uint64_t removed_after(struct world *world, int64_t minutes) {
     for (int i = 0; i < 2; i++) {
         struct esk_compaction_pass compaction = {.done = compaction_done};
         struct esk_retention_pass retention = {.done = retention_done};
-        esk_shard_run_compaction(world->shard, &compaction);
-        esk_shard_run_retention(world->shard, &retention);
+        esk_log_shard_run_compaction(world->shard, &compaction);
+        esk_log_shard_run_retention(world->shard, &retention);
         run_all(world);
         advance(world, UINT64_C(5000000000));
         removed += compaction.records_removed + retention.segments_deleted;

@@ -123,7 +123,7 @@ static void locks_are_granted_in_order_and_end_with_the_partition(void **state) 
     begin(world, 0, &waiting, 7, sequences + 1, 1);
     const uint64_t group = FIRST_GROUP;
     struct esk_partition_removal removal = {.group_ids = &group, .count = 1, .done = removal_done};
-    esk_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_remove_partitions(world->shard, &removal);
     run_all(world);
     assert_int_equal(waiting.taken, 1);
     assert_int_equal(waiting.err, ESK_ERR_NOT_FOUND);
@@ -146,9 +146,9 @@ static void an_unknown_producer_needs_memory(void **state) {
     expect_verdict(world, producer, 0, ESK_SEQUENCE_FULL);
     expect_new(world, 0, 1, producer); /* A known producer can continue. */
     size_t budget = 2;
-    assert_true(esk_shard_forget_producer(world->shard, 1, &budget));
-    assert_true(esk_shard_forget_producer(world->shard, 2, &budget));
-    assert_false(esk_shard_forget_producer(world->shard, 0, &budget));
+    assert_true(esk_log_shard_forget_producer(world->shard, 1, &budget));
+    assert_true(esk_log_shard_forget_producer(world->shard, 2, &budget));
+    assert_false(esk_log_shard_forget_producer(world->shard, 0, &budget));
     expect_new(world, producer, 5, producer + 1);
 }
 
@@ -160,22 +160,22 @@ static void a_forgotten_producer_is_unknown(void **state) {
     expect_new(world, 7, 0, 0);
     begin(world, 1, &flying, 7, &sequence, 1);
     run_all(world);
-    assert_int_equal(esk_shard_producer_views(world->shard, 7, 0, views, 4), 2);
+    assert_int_equal(esk_log_shard_producer_views(world->shard, 7, 0, views, 4), 2);
     assert_int_equal(views[1].group_id, FIRST_GROUP + 1);
     assert_int_equal(views[1].last_sequence, 5);
-    assert_int_equal(esk_shard_producer_views(world->shard, 7, 1, views, 4), 1);
-    assert_int_equal(esk_shard_producer_views(world->shard, 8, 0, views, 4), 0);
+    assert_int_equal(esk_log_shard_producer_views(world->shard, 7, 1, views, 4), 1);
+    assert_int_equal(esk_log_shard_producer_views(world->shard, 8, 0, views, 4), 0);
     const int64_t next = 1;
     begin(world, 0, &flying, 7, &next, 1);
     size_t budget = 1;
-    assert_false(esk_shard_forget_producer(world->shard, 7, &budget));
+    assert_false(esk_log_shard_forget_producer(world->shard, 7, &budget));
     budget = 1000;
     /* The producer has a record in flight. */
-    assert_true(esk_shard_forget_producer(world->shard, 7, &budget));
+    assert_true(esk_log_shard_forget_producer(world->shard, 7, &budget));
     assert_int_equal(budget, 999);
     run_all(world);
     assert_int_equal(flying.done, 1);
-    assert_int_equal(esk_shard_producer_views(world->shard, 7, 0, views, 4), 0);
+    assert_int_equal(esk_log_shard_producer_views(world->shard, 7, 0, views, 4), 0);
     assert_int_equal(world->shard->producers.bytes, 0);
     expect_new(world, 7, 100, 2);
 }

@@ -15,7 +15,7 @@ static void room(void *context) {
 }
 
 static void room_timer(struct esk_timer *timer) {
-    eski_shard_advance(ESK_CONTAINER(timer, struct esk_shard, admission.room_timer));
+    eski_shard_advance(ESK_CONTAINER(timer, struct esk_log_shard, admission.room_timer));
 }
 
 static void journal_failed(void *context, const struct esk_error *error) {
@@ -26,8 +26,8 @@ static int64_t producers_time_ms(const struct eski_producers *producers) {
     return esk_partition_time_ms(ESK_CONTAINER(producers, struct esk_partition, producers));
 }
 
-struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
-    struct esk_shard *made = esk_alloc_zeroed(1, sizeof(*made));
+struct esk_log_shard *esk_log_shard_create(const struct esk_log_shard_options *options) {
+    struct esk_log_shard *made = esk_alloc_zeroed(1, sizeof(*made));
     made->options = *options;
     made->loop = options->loop;
     made->platform = options->platform;
@@ -60,28 +60,28 @@ struct esk_shard *esk_shard_create(const struct esk_shard_options *options) {
     return made;
 }
 
-enum esk_err esk_shard_recover(const struct esk_shard_options *options, struct esk_shard **shard,
-                               struct esk_error *error) {
-    struct esk_shard *made = esk_shard_create(options);
+enum esk_err esk_log_shard_recover(const struct esk_log_shard_options *options,
+                                   struct esk_log_shard **shard, struct esk_error *error) {
+    struct esk_log_shard *made = esk_log_shard_create(options);
     enum esk_err err = eski_journal_load(made, error);
     if (err != ESK_OK) {
-        esk_shard_destroy(made);
+        esk_log_shard_destroy(made);
         return err;
     }
     *shard = made;
     return ESK_OK;
 }
 
-bool esk_shard_knows(const struct esk_shard *shard, uint64_t group_id) {
+bool esk_log_shard_knows(const struct esk_log_shard *shard, uint64_t group_id) {
     return esk_journal_recovery_find(shard->recovery, group_id) != NULL;
 }
 
-uint64_t esk_shard_stored_replica(const struct esk_shard *shard, uint64_t group_id) {
+uint64_t esk_log_shard_stored_replica(const struct esk_log_shard *shard, uint64_t group_id) {
     const struct esk_raft_group_state *state = esk_journal_recovery_find(shard->recovery, group_id);
     return state == NULL ? 0 : state->replica;
 }
 
-void esk_shard_destroy(struct esk_shard *shard) {
+void esk_log_shard_destroy(struct esk_log_shard *shard) {
     eski_repairs_fini(shard);
     eski_replication_fini(shard);
     size_t position = 0;
@@ -114,7 +114,7 @@ void esk_shard_destroy(struct esk_shard *shard) {
 
 /* --- Opening and starting the shard --- */
 
-enum esk_err esk_shard_open(struct esk_shard *shard, struct esk_error *error) {
+enum esk_err esk_log_shard_open(struct esk_log_shard *shard, struct esk_error *error) {
     size_t count = shard->partitions.count;
     struct esk_raft_group_state *states = esk_alloc_zeroed(count + 1, sizeof(*states));
     size_t position = 0;
@@ -153,7 +153,7 @@ static void repair_padded_segments(struct esk_partition *partition) {
 }
 
 static void start_run(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, mail);
     shard->started = true;
     shard->starting = shard->partitions.count + 1;
     size_t position = 0;
@@ -182,7 +182,7 @@ static void start_run(struct esk_mail *mail) {
     eski_segment_writer_kick(shard);
 }
 
-void esk_shard_start(struct esk_shard *shard, void (*done)(void *context), void *context) {
+void esk_log_shard_start(struct esk_log_shard *shard, void (*done)(void *context), void *context) {
     shard->done = done;
     shard->done_context = context;
     shard->mail.run = start_run;

@@ -116,7 +116,7 @@ static void a_removed_partition_gives_back_all_that_it_admitted(void **state) {
     read_begin(world, 1, &reading, 1000, 1, 30000);
     uint64_t id = FIRST_GROUP + 1;
     struct esk_partition_removal removal = {.group_ids = &id, .count = 1, .done = removed};
-    esk_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_remove_partitions(world->shard, &removal);
     world->shard->options.tail_bytes_max = 64u << 10;
     run_all(world);
     for (unsigned i = 0; i < 8; i++) {
@@ -128,7 +128,7 @@ static void a_removed_partition_gives_back_all_that_it_admitted(void **state) {
     assert_int_equal(removal.count, 0);
     assert_int_equal(world->shard->admission.tail_bytes, 0);
     assert_int_equal(world->shard->admission.reserved_bytes, 0);
-    assert_null(esk_shard_find(world->shard, id));
+    assert_null(esk_log_shard_find(world->shard, id));
 }
 
 static void a_partition_may_be_removed_while_it_is_flushed_and_read(void **state) {
@@ -149,7 +149,7 @@ static void a_partition_may_be_removed_while_it_is_flushed_and_read(void **state
     assert_int_equal(reading.done, 0);
     uint64_t id = FIRST_GROUP + 1;
     struct esk_partition_removal removal = {.group_ids = &id, .count = 1, .done = removed};
-    esk_shard_remove_partitions(world->shard, &removal);
+    esk_log_shard_remove_partitions(world->shard, &removal);
     run_all(world);
     assert_int_equal(reading.done, 1);
     esk_read_release(&reading.read);
@@ -255,7 +255,7 @@ static void files_are_deleted_only_once_the_log_start_is_durable(void **state) {
     world->retention_bytes = 8000;
     assert_int_equal(world_start(world), ESK_OK);
     struct esk_retention_pass pass = {.done = pass_done};
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
     assert_null(pass.link.next);
     assert_true(pass.segments_deleted >= 8);
@@ -277,9 +277,9 @@ static void retention_checkpoints_the_segments_that_it_waits_for(void **state) {
     /* Seals several segments whose data is still in the memory tail. */
     write_numbers(world, 0, 0, 60, 500);
     struct esk_retention_pass pass = {.done = pass_done};
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
     assert_true(pass.segments_deleted >= 2);
     expect_numbers(world, 0, world->partitions[0]->log_start, 60);
@@ -294,7 +294,7 @@ static void a_stop_waits_for_a_pass_that_it_overtakes(void **state) {
     world->retention_bytes = 8000;
     assert_int_equal(world_start(world), ESK_OK);
     struct esk_retention_pass pass = {.done = pass_done};
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     world_stop(world); /* Stops before the pass has run at all. */
     assert_null(pass.link.next);
     assert_int_equal(world_start(world), ESK_OK);
@@ -309,7 +309,7 @@ static void a_stop_leaves_what_takes_too_long_to_the_next_start(void **state) {
     }
     uint64_t checkpoints = esk_counter_get(&world->shard->metrics.checkpoints);
     world->fake.now_ns += 1000000; /* Makes the stop's timeout later than the writes' timers. */
-    esk_shard_stop(world->shard, on_stopped, world);
+    esk_log_shard_stop(world->shard, on_stopped, world);
     struct esk_timer *timeout = &world->shard->stop_timer;
     assert_true(esk_deadline_queued(&timeout->deadline));
     esk_deadlines_remove(&world->fake.timers, &timeout->deadline);
@@ -322,7 +322,7 @@ static void a_stop_leaves_what_takes_too_long_to_the_next_start(void **state) {
         snprintf(path, sizeof(path), "/data/groups/%016x", FIRST_GROUP + p);
         assert_false(fake_disk_has(&world->fake.disk, path));
     }
-    esk_shard_destroy(world->shard);
+    esk_log_shard_destroy(world->shard);
     world->shard = NULL;
     assert_int_equal(world_start(world), ESK_OK);
     for (unsigned p = 0; p < PARTITIONS_MAX; p++) {
@@ -339,7 +339,7 @@ static void a_stop_leaves_files_that_are_to_go_to_the_next_start(void **state) {
     assert_int_equal(world_start(world), ESK_OK);
     atomic_store(&world->shard->files_stay, true);
     struct esk_retention_pass pass = {.done = pass_done};
-    esk_shard_run_retention(world->shard, &pass);
+    esk_log_shard_run_retention(world->shard, &pass);
     run_all(world);
     uint64_t start = world->partitions[0]->log_start;
     assert_true(start > 40);
@@ -361,7 +361,7 @@ static void a_shard_that_was_opened_but_not_started_can_be_closed(void **state) 
     executor_clear(&world->fake.loop);
     world->options.helpers = &fake_add_worker(&world->fake)->loop.executor;
     assert_int_equal(world_recover(world), ESK_OK);
-    assert_int_equal(esk_shard_open(world->shard, &world->error), ESK_OK);
+    assert_int_equal(esk_log_shard_open(world->shard, &world->error), ESK_OK);
     world_stop(world);
     assert_int_equal(world_start(world), ESK_OK);
     expect_numbers(world, 0, 0, 20);
@@ -446,7 +446,7 @@ static void checkpointing_keeps_the_snapshot_that_the_journal_names(void **state
         world->partitions[0]->applied_index++; /* Pretends that one more entry was replayed. */
         world->partitions[0]->durable_index++;
         world->partitions[0]->machine_changed = true;
-        assert_int_equal(esk_shard_checkpoint_all(world->shard, &states, &count, &world->error),
+        assert_int_equal(esk_log_shard_checkpoint_all(world->shard, &states, &count, &world->error),
                          ESK_OK);
         free(states);
     }
@@ -454,7 +454,7 @@ static void checkpointing_keeps_the_snapshot_that_the_journal_names(void **state
     snprintf(path, sizeof(path), "/data/groups/0000000000000064/%020llu.snapshot",
              (unsigned long long)named);
     assert_true(fake_disk_has(&world->fake.disk, path));
-    esk_shard_destroy(world->shard);
+    esk_log_shard_destroy(world->shard);
     world->shard = NULL;
 }
 

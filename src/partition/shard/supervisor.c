@@ -16,7 +16,7 @@
  * start. */
 #define TIMEOUT_NS ESK_NS_PER_S
 
-static void fail_shard(struct esk_shard *shard, const struct esk_error *error) {
+static void fail_shard(struct esk_log_shard *shard, const struct esk_error *error) {
     if (!shard->failed) {
         shard->failed = true;
         shard->options.failed(shard->options.context, error);
@@ -27,22 +27,22 @@ static void fail_shard(struct esk_shard *shard, const struct esk_error *error) {
 }
 
 static void stopped(void *context) {
-    struct esk_shard *shard = context;
+    struct esk_log_shard *shard = context;
     esk_timer_stop(shard->loop, &shard->admission.stall_timer);
     shard->journal = NULL;
     shard->done(shard->done_context);
 }
 
 static void stopped_without_journal(struct esk_mail *mail) {
-    stopped(ESK_CONTAINER(mail, struct esk_shard, mail));
+    stopped(ESK_CONTAINER(mail, struct esk_log_shard, mail));
 }
 
-static void step_stop(struct esk_shard *shard) {
-    if (!shard->stopping || !esk_shard_is_open(shard) || shard->closing) {
+static void step_stop(struct esk_log_shard *shard) {
+    if (!shard->stopping || !esk_log_shard_is_open(shard) || shard->closing) {
         return;
     }
     bool checkpointed =
-        shard->failed || !shard->started || !esk_shard_has_space(shard) ||
+        shard->failed || !shard->started || !esk_log_shard_has_space(shard) ||
         (esk_list_empty(&shard->admission.waiting) && shard->segment_writer.checkpoints_out == 0 &&
          (eski_segment_writer_is_idle(shard) || shard->segment_writer.stuck || shard->flushes_end));
     if (!checkpointed || shard->cleaner->runs(shard) || shard->segment_writer.flushing ||
@@ -66,7 +66,7 @@ static void step_stop(struct esk_shard *shard) {
     }
 }
 
-static void advance_shard(struct esk_shard *shard) {
+static void advance_shard(struct esk_log_shard *shard) {
     eski_waiting_kick(shard);
     eski_segment_writer_kick(shard);
     step_stop(shard);
@@ -80,7 +80,7 @@ const struct eski_supervisor eski_supervisor = {
 };
 
 static void on_stop_timeout(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, stop_timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, stop_timer);
     ESK_REACHED(STOP_LEAVES_REST);
     atomic_store(&shard->files_stay, true);
     /* Flushes end only once the stop has begun. Until then, requests may need the memory that
@@ -89,7 +89,7 @@ static void on_stop_timeout(struct esk_timer *timer) {
     step_stop(shard);
 }
 
-void esk_shard_end_waits(struct esk_shard *shard) {
+void esk_log_shard_end_waits(struct esk_log_shard *shard) {
     eski_assert_in_loop(shard);
     if (!shard->no_waits) {
         shard->stop_timer.run = on_stop_timeout;
@@ -106,12 +106,12 @@ void esk_shard_end_waits(struct esk_shard *shard) {
     }
 }
 
-void esk_shard_stop(struct esk_shard *shard, void (*done)(void *context), void *context) {
+void esk_log_shard_stop(struct esk_log_shard *shard, void (*done)(void *context), void *context) {
     shard->done = done;
     shard->done_context = context;
     shard->stopping = true;
     atomic_store(&shard->flushes_end, atomic_load(&shard->files_stay));
-    esk_shard_end_waits(shard);
+    esk_log_shard_end_waits(shard);
     eski_replication_stop(shard);
     size_t position = 0;
     void *partition;

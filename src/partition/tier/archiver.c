@@ -15,7 +15,7 @@
 #define ARCHIVERS_PER_ITERATION 256
 
 struct esk_tier_scheduler {
-    struct esk_shard *shard;
+    struct esk_log_shard *shard;
     struct esk_tier_scheduler_options options;
     struct esk_tier_cache *cache;
     struct esk_u64_map by_group;
@@ -43,7 +43,7 @@ static const struct {
 
 static struct esk_partition *partition_of(const struct eski_archiver *archiver) {
     struct esk_partition *partition =
-        esk_shard_find(archiver->tier_scheduler->shard, archiver->group_id);
+        esk_log_shard_find(archiver->tier_scheduler->shard, archiver->group_id);
     return partition != NULL && eski_is_serving(partition) ? partition : NULL;
 }
 
@@ -272,7 +272,7 @@ void esk_tier_scheduler_end_round(struct esk_tier_scheduler *tier_scheduler) {
 }
 
 struct esk_tier_scheduler *
-esk_tier_scheduler_create(struct esk_shard *shard,
+esk_tier_scheduler_create(struct esk_log_shard *shard,
                           const struct esk_tier_scheduler_options *options) {
     const struct esk_tier_cache_options cache = {
         .tier = options->tier,

@@ -23,8 +23,8 @@ struct copying {
 
 static enum esk_err send_copy(struct eski_archiver_job *job) {
     struct copying *copying = (struct copying *)job;
-    return esk_tier_put_copy(job->location.tier, copying->path, copying->serial,
-                             esk_buffer_slice(&copying->bytes), &job->error);
+    return esk_tier_put_manifest(job->location.tier, copying->path, copying->serial,
+                                 esk_buffer_slice(&copying->bytes), &job->error);
 }
 
 static void complete_copy(struct eski_archiver_job *job, struct esk_partition *partition) {

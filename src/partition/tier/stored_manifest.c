@@ -13,7 +13,7 @@ struct check {
     struct esk_remote_path path;
     uint64_t serial;
     struct esk_buffer bytes;
-    struct esk_manifest_copy stored;
+    struct esk_uploaded_manifest stored;
 };
 
 static bool knows_item(const struct esk_manifest *own, const struct esk_manifest_item *item) {
@@ -28,7 +28,7 @@ static bool knows_item(const struct esk_manifest *own, const struct esk_manifest
            (found->name.is_page || item->name.is_page || found->name.id == item->name.id);
 }
 
-static bool knows_all(const struct esk_manifest *own, const struct esk_manifest_copy *stored) {
+static bool knows_all(const struct esk_manifest *own, const struct esk_uploaded_manifest *stored) {
     const struct esk_manifest_items *items = &stored->manifest->items;
     size_t known = esk_manifest_items_find(items, stored->start_offset);
     while (known < items->count && knows_item(own, &items->at[known])) {
@@ -70,8 +70,8 @@ static void forget_pending_uploads(struct eski_archiver *archiver,
 
 static enum esk_err save_copy(struct eski_archiver_job *job) {
     struct check *check = (struct check *)job;
-    return esk_tier_put_copy(job->location.tier, check->path, check->serial,
-                             esk_buffer_slice(&check->bytes), &job->error);
+    return esk_tier_put_manifest(job->location.tier, check->path, check->serial,
+                                 esk_buffer_slice(&check->bytes), &job->error);
 }
 
 static void complete_saving(struct eski_archiver_job *job, struct esk_partition *partition) {
@@ -90,11 +90,11 @@ static void complete_saving(struct eski_archiver_job *job, struct esk_partition 
 
 static enum esk_err fetch_copy(struct eski_archiver_job *job) {
     struct check *check = (struct check *)job;
-    enum esk_err err = esk_tier_get_copy(job->location.tier, check->path, &check->serial,
-                                         &check->bytes, &job->error);
+    enum esk_err err = esk_tier_get_manifest(job->location.tier, check->path, &check->serial,
+                                             &check->bytes, &job->error);
     err = err ? err
-              : esk_manifest_copy_decode(esk_buffer_slice(&check->bytes), &check->stored,
-                                         &job->error);
+              : esk_uploaded_manifest_decode(esk_buffer_slice(&check->bytes), &check->stored,
+                                             &job->error);
     if (err == ESK_ERR_NOT_FOUND || err == ESK_ERR_CORRUPT) { /* There is nothing to save. */
         esk_manifest_destroy(check->stored.manifest);
         check->stored.manifest = NULL;

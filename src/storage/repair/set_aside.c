@@ -118,9 +118,9 @@ static enum esk_err make_folder(const struct target *target, struct esk_error *e
     return err == ESK_OK ? eski_storage_folder_sync(platform, target->lost, error) : err;
 }
 
-enum esk_err esk_segment_copies_set_aside(const struct esk_storage *storage, uint64_t group_id,
-                                          const struct esk_segment_copy *copies, size_t count,
-                                          struct esk_error *error) {
+enum esk_err esk_segment_files_set_aside(const struct esk_storage *storage, uint64_t group_id,
+                                         const struct esk_segment_copy *copies, size_t count,
+                                         struct esk_error *error) {
     struct esk_platform *platform = storage->platform;
     struct target target = {storage, group_id, esk_folder_of(storage->folder), NULL, NULL};
     target.lost = esk_text_format("%s/lost", target.data);

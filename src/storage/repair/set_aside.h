@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies segments into <data-dir>/lost, where repairs find them (storage/lost_copies.h). */
+/* Copies segments into <data-dir>/lost, where repairs find them (storage/set_aside.h). */
 #ifndef ESK_STORAGE_REPAIR_SET_ASIDE_H
 #define ESK_STORAGE_REPAIR_SET_ASIDE_H
 
@@ -17,8 +17,8 @@ struct esk_segment_copy {
 /* Durably writes the copies into a new folder <data-dir>/lost/<group>-<time>. Whatever cannot be
  * read from a damaged or missing file becomes zeros. After an error, the folder is removed if
  * possible. Blocks. */
-enum esk_err esk_segment_copies_set_aside(const struct esk_storage *storage, uint64_t group_id,
-                                          const struct esk_segment_copy *copies, size_t count,
-                                          struct esk_error *error);
+enum esk_err esk_segment_files_set_aside(const struct esk_storage *storage, uint64_t group_id,
+                                         const struct esk_segment_copy *copies, size_t count,
+                                         struct esk_error *error);
 
 #endif

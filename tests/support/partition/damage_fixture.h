@@ -88,7 +88,7 @@ static inline void scrubbed(struct esk_scrub_pass *pass) {
 
 static inline struct esk_scrub_totals scrub(uint32_t node) {
     struct esk_scrub_pass pass = {.done = scrubbed};
-    esk_shard_run_scrub(on_node(node)->shard, &pass);
+    esk_log_shard_run_scrub(on_node(node)->shard, &pass);
     pass_ms(500);
     assert_null(pass.done);
     return pass.totals;
@@ -142,7 +142,7 @@ static inline void compacted(struct esk_compaction_pass *pass) {
 /* Runs a full compaction pass on `node`. Tombstones expire immediately. */
 static inline void compact(uint32_t node) {
     struct esk_compaction_pass pass = {.done = compacted, .everything = true};
-    esk_shard_run_compaction(on_node(node)->shard, &pass);
+    esk_log_shard_run_compaction(on_node(node)->shard, &pass);
     pass_ms(300);
     assert_null(pass.done);
 }

@@ -69,8 +69,8 @@ bool deliver_one(void) {
     struct packet *packet = ESK_CONTAINER(link, struct packet, link);
     esk_list_remove(link);
     if (!net.is_mute[packet->from] && packet->group_id != net.mute_group) {
-        esk_shard_receive(on_node(packet->to)->shard, packet->from, packet->group_id,
-                          esk_buffer_slice(&packet->bytes));
+        esk_log_shard_receive(on_node(packet->to)->shard, packet->from, packet->group_id,
+                              esk_buffer_slice(&packet->bytes));
     }
     esk_buffer_fini(&packet->bytes);
     free(packet);
@@ -122,7 +122,7 @@ void notify_health(void) {
                     .is_on_probation = net.is_on_probation[other],
                     .is_full = net.is_full[other],
                 };
-                esk_shard_set_node_health(on_node(node)->shard, other, health);
+                esk_log_shard_set_node_health(on_node(node)->shard, other, health);
             }
         }
     }

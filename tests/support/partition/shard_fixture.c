@@ -68,7 +68,7 @@ static void log_write(void *context, const char *line, size_t size) {
 static void set_options(struct world *world) {
     static const struct esk_log log = {
         .level = ESK_LOG_DEBUG, .wall_ms = log_wall_ms, .write = log_write};
-    world->options = (struct esk_shard_options){
+    world->options = (struct esk_log_shard_options){
         .platform = &world->fake.disk.platform,
         .loop = &world->fake.loop.loop,
         .storage = &world->storage,
@@ -93,7 +93,7 @@ static void set_options(struct world *world) {
 }
 
 enum esk_err world_recover(struct world *world) {
-    enum esk_err err = esk_shard_recover(&world->options, &world->shard, &world->error);
+    enum esk_err err = esk_log_shard_recover(&world->options, &world->shard, &world->error);
     for (unsigned i = 0; err == ESK_OK && i < PARTITIONS_MAX; i++) {
         const struct esk_partition_spec spec = {
             .group_id = FIRST_GROUP + i,
@@ -114,13 +114,13 @@ enum esk_err world_recover(struct world *world) {
             .replica = world->membership.replica,
             .initial_members = world->membership.initial_members,
         };
-        err = esk_shard_recover_partition(world->shard, &spec, NULL, &world->partitions[i],
-                                          &world->error);
+        err = esk_log_shard_recover_partition(world->shard, &spec, NULL, &world->partitions[i],
+                                              &world->error);
     }
     if (err == ESK_OK) {
-        err = esk_shard_replay(world->shard, UINT64_MAX, &world->error);
+        err = esk_log_shard_replay(world->shard, UINT64_MAX, &world->error);
     }
-    return err == ESK_OK ? esk_shard_verify(world->shard, &world->error) : err;
+    return err == ESK_OK ? esk_log_shard_verify(world->shard, &world->error) : err;
 }
 
 enum esk_err world_start(struct world *world) {
@@ -131,27 +131,27 @@ enum esk_err world_start(struct world *world) {
     world->options.helpers = &fake_add_worker(&world->fake)->loop.executor;
     enum esk_err err = world_recover(world);
     if (err == ESK_OK) {
-        err = esk_shard_open(world->shard, &world->error);
+        err = esk_log_shard_open(world->shard, &world->error);
     }
     if (err == ESK_OK) {
-        esk_shard_start(world->shard, on_started, world);
+        esk_log_shard_start(world->shard, on_started, world);
         run_all(world);
         assert_int_equal(world->started, 1);
     } else if (world->shard != NULL) {
-        esk_shard_destroy(world->shard);
+        esk_log_shard_destroy(world->shard);
         world->shard = NULL;
     }
     return err;
 }
 
 void world_stop(struct world *world) {
-    esk_shard_stop(world->shard, on_stopped, world);
+    esk_log_shard_stop(world->shard, on_stopped, world);
     for (int i = 0; i < 100 && world->stopped == 0; i++) {
         /* At most 10 s in total, longer than any stop may take. */
         advance(world, UINT64_C(100000000));
     }
     assert_int_equal(world->stopped, 1);
-    esk_shard_destroy(world->shard);
+    esk_log_shard_destroy(world->shard);
     world->shard = NULL;
     run_all(world);
 }

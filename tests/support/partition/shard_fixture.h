@@ -31,9 +31,9 @@ struct numbers {
 struct world {
     struct fake_platform fake;
     struct esk_storage storage;
-    struct esk_shard_options options;
-    struct esk_shard *shard;
-    struct esk_shard *reader; /* The shard that issues reads; NULL for this shard. */
+    struct esk_log_shard_options options;
+    struct esk_log_shard *shard;
+    struct esk_log_shard *reader; /* The shard that issues reads; NULL for this shard. */
     struct esk_partition *partitions[PARTITIONS_MAX];
     struct numbers numbers; /* The state machine of partition 0, if `machine` is set. */
     bool machine;

@@ -17,7 +17,7 @@ uint32_t esk_broker_conditions(const struct esk_broker *broker) {
     bool may_copy =
         broker->registration != NULL && !atomic_load(&broker->registration->knows_its_copies);
     for (uint32_t i = 0; i < broker->shard_count; i++) {
-        const struct esk_shard_metrics *metrics = esk_shard_metrics(broker->shards[i].log);
+        const struct esk_log_shard_metrics *metrics = esk_log_shard_metrics(broker->shards[i].log);
         if (esk_counter_get(&metrics->lost_replicas) > 0) {
             conditions |= ESK_CONDITION_REPLICAS_LOST;
         }

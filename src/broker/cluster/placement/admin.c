@@ -282,7 +282,7 @@ static void adopt_factor(struct esk_move *move, const struct esk_topic *topic,
     esk_setting_values_write(&values, &move->settings);
     *entry = (struct esk_catalogue_change){
         .kind = ESK_CATALOGUE_TOPIC_SETTINGS,
-        .topic_settings = {topic->first_group, esk_buffer_slice(&move->settings)}};
+        .topic_settings = {topic->topic_id, esk_buffer_slice(&move->settings)}};
 }
 
 static enum esk_err decide_move(struct esk_change *change, const struct esk_catalogue *catalogue,

@@ -79,7 +79,7 @@ void eski_leader_reconciler_mark(struct esk_broker_shard *shard, uint64_t group_
 void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
         if (esk_partition_leader(partition) == shard->broker->node) {
             eski_leader_reconciler_mark(shard, esk_partition_group_id(partition));
         }
@@ -271,7 +271,7 @@ static bool has_successor(const struct esk_broker_shard *shard,
 static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uint64_t group_id) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    struct esk_partition *partition = esk_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
     if (partition != NULL && placement.count > 0 &&
         esk_partition_leader(partition) == shard->broker->node) {
         bool is_impaired = leader_reconciler->impairments != 0;
@@ -293,7 +293,7 @@ static bool reconcile_role(struct eski_leader_reconciler *leader_reconciler, uin
 static bool reconcile_group(struct eski_leader_reconciler *leader_reconciler, uint64_t group_id) {
     struct esk_broker_shard *shard = leader_reconciler->shard;
     const struct esk_placement placement = esk_catalogue_placement(&shard->catalogue, group_id);
-    struct esk_partition *partition = esk_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
     if (partition != NULL && eski_catalogue_trust(shard->broker) == ESKI_CATALOGUE_UNTRUSTED &&
         esk_partition_leader(partition) == shard->broker->node) {
         (void)esk_partition_transfer_leadership(partition, 0);
@@ -319,13 +319,13 @@ static void begin_tick(struct eski_leader_reconciler *leader_reconciler, uint64_
     uint32_t impairments = esk_broker_conditions(shard->broker) & ESK_CONDITIONS_IMPAIRED;
     if (impairments != leader_reconciler->impairments) {
         leader_reconciler->impairments = impairments;
-        esk_shard_set_impaired(shard->log, impairments != 0);
-        esk_shard_set_slow(shard->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
+        esk_log_shard_set_impaired(shard->log, impairments != 0);
+        esk_log_shard_set_slow(shard->log, (impairments & ESK_CONDITIONS_SLOW) != 0);
         eski_leader_reconciler_mark_all(shard);
     }
     for (unsigned i = 0; i < ROUTINE_CHECKS; i++) {
         struct esk_partition *partition =
-            esk_shard_next_partition(shard->log, &leader_reconciler->routine_position);
+            esk_log_shard_next_partition(shard->log, &leader_reconciler->routine_position);
         if (partition == NULL) {
             leader_reconciler->routine_position = 0;
             break;
@@ -390,7 +390,7 @@ void eski_leader_reconciler_stop(struct esk_broker_shard *shard) {
     size_t position = 0;
     for (struct esk_partition *partition;
          !ESK_MUTATED(STOPS_AS_LEADER) &&
-         (partition = esk_shard_next_partition(shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(shard->log, &position)) != NULL;) {
         announce_end(shard, esk_partition_group_id(partition));
     }
 }
@@ -453,4 +453,4 @@ static void replica_lost(void *context, struct esk_partition *partition) {
 }
 
 const struct esk_peer_ops eski_peer_ops = {send_to_replica, leadership_changed, placement_reached,
-                                           replica_lost, eski_throttle_copy};
+                                           replica_lost, eski_throttle_catch_up};

@@ -20,7 +20,7 @@ void eski_leader_reconciler_fini(struct esk_broker_shard *shard);
 void eski_leader_reconciler_mark(struct esk_broker_shard *shard, uint64_t group_id);
 void eski_leader_reconciler_mark_all(struct esk_broker_shard *shard);
 
-/* The callbacks for esk_shard_options. Their context is the struct esk_broker_shard. */
+/* The callbacks for esk_log_shard_options. Their context is the struct esk_broker_shard. */
 extern const struct esk_peer_ops eski_peer_ops;
 
 #endif

@@ -185,7 +185,7 @@ static void reconcile_group(struct reconciliation_pass *reconciliation_pass, uin
     struct esk_broker_shard *shard = reconciliation_pass->shard;
     struct esk_partition_spec *spec =
         &reconciliation_pass->specs[reconciliation_pass->creation.count];
-    struct esk_partition *partition = esk_shard_find(shard->log, group_id);
+    struct esk_partition *partition = esk_log_shard_find(shard->log, group_id);
     eski_leader_reconciler_mark(shard, group_id);
     enum eski_catalogue_trust trust = eski_catalogue_trust(shard->broker);
     if (group_id == ESK_CATALOGUE_GROUP ||
@@ -245,13 +245,13 @@ static void reconcile_some(struct esk_mail *mail) {
     }
     if (eviction->removal.count > 0) {
         eski_operation_begin(shard);
-        esk_shard_remove_partitions(shard->log, &eviction->removal);
+        esk_log_shard_remove_partitions(shard->log, &eviction->removal);
         esk_coordinator_terms_update(shard);
     } else {
         free(eviction);
     }
     if (reconciliation_pass->creation.count > 0) {
-        esk_shard_create_partitions(shard->log, &reconciliation_pass->creation);
+        esk_log_shard_create_partitions(shard->log, &reconciliation_pass->creation);
     } else {
         replicas_made(&reconciliation_pass->creation);
     }
@@ -271,7 +271,7 @@ static void add_everything(struct reconciliation_pass *reconciliation_pass) {
     }
     position = 0;
     for (struct esk_partition *partition;
-         (partition = esk_shard_next_partition(reconciliation_pass->shard->log, &position)) !=
+         (partition = esk_log_shard_next_partition(reconciliation_pass->shard->log, &position)) !=
          NULL;) {
         if (!esk_catalogue_has_raft_group(catalogue, esk_partition_group_id(partition))) {
             add_group(reconciliation_pass, esk_partition_group_id(partition));

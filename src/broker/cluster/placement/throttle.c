@@ -76,8 +76,8 @@ static struct esk_copy_grant reserve(atomic_uint_fast64_t *granted_ns, uint64_t 
     return grant;
 }
 
-bool eski_throttle_copy(void *context, uint64_t group_id, bool is_leader, uint32_t bytes,
-                        struct esk_copy_grant *grant) {
+bool eski_throttle_catch_up(void *context, uint64_t group_id, bool is_leader, uint32_t bytes,
+                            struct esk_copy_grant *grant) {
     const struct esk_broker_shard *shard = context;
     struct esk_broker *broker = shard->broker;
     enum esk_throttle throttle = is_leader ? ESK_THROTTLE_LEADER : ESK_THROTTLE_FOLLOWER;

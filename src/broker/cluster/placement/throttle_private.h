@@ -6,7 +6,7 @@
 #include "partition/replicas.h"
 
 /* Implements esk_peer_ops.throttle. `context` is the broker shard, in whose loop this runs. */
-bool eski_throttle_copy(void *context, uint64_t group_id, bool is_leader, uint32_t bytes,
-                        struct esk_copy_grant *grant);
+bool eski_throttle_catch_up(void *context, uint64_t group_id, bool is_leader, uint32_t bytes,
+                            struct esk_copy_grant *grant);
 
 #endif

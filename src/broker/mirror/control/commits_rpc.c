@@ -41,7 +41,7 @@ static void written(struct esk_submit *submit, enum esk_err err) {
     free(write);
 }
 
-static void write_changes(struct comparison *comparison, struct esk_copied_group *group) {
+static void write_changes(struct comparison *comparison, struct esk_mirrored_group *group) {
     struct esk_buffer commits = {0}, payload = {0};
     esk_commits_encode((const void *)comparison->changes.data,
                        comparison->changes.size / sizeof(struct esk_committed), &commits);
@@ -53,7 +53,7 @@ static void write_changes(struct comparison *comparison, struct esk_copied_group
         .offsets_overridden = {group->name, esk_buffer_slice(&commits)}};
     esk_offsets_encode(&payload, comparison->call->overwrites ? &overridden : &copied);
     if (payload.size > ESK_ENTRY_BYTES_MAX) {
-        group->outcome = ESK_COPIED_GROUP_NO_ROOM;
+        group->outcome = ESK_MIRRORED_GROUP_NO_ROOM;
     } else {
         struct write *write = esk_alloc(sizeof(*write));
         *write = (struct write){{.kind = ESK_ENTRY_OFFSETS,
@@ -73,7 +73,7 @@ static bool has_moved(const struct comparison *comparison, const struct esk_comm
     const struct esk_broker_shard *shard = comparison->call->rpc.server;
     for (size_t i = 0; i < commits->count; i++) {
         const struct esk_committed *commit = &commits->items[i];
-        if (commit->retention_ms == ESK_COMMIT_COPIED ||
+        if (commit->retention_ms == ESK_COMMIT_MIRRORED ||
             commit->retention_ms == ESK_COMMIT_PROMOTED) {
             continue;
         }
@@ -87,7 +87,7 @@ static bool has_moved(const struct comparison *comparison, const struct esk_comm
 }
 
 /* Compares one partition's commits, of which either may be NULL. */
-static void compare_commit(struct comparison *comparison, struct esk_copied_group *group,
+static void compare_commit(struct comparison *comparison, struct esk_mirrored_group *group,
                            const struct esk_committed *local, const struct esk_committed *source) {
     struct esk_committed change = source != NULL
                                       ? *source
@@ -99,23 +99,23 @@ static void compare_commit(struct comparison *comparison, struct esk_copied_grou
         return;
     }
     bool is_equal = esk_committed_position(local) == change.offset;
-    bool is_own = local != NULL && local->retention_ms != ESK_COMMIT_COPIED;
+    bool is_own = local != NULL && local->retention_ms != ESK_COMMIT_MIRRORED;
     if (is_own && comparison->has_moved && (source == NULL || local->offset >= source->offset)) {
-        group->outcome = is_equal || group->outcome != ESK_COPIED_GROUP_EQUAL
+        group->outcome = is_equal || group->outcome != ESK_MIRRORED_GROUP_EQUAL
                              ? group->outcome
-                             : ESK_COPIED_GROUP_MOVED;
+                             : ESK_MIRRORED_GROUP_MOVED;
     } else if (is_own && !comparison->call->overwrites) {
-        group->outcome = is_equal ? group->outcome : ESK_COPIED_GROUP_DIFFERS;
+        group->outcome = is_equal ? group->outcome : ESK_MIRRORED_GROUP_DIFFERS;
     } else if (local == NULL || !is_equal || !esk_slice_equal(local->metadata, change.metadata)) {
         change.leader_epoch = -1;
-        change.retention_ms = ESK_COMMIT_COPIED;
+        change.retention_ms = ESK_COMMIT_MIRRORED;
         change.time_ms = esk_partition_time_ms(comparison->log);
         esk_buffer_append(&comparison->changes, &change, sizeof change);
         comparison->added_bytes += local == NULL ? sizeof change + change.metadata.size : 0;
     }
 }
 
-static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_group *group) {
+static enum esk_err copy_group(struct comparison *comparison, struct esk_mirrored_group *group) {
     struct esk_rpc *rpc = &comparison->call->rpc;
     const struct esk_consumer_group_state *state = esk_offsets_group(
         rpc->server->offsets[rpc->group_id - ESK_FIRST_OFFSET_GROUP], group->name);
@@ -126,7 +126,7 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
         esk_commits_decode(group->commits, &source, &count, &rpc->error) != ESK_OK) {
         return rpc->error.code;
     }
-    group->outcome = ESK_COPIED_GROUP_EQUAL;
+    group->outcome = ESK_MIRRORED_GROUP_EQUAL;
     comparison->changes.size = 0;
     comparison->has_moved = has_moved(comparison, &local);
     group->has_members =
@@ -140,12 +140,12 @@ static enum esk_err copy_group(struct comparison *comparison, struct esk_copied_
                        order >= 0 ? &source[s++] : NULL);
     }
     /* The members of a moved group matter only if some of its commits are to be replaced. */
-    group->has_members &= !comparison->has_moved || group->outcome == ESK_COPIED_GROUP_DIFFERS;
+    group->has_members &= !comparison->has_moved || group->outcome == ESK_MIRRORED_GROUP_DIFFERS;
     if (state != NULL && state->is_queue) {
-        group->outcome = count > 0 ? ESK_COPIED_GROUP_IS_QUEUE : ESK_COPIED_GROUP_EQUAL;
+        group->outcome = count > 0 ? ESK_MIRRORED_GROUP_IS_QUEUE : ESK_MIRRORED_GROUP_EQUAL;
     } else if (comparison->added_bytes > bytes_before &&
                !eski_group_has_room(rpc->server, state, comparison->added_bytes)) {
-        group->outcome = ESK_COPIED_GROUP_NO_ROOM;
+        group->outcome = ESK_MIRRORED_GROUP_NO_ROOM;
     } else if (comparison->changes.size > 0) {
         write_changes(comparison, group);
     }

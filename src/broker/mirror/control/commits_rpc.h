@@ -5,22 +5,22 @@
 
 #include "broker/rpc/rpc.h"
 
-enum esk_copied_group_outcome {
-    ESK_COPIED_GROUP_EQUAL,
-    ESK_COPIED_GROUP_DIFFERS, /* A client has committed another offset here. */
-    ESK_COPIED_GROUP_IS_QUEUE,
-    ESK_COPIED_GROUP_NO_ROOM,
+enum esk_mirrored_group_outcome {
+    ESK_MIRRORED_GROUP_EQUAL,
+    ESK_MIRRORED_GROUP_DIFFERS, /* A client has committed another offset here. */
+    ESK_MIRRORED_GROUP_IS_QUEUE,
+    ESK_MIRRORED_GROUP_NO_ROOM,
     /* The group has moved in an earlier stage, and is ahead of the source. Needs ESK_LEVEL_4. */
-    ESK_COPIED_GROUP_MOVED,
+    ESK_MIRRORED_GROUP_MOVED,
 };
 
-struct esk_copied_group {
+struct esk_mirrored_group {
     struct esk_slice name;
     /* All the group's commits on the call's topics, from esk_commits_encode. Here ESK_NO_COMMIT
      * means that the offset is unknown, and the local commit stays. */
     struct esk_slice commits;
-    uint32_t offset_partition;             /* Not sent. */
-    enum esk_copied_group_outcome outcome; /* Output. */
+    uint32_t offset_partition;               /* Not sent. */
+    enum esk_mirrored_group_outcome outcome; /* Output. */
     bool has_members; /* Output: it has commits on the source, and members here. */
 };
 
@@ -28,7 +28,7 @@ struct esk_mirror_commits_call {
     struct esk_rpc rpc;
     uint64_t *topics; /* The ids of the topics whose commits are copied. */
     size_t topic_count;
-    struct esk_copied_group *groups;
+    struct esk_mirrored_group *groups;
     size_t group_count;
     bool overwrites; /* The source's offsets also replace those that clients committed here. */
     /* The coordinator's state: */

@@ -4,11 +4,11 @@
 #include "broker/mirror/control/job_private.h"
 
 #include "broker/mirror/control/patterns.h"
-#include "broker/mirror/copies/acl_names.h"
+#include "broker/mirror/metadata/acl_names.h"
 #include "broker/source/source.h"
 #include "broker/topics/topics.h"
 #include "catalogue/acls.h"
-#include "catalogue/mirror_copies.h"
+#include "catalogue/mirrored_metadata.h"
 
 #include <stdlib.h>
 

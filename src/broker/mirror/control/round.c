@@ -3,7 +3,7 @@
  * only the differences, so a round may end anywhere, and the next leader needs nothing from it. */
 #include "broker/mirror/control/round_private.h"
 
-#include "broker/mirror/copies/copies.h"
+#include "broker/mirror/metadata/steps.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -36,23 +36,23 @@ static const struct {
     {ALWAYS, .run = eski_round_read_metadata},
     {WITH_METADATA, .run = eski_round_find_new_topics},
     /* A DENY must be in force before its topic is readable. */
-    {WITH_METADATA, .copy = esk_mirror_copy_acls},
-    {WITH_METADATA, .run = eski_round_copy_topics},
+    {WITH_METADATA, .copy = esk_mirror_sync_acls},
+    {WITH_METADATA, .run = eski_round_mirror_topics},
     {ALWAYS, .run = query_partitions},
     {WITH_METADATA, .run = eski_round_read_ends},
     {IN_PROMOTION, .run = eski_round_await_copy},
-    {WITH_METADATA, .run = eski_round_find_copied_groups},
+    {WITH_METADATA, .run = eski_round_find_mirrored_groups},
     {WITH_METADATA, .run = eski_round_read_groups},
     {WITH_METADATA, .run = eski_round_read_unlisted_groups},
-    {WITH_METADATA, .run = eski_round_copy_commits},
+    {WITH_METADATA, .run = eski_round_mirror_commits},
     {WITH_METADATA, .run = eski_round_find_consumers},
-    {WITH_METADATA, .copy = esk_mirror_copy_schemas},
+    {WITH_METADATA, .copy = esk_mirror_sync_schemas},
     /* The source must have no new topics, partitions or records by now. */
     {IN_PROMOTION, .run = eski_round_read_metadata},
     {IN_PROMOTION, .run = eski_round_find_new_topics},
-    {IN_PROMOTION, .copy = esk_mirror_copy_acls},
+    {IN_PROMOTION, .copy = esk_mirror_sync_acls},
     {IN_PROMOTION, .run = eski_round_find_open_names},
-    {IN_PROMOTION, .run = eski_round_copy_topics},
+    {IN_PROMOTION, .run = eski_round_mirror_topics},
     {IN_PROMOTION, .run = eski_round_read_ends},
     {IN_PROMOTION, .run = eski_round_overwrite_commits},
     {IN_PROMOTION, .run = eski_round_promote},

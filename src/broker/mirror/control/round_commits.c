@@ -14,7 +14,7 @@
 struct delivery {
     struct esk_rpc_round calls;
     struct eski_round *round;
-    struct esk_copied_group *groups;
+    struct esk_mirrored_group *groups;
     size_t next; /* The first group that no call has yet. */
     uint64_t *topics;
     size_t topic_count;
@@ -59,16 +59,16 @@ static void report_outcomes(struct esk_rpc_round *calls) {
     struct esk_buffer names = {0};
     bool has_more = false;
     for (size_t i = 0; i < calls->count; i++) {
-        const struct esk_copied_group *group = &delivery->groups[i];
+        const struct esk_mirrored_group *group = &delivery->groups[i];
         if (group->has_members && round->offsets == ESK_MIRROR_OFFSETS_SOURCE) {
             eski_round_fail(round, ESK_ERR_CONFLICT,
                             "group '%.*s' has members here, which would overwrite the source's "
                             "offsets; stop its consumers first",
                             ESKI_NAME(group->name));
         }
-        bool differs =
-            group->outcome == ESK_COPIED_GROUP_DIFFERS || group->outcome == ESK_COPIED_GROUP_MOVED;
-        if (group->outcome == ESK_COPIED_GROUP_MOVED &&
+        bool differs = group->outcome == ESK_MIRRORED_GROUP_DIFFERS ||
+                       group->outcome == ESK_MIRRORED_GROUP_MOVED;
+        if (group->outcome == ESK_MIRRORED_GROUP_MOVED &&
             round->offsets == ESK_MIRROR_OFFSETS_SOURCE) {
             round->step.warn(&round->step, ESK_WARN_GROUP,
                              "group '%.*s' is not rewound to the source's offsets, because it has "
@@ -88,11 +88,11 @@ static void report_outcomes(struct esk_rpc_round *calls) {
                 esk_buffer_format(&names, "%s'%.*s'", names.size ? ", " : "",
                                   ESKI_NAME(group->name));
             }
-        } else if (group->outcome != ESK_COPIED_GROUP_EQUAL) {
+        } else if (group->outcome != ESK_MIRRORED_GROUP_EQUAL) {
             eski_round_fail(round, ESK_ERR_CONFLICT,
                             "the offsets of group '%.*s' are not copied: %s",
                             ESKI_NAME(group->name),
-                            group->outcome == ESK_COPIED_GROUP_IS_QUEUE
+                            group->outcome == ESK_MIRRORED_GROUP_IS_QUEUE
                                 ? "a share group has that name here; delete it"
                                 : "the memory for groups is full; raise --memory");
         }
@@ -110,7 +110,7 @@ static void report_outcomes(struct esk_rpc_round *calls) {
 }
 
 static int compare_groups(const void *a, const void *b) {
-    const struct esk_copied_group *left = a, *right = b;
+    const struct esk_mirrored_group *left = a, *right = b;
     return left->offset_partition != right->offset_partition
                ? (left->offset_partition < right->offset_partition ? -1 : 1)
                : esk_slice_compare(left->name, right->name);
@@ -124,7 +124,7 @@ static void deliver(struct eski_round *round, bool overwrites) {
     struct delivery *delivery = eski_round_allocate(round, 1, sizeof(*delivery));
     *delivery =
         (struct delivery){.calls = {.kind = &esk_mirror_commits_rpc,
-                                    .count = round->groups.size / sizeof(struct esk_copied_group),
+                                    .count = round->groups.size / sizeof(struct esk_mirrored_group),
                                     .width = CALLS_IN_FLIGHT,
                                     .prepare = prepare_call,
                                     .collect = collect_call,
@@ -144,7 +144,7 @@ static void deliver(struct eski_round *round, bool overwrites) {
     esk_rpc_round_start(round->step.shard, &delivery->calls);
 }
 
-void eski_round_copy_commits(struct eski_round *round) {
+void eski_round_mirror_commits(struct eski_round *round) {
     deliver(round, false);
 }
 

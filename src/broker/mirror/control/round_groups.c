@@ -114,7 +114,7 @@ static void keep_group(struct reading *reading) {
                    "the source has too many groups for --memory; raise it, or narrow the mirror's "
                    "group patterns");
     } else {
-        const struct esk_copied_group group = {
+        const struct esk_mirrored_group group = {
             .name = esk_arena_copy(&round->arena, reading->group),
             .commits = esk_arena_copy(&round->arena, esk_buffer_slice(&encoded)),
             .offset_partition = esk_offsets_partition(reading->group, options->offset_partitions)};

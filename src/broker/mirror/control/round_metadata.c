@@ -56,7 +56,7 @@ static bool has_lost_topics(const struct eski_round *round) {
     for (size_t at = 0; esk_map_next(&round->step.shard->catalogue.by_name, &at, NULL, &value);) {
         const struct esk_topic *topic = value;
         if (topic->mirror_id == round->step.mirror_id && esk_topic_is_following(topic)) {
-            if (eski_round_original(round, topic->first_group) != NULL) {
+            if (eski_round_original(round, topic->topic_id) != NULL) {
                 return false;
             }
             count++;

@@ -4,7 +4,7 @@
  * shows even that only to a user with DescribeConfigs on the cluster. */
 #include "broker/mirror/control/round_private.h"
 
-#include "broker/mirror/copies/acl_names.h"
+#include "broker/mirror/metadata/acl_names.h"
 #include "security/acl_table.h"
 
 #include <stdio.h>

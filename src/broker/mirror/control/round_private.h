@@ -59,7 +59,7 @@ struct eski_round {
     /* Its keys name the groups with copied commits of which the source has said nothing yet. */
     struct esk_map unlisted_groups;
     struct esk_map committing_groups;    /* Its keys name the groups with commits on the topics. */
-    struct esk_buffer groups;            /* An array of struct esk_copied_group. */
+    struct esk_buffer groups;            /* An array of struct esk_mirrored_group. */
     struct eski_mirror_switch promotion; /* Has been submitted if its table is not NULL. */
 };
 
@@ -91,13 +91,13 @@ const eski_source_topic *eski_round_original(const struct eski_round *round, uin
 void eski_round_read_metadata(struct eski_round *round);
 /* Also ends a mirror that has promoted topics and nothing left to copy. */
 void eski_round_find_new_topics(struct eski_round *round);
-void eski_round_copy_topics(struct eski_round *round);
+void eski_round_mirror_topics(struct eski_round *round);
 void eski_round_read_ends(struct eski_round *round);
 void eski_round_await_copy(struct eski_round *round);
-void eski_round_find_copied_groups(struct eski_round *round);
+void eski_round_find_mirrored_groups(struct eski_round *round);
 void eski_round_read_groups(struct eski_round *round);
 void eski_round_read_unlisted_groups(struct eski_round *round);
-void eski_round_copy_commits(struct eski_round *round);
+void eski_round_mirror_commits(struct eski_round *round);
 void eski_round_find_consumers(struct eski_round *round);
 void eski_round_find_open_names(struct eski_round *round);
 void eski_round_overwrite_commits(struct eski_round *round);

@@ -164,7 +164,7 @@ static bool is_copied(struct eski_round *round, const eski_source_topic *origina
     const struct esk_slice name = original->name;
     const struct esk_topic *topic = esk_catalogue_find(&round->step.shard->catalogue, name);
     if (topic != NULL && topic->mirror_id == round->step.mirror_id) {
-        return esk_topic_is_following(topic) && eski_round_original(round, topic->first_group);
+        return esk_topic_is_following(topic) && eski_round_original(round, topic->topic_id);
     }
     if (!needs_copy(round, original)) {
         return false;
@@ -313,7 +313,7 @@ static void copy_topic(struct page *page, const description *described, struct o
         return;
     }
     if (described->error_code == 0 &&
-        esk_copied_settings_compare(esk_topic_stored_settings(topic), &change.config.values) !=
+        esk_mirrored_settings_compare(esk_topic_stored_settings(topic), &change.config.values) !=
             ESK_SETTING_COUNT) {
         submit(&change, esk_broker_topic_configure);
     }
@@ -351,7 +351,7 @@ static void page_described(struct eski_round_call *call) {
     }
 }
 
-void eski_round_copy_topics(struct eski_round *round) {
+void eski_round_mirror_topics(struct eski_round *round) {
     struct page *page = eski_round_allocate(round, 1, sizeof(*page));
     if (strcmp(round->metadata_call.cluster_id, esk_broker_cluster_id(round->step.shard)) == 0) {
         round->step.warn(&round->step, ESK_WARN_OTHER,

@@ -20,14 +20,14 @@ static enum esk_err decide(struct esk_change *change, const struct esk_catalogue
             (row == NULL && !request->is_whole)) {
             continue;
         }
-        bool is_checked = row != NULL && row->topic_id == topic->first_group &&
+        bool is_checked = row != NULL && row->topic_id == topic->topic_id &&
                           row->partition_count == topic->groups.count;
         if (request->phase == ESK_MIRROR_PROMOTED && !is_checked) {
             return esk_fail(error, ESK_ERR_CONFLICT,
                             "topic '%s' was created or grew during the promotion; try again",
                             topic->name);
         }
-        esk_buffer_u64(&request->topic_ids, topic->first_group);
+        esk_buffer_u64(&request->topic_ids, topic->topic_id);
     }
     bool is_last = !request->stays_open && request->topic_ids.size / 8 == mirror->following_count;
     if (request->topic_ids.size > 0 ||

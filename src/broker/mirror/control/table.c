@@ -16,7 +16,7 @@ static void add_topic(struct eski_mirror_table *table, const struct esk_topic *t
     for (uint32_t p = 0; p < topic->partition_count; p++) {
         table->rows[table->count++] = (struct esk_mirror_partition){
             .topic = name,
-            .topic_id = topic->first_group,
+            .topic_id = topic->topic_id,
             .group_id = esk_partition_group(&topic->groups, p),
             .partition = p,
             .partition_count = topic->partition_count,
@@ -41,12 +41,12 @@ enum esk_err eski_mirror_table_list(struct eski_mirror_table *table, uint64_t mi
                             "the mirror has no topic '%.*s'; esk mirror status lists its topics",
                             ESKI_NAME(name));
         }
-        esk_u64_map_put(&ids, topic->first_group, topic);
+        esk_u64_map_put(&ids, topic->topic_id, topic);
     }
     size_t count, kept = 0, row_count = 0;
     const struct esk_topic **topics = esk_catalogue_sorted(&table->shard->catalogue, &count);
     for (size_t i = 0; i < count; i++) {
-        if (ids.count > 0 ? esk_u64_map_get(&ids, topics[i]->first_group) != NULL
+        if (ids.count > 0 ? esk_u64_map_get(&ids, topics[i]->topic_id) != NULL
                           : topics[i]->mirror_id == mirror_id) {
             row_count += topics[i]->partition_count;
             topics[kept++] = topics[i];

@@ -36,15 +36,15 @@ struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches 
 }
 
 void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice batch,
-                            enum esk_copy_role role) {
-    struct esk_block *block = esk_block_create((uint32_t)batch.size + ESK_COPY_TRAILER_BYTES);
+                            enum esk_mirrored_role role) {
+    struct esk_block *block = esk_block_create((uint32_t)batch.size + ESK_MIRRORED_TRAILER_BYTES);
     memcpy(block->data, batch.data, batch.size);
     block->size = (uint32_t)batch.size;
     if (batches->count == batches->capacity) {
         batches->capacity = 2 * batches->capacity + 4;
         batches->at = esk_realloc(batches->at, batches->capacity * sizeof(*batches->at));
     }
-    batches->at[batches->count] = (struct esk_copied_batch){block, role};
+    batches->at[batches->count] = (struct esk_mirrored_batch){block, role};
     const struct esk_batch_header header = esk_mirror_batch_header(batches, batches->count++);
     batches->bytes += batch.size;
     batches->end_offset = esk_batch_end_offset(&header);
@@ -60,9 +60,9 @@ void esk_mirror_batches_fini(struct esk_mirror_batches *batches) {
 
 /* An entry of the list covers its producer's transactional batches up to the next abort marker.
  * Commit markers decide nothing, because compaction may have removed them. */
-static enum esk_copy_role decide_role(struct reading *reading,
-                                      const struct esk_batch_header *header,
-                                      struct esk_slice records) {
+static enum esk_mirrored_role decide_role(struct reading *reading,
+                                          const struct esk_batch_header *header,
+                                          struct esk_slice records) {
     uint64_t producer_id = (uint64_t)header->producer_id;
     while (reading->begun_count < reading->aborted_count &&
            reading->aborted[reading->begun_count].first_offset <
@@ -71,19 +71,20 @@ static enum esk_copy_role decide_role(struct reading *reading,
                         (uint64_t)reading->aborted[reading->begun_count++].producer_id, reading);
     }
     if (!(header->attributes & ESK_BATCH_TRANSACTIONAL) || header->record_count == 0) {
-        return ESK_COPY_PLAIN;
+        return ESK_MIRRORED_PLAIN;
     }
     if (!(header->attributes & ESK_BATCH_CONTROL)) {
-        return esk_u64_map_get(&reading->aborting, producer_id) ? ESK_COPY_ABORTED : ESK_COPY_PLAIN;
+        return esk_u64_map_get(&reading->aborting, producer_id) ? ESK_MIRRORED_ABORTED
+                                                                : ESK_MIRRORED_PLAIN;
     }
     struct esk_record_iterator iterator = esk_record_iterator(records, header->record_count);
     struct esk_record record;
     if (!esk_record_next(&iterator, &record) || record.key.size < 4 ||
         esk_load_u16(record.key.data + 2) != CONTROL_TYPE_ABORT) {
-        return ESK_COPY_PLAIN;
+        return ESK_MIRRORED_PLAIN;
     }
     esk_u64_map_remove(&reading->aborting, producer_id);
-    return ESK_COPY_ABORT_MARKER;
+    return ESK_MIRRORED_ABORT_MARKER;
 }
 
 /* Kafka does not check the offset deltas of an uncompressed batch, and counts one offset for each
@@ -130,9 +131,9 @@ static enum esk_err check_records(struct reading *reading, struct esk_slice batc
     if (!esk_batch_crc_valid(batch.data, header)) {
         return esk_fail(reading->error, ESK_ERR_CORRUPT, "its CRC does not match");
     }
-    if (batch.size > ESK_COPIED_BATCH_BYTES_MAX) {
+    if (batch.size > ESK_MIRRORED_BATCH_BYTES_MAX) {
         return esk_fail(reading->error, ESK_ERR_TOO_LARGE, "it has %zu bytes, and the limit is %u",
-                        batch.size, ESK_COPIED_BATCH_BYTES_MAX);
+                        batch.size, ESK_MIRRORED_BATCH_BYTES_MAX);
     }
     if (esk_batch_codec(header) > ESK_CODEC_ZSTD) {
         return esk_fail(reading->error, ESK_ERR_CORRUPT, "its compression codec is unknown");
@@ -208,8 +209,8 @@ enum esk_err esk_mirror_batches_read(const struct esk_kafka_fetch_response_parti
         .batches = batches, .stable_offset = data->last_stable_offset, .error = error};
     enum esk_err err = ESK_OK;
     if (data->last_stable_offset < 0 || data->high_watermark < 0 ||
-        data->last_stable_offset > ESK_COPIED_OFFSET_MAX ||
-        data->high_watermark > ESK_COPIED_OFFSET_MAX) {
+        data->last_stable_offset > ESK_MIRRORED_OFFSET_MAX ||
+        data->high_watermark > ESK_MIRRORED_OFFSET_MAX) {
         return esk_fail(error, ESK_ERR_CORRUPT, "the source reports an impossible end offset");
     }
     batches->end_offset = from_offset;

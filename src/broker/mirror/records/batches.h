@@ -5,13 +5,13 @@
 #define ESK_BROKER_MIRROR_RECORDS_BATCHES_H
 
 #include "base/map.h"
-#include "model/copy_state.h"
+#include "model/mirrored_state.h"
 #include "model/record_batch.h"
 #include "wire/kafka/messages.h"
 
 /* Consecutive batches of one log. A zeroed struct is empty. */
 struct esk_mirror_batches {
-    struct esk_copied_batch *at;
+    struct esk_mirrored_batch *at;
     size_t count, capacity;
     uint64_t bytes;
     uint64_t end_offset; /* The log has no further batch below this offset. */
@@ -19,7 +19,7 @@ struct esk_mirror_batches {
 
 /* Appends a copy of the batch, and moves end_offset behind it. */
 void esk_mirror_batches_add(struct esk_mirror_batches *batches, struct esk_slice batch,
-                            enum esk_copy_role role);
+                            enum esk_mirrored_role role);
 void esk_mirror_batches_fini(struct esk_mirror_batches *batches); /* Leaves them empty. */
 struct esk_batch_header esk_mirror_batch_header(const struct esk_mirror_batches *batches, size_t i);
 

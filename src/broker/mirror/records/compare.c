@@ -16,10 +16,10 @@ struct side {
 };
 
 static void open_batch(struct side *side) {
-    const struct esk_copied_batch *batch = &side->batches->at[side->next_batch];
+    const struct esk_mirrored_batch *batch = &side->batches->at[side->next_batch];
     struct esk_slice records;
     side->header = esk_mirror_batch_header(side->batches, side->next_batch++);
-    side->is_aborted = batch->role == ESK_COPY_ABORTED;
+    side->is_aborted = batch->role == ESK_MIRRORED_ABORTED;
     /* Records that cannot be decompressed count as missing. */
     (void)esk_batch_records(esk_slice(batch->block->data, batch->block->size), &side->header,
                             ESK_INFLATED_BYTES_MAX, &side->inflated, &records, NULL);

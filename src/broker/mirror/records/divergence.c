@@ -89,8 +89,8 @@ static void begin_fetching(const struct eski_feed_view *view) {
 
 void eski_feed_on_log_start(const struct eski_feed_view *view, int64_t offset) {
     struct eski_feed *feed = view->feed;
-    const struct esk_copy_last_batch *last = &view->state->last;
-    if (offset < 0 || offset > ESK_COPIED_OFFSET_MAX) {
+    const struct esk_mirrored_last_batch *last = &view->state->last;
+    if (offset < 0 || offset > ESK_MIRRORED_OFFSET_MAX) {
         eski_feed_retry(feed, "the source reports an impossible log start offset; check the "
                               "source's brokers if this lasts");
         return;
@@ -154,7 +154,7 @@ static bool is_compacted(const struct eski_feed_view *view) {
  * made of it. The source's replicas compact independently, so a batch may also have grown. */
 static bool has_last_batch(const struct eski_feed_view *view,
                            const struct esk_mirror_batches *batches) {
-    const struct esk_copy_last_batch *last = &view->state->last;
+    const struct esk_mirrored_last_batch *last = &view->state->last;
     struct esk_batch_header first = {.base_offset = (int64_t)batches->end_offset};
     if (batches->count > 0) {
         first = esk_mirror_batch_header(batches, 0);
@@ -194,7 +194,7 @@ static bool may_lack_tombstones(const struct eski_feed_view *view,
                                 const struct esk_mirror_batches *batches) {
     struct eski_feed_lag *lag = &view->feed->lag;
     uint64_t offset = view->state->end_offset;
-    int64_t now_ms = esk_partition_copy_time_ms(view->partition);
+    int64_t now_ms = esk_partition_mirrored_time_ms(view->partition);
     int64_t retention_ms = view->topic->config.tombstone_retention_ms;
     if (view->feed->start_offset >= offset ||
         esk_partition_start_offset(view->partition) == offset) {

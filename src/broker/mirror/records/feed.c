@@ -38,13 +38,13 @@ bool eski_feed_find(struct eski_mirror_records *records, uint64_t group_id,
                     struct eski_feed_view *view) {
     const struct esk_broker_shard *shard = records->shard;
     *view = (struct eski_feed_view){.feed = esk_u64_map_get(&records->feeds, group_id),
-                                    .partition = esk_shard_find(shard->log, group_id),
+                                    .partition = esk_log_shard_find(shard->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
     if (view->feed == NULL || view->partition == NULL || view->topic == NULL || shard->stopping) {
         return false;
     }
-    view->state = esk_partition_copy_state(view->partition);
-    return view->state != NULL && view->state->stage == ESK_COPY_FOLLOWING &&
+    view->state = esk_partition_mirrored_state(view->partition);
+    return view->state != NULL && view->state->stage == ESK_MIRRORED_FOLLOWING &&
            esk_topic_is_following(view->topic) && esk_partition_leads(view->partition) &&
            esk_partition_leader_epoch(view->partition) == view->feed->term &&
            esk_group_partition(&view->topic->groups, group_id, &view->number);
@@ -115,11 +115,12 @@ static uint64_t memory_of(const struct esk_mirror_batches *batches) {
     return batches->bytes + batches->count * BATCH_OVERHEAD_BYTES;
 }
 
-static void on_written(struct esk_copy_write *write, enum esk_err err) {
+static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     struct eski_feed *feed = ESK_CONTAINER(write, struct eski_feed, write);
     struct esk_broker_shard *shard = feed->records->shard;
-    const struct esk_partition *partition = esk_shard_find(shard->log, feed->group_id);
-    const struct esk_copy_state *state = partition ? esk_partition_copy_state(partition) : NULL;
+    const struct esk_partition *partition = esk_log_shard_find(shard->log, feed->group_id);
+    const struct esk_mirrored_state *state =
+        partition ? esk_partition_mirrored_state(partition) : NULL;
     esk_source_budget_add(shard, -(int64_t)memory_of(&feed->written), true);
     if (err != ESK_OK) {
         struct esk_error error;
@@ -127,7 +128,7 @@ static void on_written(struct esk_copy_write *write, enum esk_err err) {
         esk_wrap(&error, "the copied records cannot be stored");
         feed->lag.complete_sent_ns = 0;
         eski_feed_retry(feed, err == ESK_ERR_NOT_LEADER ? NULL : error.text);
-    } else if (state != NULL && state->stage == ESK_COPY_FAILED) {
+    } else if (state != NULL && state->stage == ESK_MIRRORED_FAILED) {
         report(feed, "mirror-partition-failed", state->failure);
     } else if (write->is_from_source) {
         esk_counter_add(&shard->mirror_copied_bytes, feed->written.bytes);
@@ -140,7 +141,7 @@ static void on_written(struct esk_copy_write *write, enum esk_err err) {
     feed->written.count = 0; /* The partition has taken the blocks. */
     esk_mirror_batches_fini(&feed->written);
     free(feed->written_failure);
-    *write = (struct esk_copy_write){0};
+    *write = (struct esk_mirrored_write){0};
     feed->is_writing = false;
     eski_fetcher_on_written(feed);
     eski_operation_end(shard);
@@ -156,11 +157,11 @@ void eski_feed_write(struct eski_feed *feed, struct esk_partition *partition, co
     feed->write.done = on_written;
     esk_source_budget_add(feed->records->shard, (int64_t)memory_of(&feed->written), true);
     eski_operation_begin(feed->records->shard);
-    esk_partition_copy(partition, &feed->write);
+    esk_partition_write_mirrored(partition, &feed->write);
 }
 
 void eski_feed_fail(const struct eski_feed_view *view, const char *format, ...) {
-    char text[ESK_COPY_FAILURE_BYTES];
+    char text[ESK_MIRRORED_FAILURE_BYTES];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);

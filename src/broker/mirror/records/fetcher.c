@@ -391,7 +391,7 @@ static uint64_t prepare_fetch(struct eski_fetcher *fetcher, const struct eski_fe
         fetcher->call.version_max = ESKI_FETCH_VERSION_WITH_NAMES;
     }
     esk_map_put(&fetcher->topic_ids, esk_slice(id, ESK_UUID_BYTES),
-                (void *)(uintptr_t)view->topic->first_group);
+                (void *)(uintptr_t)view->topic->topic_id);
     if (is_unchecked && view->state->last.end_offset > feed->start_offset) {
         feed->step = ESKI_FEED_LAST_BATCH;
     }

@@ -99,11 +99,11 @@ static void store(const struct eski_feed_view *view, struct eski_fetched *fetche
         feed->lag.complete_ms = view->state->has_started ? complete_ms : feed->lag.complete_ms;
         return;
     }
-    feed->write = (struct esk_copy_write){.is_from_source = true,
-                                          .source_start_offset = feed->start_offset,
-                                          .source_end_offset = (uint64_t)feed->lag.end_offset,
-                                          .gap_end_offset = end_offset,
-                                          .complete_ms = complete_ms};
+    feed->write = (struct esk_mirrored_write){.is_from_source = true,
+                                              .source_start_offset = feed->start_offset,
+                                              .source_end_offset = (uint64_t)feed->lag.end_offset,
+                                              .gap_end_offset = end_offset,
+                                              .complete_ms = complete_ms};
     feed->written = fetched->batches;
     fetched->batches = (struct esk_mirror_batches){0};
     eski_feed_write(feed, view->partition, failure);
@@ -125,7 +125,7 @@ static void record_offsets(struct eski_feed *feed,
 
 static void record_times(const struct eski_feed_view *view, uint64_t sent_ns) {
     struct eski_feed_lag *lag = &view->feed->lag;
-    int64_t now_ms = esk_partition_copy_time_ms(view->partition);
+    int64_t now_ms = esk_partition_mirrored_time_ms(view->partition);
     lag->asked_ms = now_ms - (int64_t)((lag->heard_ns - sent_ns) / ESK_NS_PER_MS);
     /* A time in the future is from a wrong clock, and would hide any lag. */
     if (lag->complete_ms > now_ms + CLOCK_SKEW_MS_MAX) {

@@ -41,9 +41,9 @@ static void tend_leader(struct eski_mirror_records *records, struct esk_partitio
     uint64_t group_id = esk_partition_group_id(partition);
     const struct esk_topic *topic = esk_catalogue_topic_of(catalogue, group_id);
     struct eski_feed *feed = esk_u64_map_get(&records->feeds, group_id);
-    bool is_due = esk_partition_copy_is_due(partition);
+    bool is_due = esk_partition_mirrored_is_due(partition);
     if (topic == NULL ||
-        (!is_due && esk_partition_copy_state(partition)->stage == ESK_COPY_FAILED)) {
+        (!is_due && esk_partition_mirrored_state(partition)->stage == ESK_MIRRORED_FAILED)) {
         return;
     }
     feed = feed != NULL ? feed : eski_feed_create(records, partition, topic->mirror_id);
@@ -84,7 +84,7 @@ static void scan(struct esk_timer *timer) {
     records->due_ns = UINT64_MAX;
     drop_old_feeds(records);
     for (size_t position = 0;
-         (partition = esk_shard_next_partition(records->shard->log, &position)) != NULL;) {
+         (partition = esk_log_shard_next_partition(records->shard->log, &position)) != NULL;) {
         if (esk_partition_is_mirrored(partition)) {
             has_mirrored = true;
             if (esk_partition_leads(partition)) {
@@ -152,11 +152,11 @@ void esk_mirror_records_fini(struct esk_broker_shard *shard) {
 static void describe_lag(struct esk_mirror_status_call *call, struct eski_feed *feed,
                          const struct esk_partition *partition) {
     uint64_t now_ns = esk_loop_now_ns(call->rpc.server->loop);
-    int64_t complete_ms = esk_partition_copy_state(partition)->complete_ms;
+    int64_t complete_ms = esk_partition_mirrored_state(partition)->complete_ms;
     if (feed != NULL && feed->lag.complete_ms > complete_ms) {
         complete_ms = feed->lag.complete_ms;
     }
-    int64_t lag_ms = esk_partition_copy_time_ms(partition) - complete_ms;
+    int64_t lag_ms = esk_partition_mirrored_time_ms(partition) - complete_ms;
     call->lag_ms = lag_ms > 0 ? (uint64_t)lag_ms : 1;
     if (feed == NULL) {
         return;
@@ -182,7 +182,7 @@ static void describe_lag(struct esk_mirror_status_call *call, struct eski_feed *
 static void serve_status(struct esk_rpc *rpc, struct esk_partition *partition) {
     struct esk_mirror_status_call *call = ESK_CONTAINER(rpc, struct esk_mirror_status_call, rpc);
     struct eski_mirror_records *records = eski_records_of(rpc->server);
-    const struct esk_copy_state *state = esk_partition_copy_state(partition);
+    const struct esk_mirrored_state *state = esk_partition_mirrored_state(partition);
     bool is_mirrored = esk_partition_is_mirrored(partition);
     struct eski_feed_view view;
     call->state = is_mirrored ? ESK_MIRROR_PARTITION_FOLLOWING : ESK_MIRROR_PARTITION_PROMOTED;
@@ -194,7 +194,7 @@ static void serve_status(struct esk_rpc *rpc, struct esk_partition *partition) {
         describe_lag(call, eski_feed_find(records, rpc->group_id, &view) ? view.feed : NULL,
                      partition);
     }
-    if (state != NULL && state->stage == ESK_COPY_FAILED) {
+    if (state != NULL && state->stage == ESK_MIRRORED_FAILED) {
         call->state = ESK_MIRROR_PARTITION_FAILED;
         snprintf(call->error, sizeof(call->error),
                  "%s; delete the local topic to copy it again, or fail over", state->failure);

@@ -12,7 +12,7 @@
 #include "broker/mirror/records/batches.h"
 #include "broker/mirror/records/records.h"
 #include "broker/source/source.h"
-#include "partition/copy.h"
+#include "partition/mirrored.h"
 
 #define ESKI_FETCH_WAIT_MS 500
 #define ESKI_FETCH_VERSION_WITH_NAMES 12 /* Later versions name topics by their ids. */
@@ -45,11 +45,11 @@ enum eski_feed_step {
     ESKI_FEED_RECORDS,
 };
 
-/* How far the copy is behind. Times in milliseconds are by esk_partition_copy_time_ms. */
+/* How far the copy is behind. Times in milliseconds are by esk_partition_mirrored_time_ms. */
 struct eski_feed_lag {
     int64_t end_offset, stable_offset; /* The source's; -1 if unknown. */
     uint64_t heard_ns;                 /* When they were received. */
-    int64_t complete_ms;               /* As in struct esk_copy_state, but more recent. */
+    int64_t complete_ms;               /* As in struct esk_mirrored_state, but more recent. */
     uint64_t complete_sent_ns;         /* When the last fetch was sent that reached the end. */
     uint64_t target_offset;            /* The source's end at target_ms. */
     int64_t target_ms;
@@ -82,7 +82,7 @@ struct eski_feed {
     struct eski_feed_lag lag;
 
     bool is_writing;
-    struct esk_copy_write write;
+    struct esk_mirrored_write write;
     struct esk_mirror_batches written;
     char *written_failure;
 };
@@ -115,7 +115,7 @@ struct eski_fetched {
 struct eski_feed_view {
     struct eski_feed *feed;
     struct esk_partition *partition;
-    const struct esk_copy_state *state;
+    const struct esk_mirrored_state *state;
     const struct esk_topic *topic;
     uint32_t number;
 };

@@ -125,7 +125,7 @@ void eski_upstream_route(struct eski_upstream *upstream) {
             !feed->is_writing && feed->retry_ns <= eski_records_now_ns(records) &&
             eski_feed_find(records, feed->group_id, &view)) {
             feed->request = number;
-            if (esk_u64_map_put(&named, view.topic->first_group, feed) == NULL) {
+            if (esk_u64_map_put(&named, view.topic->topic_id, feed) == NULL) {
                 esk_buffer_append(&topics, &view.topic, sizeof(struct esk_topic *));
             }
         }

@@ -107,7 +107,7 @@ static bool find(struct eski_verifier *verifier, const struct esk_source_call *r
     const struct esk_broker_shard *shard = verifier->records->shard;
     uint64_t group_id = current(verifier)->rpc.group_id;
     verifier->is_calling = false;
-    *view = (struct eski_feed_view){.partition = esk_shard_find(shard->log, group_id),
+    *view = (struct eski_feed_view){.partition = esk_log_shard_find(shard->log, group_id),
                                     .topic = esk_catalogue_topic_of(&shard->catalogue, group_id)};
     if (shard->stopping || view->partition == NULL || view->topic == NULL ||
         !esk_group_partition(&view->topic->groups, group_id, &view->number)) {
@@ -161,7 +161,7 @@ static void compare_on_helper(struct esk_mail *mail) {
             bool is_aborted = !(header.attributes & ESK_BATCH_CONTROL) &&
                               esk_aborted_has_batch(&verifier->aborted, &header);
             esk_mirror_batches_add(&copy, esk_slice(batch, header.size_bytes),
-                                   is_aborted ? ESK_COPY_ABORTED : ESK_COPY_PLAIN);
+                                   is_aborted ? ESK_MIRRORED_ABORTED : ESK_MIRRORED_PLAIN);
         }
     }
     uint64_t end = verifier->read.next_offset;
@@ -278,7 +278,7 @@ static void on_metadata(struct esk_source_call *call) {
             }
             code = ESK_KAFKA_ERR_LEADER_NOT_AVAILABLE;
             if ((verifier->call.node = topic->partitions.items[i].leader_id) >= 0) {
-                verifier->topic_id = view.topic->first_group;
+                verifier->topic_id = view.topic->topic_id;
                 ask_leader(verifier, &view, ESK_SOURCE_FETCH, on_fetched);
                 return;
             }
@@ -309,7 +309,7 @@ static void begin_attempt(struct esk_mail *mail) {
     }
     const struct esk_mirror *mirror =
         esk_mirrors_find_id(&verifier->records->shard->catalogue.mirrors, view.topic->mirror_id);
-    const struct esk_copy_state *state = esk_partition_copy_state(view.partition);
+    const struct esk_mirrored_state *state = esk_partition_mirrored_state(view.partition);
     uint64_t start = esk_partition_start_offset(view.partition);
     verifier->copied_offset = state != NULL ? state->end_offset : 0;
     if (verifier->scan == NULL && view.topic->config.cleanup_policy & ESK_CLEANUP_COMPACT) {
@@ -335,7 +335,7 @@ static void begin_attempt(struct esk_mail *mail) {
         disconnect(verifier);
         verifier->upstream = eski_upstream_create(verifier->records, mirror);
     }
-    if (verifier->topic_id == view.topic->first_group) {
+    if (verifier->topic_id == view.topic->topic_id) {
         on_metadata(&verifier->metadata);
     } else {
         verifier->topic_id = 0;

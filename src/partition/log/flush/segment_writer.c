@@ -59,13 +59,13 @@ void eski_segment_writer_request_checkpoint(struct esk_partition *partition) {
     eski_segment_writer_kick(partition->shard);
 }
 
-bool eski_segment_writer_is_idle(const struct esk_shard *shard) {
+bool eski_segment_writer_is_idle(const struct esk_log_shard *shard) {
     return !shard->segment_writer.flushing && shard->segment_writer.syncs_out == 0 &&
            shard->segment_writer.checkpoints_out == 0 &&
            esk_deadlines_min(&shard->segment_writer.oldest) == NULL;
 }
 
-enum esk_err eski_segment_writer_delay(struct esk_shard *shard) {
+enum esk_err eski_segment_writer_delay(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     uint64_t now_ns = esk_loop_now_ns(shard->loop);
     if (writer->waits_since_ns == 0 || now_ns > writer->waited_ns + LONG_WAIT_NS) {
@@ -87,7 +87,7 @@ static void checkpoint_persisted(struct esk_journal_append *append) {
 static void checkpoint_durable(struct esk_journal_append *append) {
     struct checkpoint *checkpoint = ESK_CONTAINER(append, struct checkpoint, append);
     struct esk_partition *partition = checkpoint->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     uint64_t position = append->position;
     partition->checkpoint = checkpoint->state.checkpoint;
     if (partition->log_start < partition->checkpoint.log_start_offset) {
@@ -148,7 +148,7 @@ static void append_checkpoint(struct esk_partition *partition,
 
 enum esk_err eski_segment_writer_complete(struct eski_tail_flush *flush) {
     struct esk_partition *partition = eski_tail_flush_partition(flush);
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     struct esk_raft_group_state state;
     struct esk_error error = {0};
     bool checkpoint;
@@ -203,7 +203,7 @@ static void leave_queue(struct eski_tail_flush *flush) {
 static void flush_done(struct esk_mail *mail) {
     struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
     struct esk_partition *partition = eski_tail_flush_partition(flush);
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     ESK_ASSERT(shard->segment_writer.flushing);
     shard->segment_writer.flushing = false;
     if (eski_segment_writer_complete(flush) == ESK_OK) {
@@ -225,7 +225,7 @@ static bool expects_range(const struct esk_partition *partition) {
 /* Returns a flush for the next tail that has reached tail_flush_bytes, or NULL. Keys fill all
  * tails at the same time, and flushing them in one burst would delay the journal. Several full
  * tails are therefore flushed only somewhat faster than records arrive. */
-static struct eski_tail_flush *pick_full(struct esk_shard *shard) {
+static struct eski_tail_flush *pick_full(struct esk_log_shard *shard) {
     uint64_t received_bytes = esk_counter_get(&shard->metrics.received_bytes);
     struct esk_link *link;
     while ((link = esk_list_first(&shard->segment_writer.full)) != NULL) {
@@ -252,7 +252,7 @@ static struct eski_tail_flush *pick_full(struct esk_shard *shard) {
 /* Forces a journal sync by appending the current checkpoint again as a strict entry. Only durable
  * entries can be flushed, and with relaxed flushing the next sync could be far away. */
 static void make_durable(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (shard->options.journal.flush_every_records != 1 && !partition->flush.is_checkpointing &&
         partition->durable_index < partition->applied_index) {
         const struct esk_raft_group_state state =
@@ -313,7 +313,7 @@ static bool range_will_checkpoint(const struct esk_partition *partition, uint64_
            (direct_write->held != NULL || now < direct_write->ended_ns + RANGE_SOON_NS);
 }
 
-static struct eski_tail_flush *pick_oldest(struct esk_shard *shard) {
+static struct eski_tail_flush *pick_oldest(struct esk_log_shard *shard) {
     struct esk_deadline *first = esk_deadlines_min(&shard->segment_writer.oldest);
     if (first == NULL) {
         return NULL;
@@ -351,7 +351,7 @@ static void trim_run(struct esk_mail *mail) {
 
 /* Returns free memory to the system, once each time that an idle shard has flushed everything. The
  * mail has left the writer's queue before a later flush can set trim_due again. */
-static void trim(struct esk_shard *shard, bool idle) {
+static void trim(struct esk_log_shard *shard, bool idle) {
     if (idle && shard->segment_writer.trim_due && !shard->stopping) {
         shard->segment_writer.trim_due = false;
         eski_direct_writer_trim(&shard->direct_writer);
@@ -362,7 +362,7 @@ static void trim(struct esk_shard *shard, bool idle) {
 
 /* Returns whether an idle shard should checkpoint now. An idle shard flushes everything, so that
  * memory returns to the system and a restart has little to replay. */
-static bool try_begin_idle_checkpoint(struct esk_shard *shard, uint64_t now) {
+static bool try_begin_idle_checkpoint(struct esk_log_shard *shard, uint64_t now) {
     uint64_t idle_ns = shard->segment_writer.active_ns + IDLE_NS;
     uint64_t due_ns =
         idle_ns > shard->segment_writer.next_ns ? idle_ns : shard->segment_writer.next_ns;
@@ -381,7 +381,7 @@ static bool try_begin_idle_checkpoint(struct esk_shard *shard, uint64_t now) {
 /* Returns a flush for the next partition whose checkpoint cleaning has requested, or NULL. A
  * partition whose last entries are not yet durable stays first in the list, and the segment writer
  * is kicked again when they are durable. */
-static struct eski_tail_flush *pick_requested(struct esk_shard *shard) {
+static struct eski_tail_flush *pick_requested(struct esk_log_shard *shard) {
     struct esk_link *link;
     while ((link = esk_list_first(&shard->segment_writer.checkpoint_requests)) != NULL) {
         struct esk_partition *partition =
@@ -404,7 +404,7 @@ static struct eski_tail_flush *pick_requested(struct esk_shard *shard) {
 }
 
 /* Returns the pacing factor: 1 up to CHECKPOINT_FULLNESS, falling to 0 at URGENT_FULLNESS. */
-static double slack(const struct esk_shard *shard) {
+static double slack(const struct esk_log_shard *shard) {
     double left = URGENT_FULLNESS - esk_journal_fullness(shard->journal);
     double share = left / (URGENT_FULLNESS - CHECKPOINT_FULLNESS);
     return share < 0 ? 0 : share > 1 ? 1 : share;
@@ -412,7 +412,7 @@ static double slack(const struct esk_shard *shard) {
 
 /* Returns whether a write needs space: either a local submit is queued, or a remote leader's append
  * was recently refused and will be resent. */
-static bool is_room_awaited(const struct esk_shard *shard) {
+static bool is_room_awaited(const struct esk_log_shard *shard) {
     uint64_t refused_ns = shard->admission.refused_leader_ns;
     return !esk_list_empty(&shard->admission.waiting) ||
            (refused_ns != 0 && esk_loop_now_ns(shard->loop) < refused_ns + REFUSED_NS);
@@ -420,7 +420,7 @@ static bool is_room_awaited(const struct esk_shard *shard) {
 
 /* Returns whether the next checkpoint is due. If it is not, starts the timer for it where
  * needed. */
-static bool try_begin_checkpoint(struct esk_shard *shard) {
+static bool try_begin_checkpoint(struct esk_log_shard *shard) {
     if (shard->stopping || is_room_awaited(shard) ||
         shard->admission.tail_bytes * 4 > shard->options.tail_bytes_max * 3) {
         return true;
@@ -454,7 +454,7 @@ static void choose_cache(struct eski_tail_flush *flush) {
     }
 }
 
-static void start_flush(struct esk_shard *shard) {
+static void start_flush(struct esk_log_shard *shard) {
     struct eski_tail_flush *flush = NULL;
     bool urgent = esk_journal_fullness(shard->journal) >= URGENT_FULLNESS;
     if (!urgent) {
@@ -496,7 +496,7 @@ void eski_segment_writer_resume_removals(const struct esk_partition *partition) 
 static void sync_done(struct esk_mail *mail) {
     struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
     struct esk_partition *partition = flush->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     partition->flush.is_concurrent = false;
     shard->segment_writer.syncs_out--;
     eski_segment_writer_resume_removals(partition);
@@ -505,7 +505,7 @@ static void sync_done(struct esk_mail *mail) {
     eski_shard_advance(shard);
 }
 
-static bool needs_concurrency(const struct esk_shard *shard) {
+static bool needs_concurrency(const struct esk_log_shard *shard) {
     bool has_many = shard->segment_writer.oldest.count >= MANY_PARTITIONS;
     return is_room_awaited(shard) || esk_journal_fullness(shard->journal) >=
                                          (has_many ? CHECKPOINT_FULLNESS : URGENT_FULLNESS);
@@ -514,7 +514,7 @@ static bool needs_concurrency(const struct esk_shard *shard) {
 /* Starts a checkpoint on another thread, if it has little to write and needs no order with the jobs
  * of the writer thread. */
 static bool try_start_sync(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     struct eski_segment_writer *writer = &shard->segment_writer;
     bool is_suitable = partition->machine == NULL && !partition->is_repairing &&
                        !expects_range(partition) &&
@@ -536,7 +536,7 @@ static bool try_start_sync(struct esk_partition *partition) {
 
 /* Starts the checkpoints of the oldest partitions, up to the first that is left to the writer
  * thread. */
-static void start_syncs(struct esk_shard *shard) {
+static void start_syncs(struct esk_log_shard *shard) {
     struct eski_segment_writer *writer = &shard->segment_writer;
     while (writer->syncs_out < ESKI_SYNCS_OUT_MAX && writer->oldest.count > 1 &&
            try_start_sync(ESK_CONTAINER(esk_deadlines_min(&writer->oldest), struct esk_partition,
@@ -544,7 +544,7 @@ static void start_syncs(struct esk_shard *shard) {
     }
 }
 
-void eski_segment_writer_kick(struct esk_shard *shard) {
+void eski_segment_writer_kick(struct esk_log_shard *shard) {
     if (shard->failed || shard->segment_writer.stuck || shard->journal == NULL || shard->closing ||
         shard->flushes_end) {
         return;
@@ -558,12 +558,12 @@ void eski_segment_writer_kick(struct esk_shard *shard) {
 }
 
 static void segment_writer_timer(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, segment_writer.timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, segment_writer.timer);
     shard->segment_writer.stuck = false;
     eski_shard_advance(shard);
 }
 
-void eski_segment_writer_init(struct esk_shard *shard) {
+void eski_segment_writer_init(struct esk_log_shard *shard) {
     esk_deadlines_init(&shard->segment_writer.oldest);
     esk_list_init(&shard->segment_writer.full);
     esk_list_init(&shard->segment_writer.checkpoint_requests);

@@ -211,7 +211,7 @@ static void apply_committed(struct esk_partition *partition) {
 }
 
 void eski_partition_report_started(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     ESK_ASSERT(eski_is_serving(partition));
     if (partition->creation != NULL) {
         struct esk_partition_creation *creation = partition->creation;
@@ -271,7 +271,7 @@ void eski_partition_begin(struct esk_partition *partition) {
     } else if (partition->state == ESKI_PARTITION_STARTING) {
         /* Below this level, a leader removes tombstones without waiting for this replica. */
         partition->replica->needs_replacement =
-            !esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
+            !esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR);
         eski_partition_mark_ready(partition);
         eski_partition_set_state(partition, ESKI_PARTITION_FOLLOWING);
         eski_partition_report_started(partition);

@@ -178,7 +178,7 @@ static void forget_kept(struct eski_replica *replica, uint64_t index) {
 }
 
 void eski_backlog_trim(struct eski_replica *replica) {
-    struct esk_shard *shard = replica->partition->shard;
+    struct esk_log_shard *shard = replica->partition->shard;
     uint64_t applied = replica->backlog.applied_index;
     uint64_t index = replica->shared_index < applied ? replica->shared_index : applied;
     if (index > replica->backlog.before_index) {

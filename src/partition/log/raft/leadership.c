@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 void eski_partition_mark_ready(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (!esk_list_empty(&partition->leadership.ready) || eski_is_removed(partition) ||
         shard->stopping || (shard->options.peers == NULL && partition->replica == NULL)) {
         return;
@@ -27,7 +27,7 @@ void eski_partition_mark_ready(struct esk_partition *partition) {
     }
 }
 
-struct esk_node_health eski_replica_health(const struct esk_shard *shard, uint64_t replica) {
+struct esk_node_health eski_replica_health(const struct esk_log_shard *shard, uint64_t replica) {
     uint32_t node = esk_replica_node(replica);
     for (size_t i = 0; i < shard->replicas.node_count && !shard->replicas.is_muted; i++) {
         if (shard->replicas.nodes[i].node == node) {

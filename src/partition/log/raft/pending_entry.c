@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-/* The least time between a shard's updates of esk_shard_options.active_ns, which all shards
+/* The least time between a shard's updates of esk_log_shard_options.active_ns, which all shards
  * share. */
 #define ACTIVE_STEP_NS (50 * ESK_NS_PER_MS)
 
@@ -55,7 +55,7 @@ void eski_pending_destroy(struct eski_pending_entry *pending) {
 
 /* Records write activity for this shard and for the cleaners of other shards. The shared value is
  * updated only occasionally, to avoid contention between cores. */
-static void record_active(struct esk_shard *shard) {
+static void record_active(struct esk_log_shard *shard) {
     uint64_t now = esk_loop_now_ns(shard->loop);
     atomic_uint_fast64_t *any = shard->options.active_ns;
     shard->segment_writer.active_ns = now;
@@ -83,7 +83,7 @@ static void on_persisted(struct esk_journal_append *append) {
 static void on_durable(struct esk_journal_append *append) {
     struct eski_pending_entry *pending = ESK_CONTAINER(append, struct eski_pending_entry, append);
     struct esk_partition *partition = pending->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (!pending->is_void) {
         partition->durable_index = append->entry.index;
         partition->durable_term = append->entry.term;

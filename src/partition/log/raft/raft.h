@@ -80,7 +80,7 @@ enum esk_err eski_leadership_refusal(const struct esk_partition *partition);
 /* Completes a submit with `why` after a read barrier, or with the barrier's error. */
 void eski_submit_end_confirmed(struct esk_partition *partition, struct esk_submit *submit,
                                enum esk_err why);
-struct esk_node_health eski_replica_health(const struct esk_shard *shard, uint64_t replica);
+struct esk_node_health eski_replica_health(const struct esk_log_shard *shard, uint64_t replica);
 bool eski_majority_lives(const struct esk_partition *partition);
 /* Returns true if a majority of the voters lives, but too many of them have full disks. */
 bool eski_majority_lacks_room(const struct esk_partition *partition);

@@ -4,7 +4,7 @@
 #ifndef ESK_PARTITION_LOG_RAFT_REPLICA_H
 #define ESK_PARTITION_LOG_RAFT_REPLICA_H
 
-#include "partition/log/raft/copy_window.h"
+#include "partition/log/raft/catch_up_window.h"
 #include "partition/log/raft/election_pacer.h"
 #include "partition/replicas.h"
 
@@ -142,7 +142,7 @@ struct eski_replica {
 struct eski_known_node {
     uint32_t node;
     struct esk_node_health health;
-    struct eski_copy_window window;
+    struct eski_catch_up_window window;
 };
 
 /* The replication state of a shard. */
@@ -172,7 +172,7 @@ struct eski_replication {
     size_t jobs_out; /* The running jobs of snapshot senders and snapshot writers. */
     bool has_synced_names; /* Recovery has synced the directory entries. */
 
-    bool is_slow;    /* See esk_shard_set_slow. */
+    bool is_slow;    /* See esk_log_shard_set_slow. */
     bool is_muted;   /* All other nodes count as dead. */
     bool is_leaving; /* The shard is transferring all of its leaderships. */
     uint64_t leave_ns;

@@ -73,7 +73,7 @@ static void queue_expiry(struct esk_partition *partition) {
 }
 
 static void evict_below(struct esk_partition *partition, uint64_t offset) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     shard->batch_cache.bytes -= esk_tail_drop(&partition->cached.batches, offset);
     esk_counter_set(&shard->metrics.cached_bytes, shard->batch_cache.bytes);
     queue_expiry(partition);
@@ -85,13 +85,13 @@ void eski_batch_cache_clear(struct esk_partition *partition) {
     }
 }
 
-static bool is_too_large(const struct esk_shard *shard) {
+static bool is_too_large(const struct esk_log_shard *shard) {
     uint64_t bytes = shard->batch_cache.bytes;
     return bytes > CACHE_BYTES_MAX ||
            bytes + shard->admission.tail_bytes > shard->options.tail_bytes_max;
 }
 
-void eski_batch_cache_trim(struct esk_shard *shard) {
+void eski_batch_cache_trim(struct esk_log_shard *shard) {
     struct esk_deadline *first;
     while ((first = esk_deadlines_min(&shard->batch_cache.expiries)) != NULL &&
            (is_too_large(shard) || first->due_ns <= esk_loop_now_ns(shard->loop))) {
@@ -100,7 +100,7 @@ void eski_batch_cache_trim(struct esk_shard *shard) {
     }
 }
 
-static void start_timer(struct esk_shard *shard) {
+static void start_timer(struct esk_log_shard *shard) {
     if (shard->batch_cache.bytes > 0 && !shard->closing) {
         esk_timer_start(shard->loop, &shard->batch_cache.timer,
                         esk_loop_now_ns(shard->loop) + KEEP_MS * ESK_NS_PER_MS);
@@ -108,7 +108,7 @@ static void start_timer(struct esk_shard *shard) {
 }
 
 static void on_timer(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, batch_cache.timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, batch_cache.timer);
     eski_batch_cache_trim(shard);
     start_timer(shard);
 }
@@ -126,7 +126,7 @@ static bool is_written_directly(struct esk_partition *partition,
 }
 
 static void cache_flushed(struct esk_partition *partition) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     size_t count = esk_tail_find(&partition->tail, partition->flush.offset);
     bool was_empty = shard->batch_cache.bytes == 0;
     /* Consumers can read the batches of a direct write only now, however long the disk took. */

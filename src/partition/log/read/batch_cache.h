@@ -13,7 +13,7 @@
 #include "storage/tail.h"
 
 struct esk_partition;
-struct esk_shard;
+struct esk_log_shard;
 
 /* A partition's part of the cache. */
 struct eski_cached_batches {
@@ -48,7 +48,7 @@ const struct esk_tail *eski_batches_in_memory(const struct esk_partition *partit
  * set and the partition is being read. */
 void eski_tail_drop_flushed(struct esk_partition *partition, bool may_cache);
 /* Evicts the oldest batches until the cache fits in the memory that the tails leave. */
-void eski_batch_cache_trim(struct esk_shard *shard);
+void eski_batch_cache_trim(struct esk_log_shard *shard);
 /* Evicts all batches of the partition, as needed when its segment files are replaced. */
 void eski_batch_cache_clear(struct esk_partition *partition);
 

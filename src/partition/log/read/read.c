@@ -93,7 +93,7 @@ static bool step(struct esk_read *read) {
 
 /* Continues the read as far as the budget of this loop iteration allows. */
 static void read_on(struct esk_read *read) {
-    struct esk_shard *shard = read->partition->shard;
+    struct esk_log_shard *shard = read->partition->shard;
     for (int i = 0;
          i < STEPS_PER_ITERATION && shard->reads.bytes < eski_read_bytes_per_iteration(read); i++) {
         if (!step(read)) {
@@ -104,7 +104,7 @@ static void read_on(struct esk_read *read) {
 }
 
 static void reads_go_on(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, reads.mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, reads.mail);
     struct esk_link *link;
     shard->reads.posted = false;
     shard->reads.bytes = 0;

@@ -110,7 +110,7 @@ static bool take_result(struct eski_segment_read *io) {
 /* Destroys a segment read that has outlived its read. */
 static void release_orphan(struct eski_segment_read *io) {
     struct esk_partition *partition = io->partition;
-    struct esk_shard *shard = io->shard;
+    struct esk_log_shard *shard = io->shard;
     eski_segment_read_destroy(io);
     eski_partition_release(partition);
     shard->reads.away--;
@@ -205,7 +205,7 @@ static void reader_done(struct esk_mail *mail) {
 static void reader_returned(struct esk_mail *mail) {
     struct eski_segment_read *io = ESK_CONTAINER(mail, struct eski_segment_read, mail);
     struct esk_read *read = io->read;
-    struct esk_shard *shard = io->shard;
+    struct esk_log_shard *shard = io->shard;
     read->away = false;
     if (io->err == ESK_ERR_AGAIN) {
         to_helper(io);
@@ -221,7 +221,7 @@ static void reader_returned(struct esk_mail *mail) {
 static bool copied(struct esk_read *read, struct eski_segment_read *io) {
     read->io = NULL;
     if (io->err != ESK_ERR_AGAIN) {
-        struct esk_shard *shard = read->away ? read->reader : io->shard;
+        struct esk_log_shard *shard = read->away ? read->reader : io->shard;
         enum esk_read_path path = read->away ? ESK_READ_PATH_OTHER_SHARD : ESK_READ_PATH_PAGE_CACHE;
         esk_counter_add(&shard->metrics.reads[path], 1);
     }
@@ -246,7 +246,7 @@ static bool copied(struct esk_read *read, struct eski_segment_read *io) {
 }
 
 bool eski_read_copy(struct esk_read *read) {
-    struct esk_shard *shard = read->away ? read->reader : read->partition->shard;
+    struct esk_log_shard *shard = read->away ? read->reader : read->partition->shard;
     struct eski_segment_read *io = read->io;
     while (shard->reads.bytes == 0 ||
            shard->reads.bytes + io->size <= eski_read_bytes_per_iteration(read)) {
@@ -281,7 +281,7 @@ static void send_to_reader(struct esk_read *read) {
 }
 
 bool eski_read_from_segment(struct esk_read *read) {
-    struct esk_shard *shard = read->partition->shard;
+    struct esk_log_shard *shard = read->partition->shard;
     struct eski_segment *segment = eski_segment_at(read->partition, read->next_offset);
     struct eski_segment_read *io = io_create(read, segment);
     eski_batch_cache_note_miss(read->partition);

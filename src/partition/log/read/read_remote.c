@@ -12,7 +12,7 @@
 
 static enum esk_err look_up(struct esk_partition *partition, struct esk_tier_cache_lookup *lookup,
                             struct esk_error *error) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     lookup->manifest = eski_manifest_of(partition);
     lookup->end_offset = partition->segments[0]->base_offset;
     if (esk_manifest_item_at(lookup->manifest, lookup->offset) == NULL) {
@@ -78,7 +78,7 @@ static void on_timeout(struct esk_timer *timer) {
 /* Waits for a download from the object store. A read that already has records waits only a tenth of
  * the object store's timeout. */
 static void await_cache_entry(struct esk_read *read, struct esk_tier_cache_waiters *waiters) {
-    const struct esk_shard *shard = read->partition->shard;
+    const struct esk_log_shard *shard = read->partition->shard;
     uint64_t deadline_ns = shard->reads.tier->options.timeout_ms * ESK_NS_PER_MS;
     read->waiting = true;
     read->timer.run = on_timeout;

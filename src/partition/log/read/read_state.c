@@ -167,7 +167,7 @@ bool eski_read_is_complete(const struct esk_read *read) {
 
 /* Deferring lets one read's data be encoded and sent before the next read evicts it from the CPU
  * cache. */
-void eski_read_later(struct esk_shard *shard, struct esk_read *read) {
+void eski_read_later(struct esk_log_shard *shard, struct esk_read *read) {
     esk_list_append(&shard->reads.later, &read->link);
     if (!shard->reads.posted) {
         shard->reads.posted = true;

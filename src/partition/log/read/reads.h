@@ -10,7 +10,7 @@ struct eski_reads {
     struct esk_link later; /* The reads that continue in the next loop iteration. */
     struct esk_mail mail;
     bool posted;
-    bool is_impaired; /* See esk_shard_set_impaired. */
+    bool is_impaired; /* See esk_log_shard_set_impaired. */
     uint64_t bytes;   /* The bytes that the loop has copied from files since `mail` last ran. */
     size_t away; /* The reads that run in other shards' loops, or were abandoned in a helper. */
     struct esk_tier *tier; /* This member and the next are NULL without tiered storage. */

@@ -2,7 +2,7 @@
 /* Gives readers a partition's last stable offset and transaction state. */
 #include "base/mutation.h"
 #include "partition/log/log.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 #include "partition/transactions.h"
 
 uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
@@ -11,7 +11,7 @@ uint64_t esk_partition_stable_offset(const struct esk_partition *partition) {
                           : eski_transactions_stable_offset(&partition->producers.transactions,
                                                             partition->next_offset);
     if (partition->producers.copy != NULL) {
-        stable = eski_copy_stable_offset(partition->producers.copy, stable);
+        stable = eski_mirrored_stable_offset(partition->producers.copy, stable);
     }
     return stable > partition->log_start ? stable : partition->log_start;
 }

@@ -34,7 +34,7 @@
 /* The most uncommitted bytes of a group. A single entry may exceed this limit. */
 #define OPEN_BYTES_MAX (4u << 20)
 
-static void count_tail_bytes(struct esk_shard *shard, uint64_t size) {
+static void count_tail_bytes(struct esk_log_shard *shard, uint64_t size) {
     shard->admission.tail_bytes += size;
     shard->admission.admitted++;
     esk_counter_set(&shard->metrics.tail_bytes, shard->admission.tail_bytes);
@@ -43,7 +43,7 @@ static void count_tail_bytes(struct esk_shard *shard, uint64_t size) {
 
 /* Reserves space for a batch of `size` bytes, or for an entry without a batch if `size` is 0.
  * Returns ESK_OK if the entry is admitted and ESK_ERR_AGAIN if it must wait. */
-static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool frees_room) {
+static enum esk_err try_to_admit(struct esk_log_shard *shard, uint64_t size, bool frees_room) {
     if (shard->failed) {
         return ESK_ERR_UNAVAILABLE;
     }
@@ -75,14 +75,14 @@ static enum esk_err try_to_admit(struct esk_shard *shard, uint64_t size, bool fr
     return err;
 }
 
-static uint64_t no_room_count(const struct esk_shard *shard) {
+static uint64_t no_room_count(const struct esk_log_shard *shard) {
     return shard->admission.no_room_count + esk_journal_no_room_count(shard->journal);
 }
 
 /* Tries to admit a submit. The disk may no longer be full since the last failed allocation. So a
  * refusal is delayed until an allocation that began after the submit has failed, which takes two
  * failures. The first write after space is freed therefore succeeds. */
-static enum esk_err admit(struct esk_shard *shard, struct esk_submit *submit) {
+static enum esk_err admit(struct esk_log_shard *shard, struct esk_submit *submit) {
     uint64_t size = esk_entry_has_batch(submit->kind) ? submit->block->size : 0;
     enum esk_err err = eski_partition_takes_entries(submit->partition)
                            ? try_to_admit(shard, size, submit->frees_room)
@@ -100,7 +100,7 @@ static enum esk_err admit(struct esk_shard *shard, struct esk_submit *submit) {
                                                                                 : err;
 }
 
-static void watch_room(struct esk_shard *shard) {
+static void watch_room(struct esk_log_shard *shard) {
     esk_timer_start(shard->loop, &shard->admission.full_timer,
                     esk_loop_now_ns(shard->loop) + FULL_RETRY_NS);
 }
@@ -108,7 +108,7 @@ static void watch_room(struct esk_shard *shard) {
 /* The journal and the flushes retry by themselves, and this timer retries the ballast. Space counts
  * as available when none of them has failed since the last poll. */
 void eski_room_poll(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, admission.full_timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, admission.full_timer);
     if (shard->failed || shard->stopping) {
         return;
     }
@@ -127,7 +127,7 @@ void eski_room_poll(struct esk_timer *timer) {
 }
 
 /* Records a refusal for a full disk, and logs a warning at first and then periodically. */
-static void log_no_space(struct esk_shard *shard, enum esk_err err) {
+static void log_no_space(struct esk_log_shard *shard, enum esk_err err) {
     uint64_t now = esk_loop_now_ns(shard->loop);
     if (err == ESK_ERR_NO_SPACE) {
         esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
@@ -146,7 +146,7 @@ static void log_no_space(struct esk_shard *shard, enum esk_err err) {
     }
 }
 
-static void wait_for_room(struct esk_shard *shard) {
+static void wait_for_room(struct esk_log_shard *shard) {
     esk_timer_start(shard->loop, &shard->admission.room_timer,
                     esk_loop_now_ns(shard->loop) + ROOM_RETRY_NS);
     eski_segment_writer_kick(shard);
@@ -211,7 +211,7 @@ static void take_out(struct esk_submit *submit, enum esk_err err) {
     eski_partition_release(partition);
 }
 
-void eski_waiting_kick(struct esk_shard *shard) {
+void eski_waiting_kick(struct esk_log_shard *shard) {
     struct esk_link *link;
     while ((link = esk_list_first(&shard->admission.waiting)) != NULL) {
         struct esk_submit *submit = ESK_CONTAINER(link, struct esk_submit, link);
@@ -224,7 +224,7 @@ void eski_waiting_kick(struct esk_shard *shard) {
     }
 }
 
-void eski_waiting_drop_refused(struct esk_shard *shard) {
+void eski_waiting_drop_refused(struct esk_log_shard *shard) {
     struct esk_link *next;
     for (struct esk_link *link = shard->admission.waiting.next; link != &shard->admission.waiting;
          link = next) {
@@ -244,7 +244,7 @@ static bool majority_cannot_store(const struct esk_submit *submit) {
 
 static void enter_shard(struct esk_submit *submit) {
     struct esk_partition *partition = submit->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (majority_cannot_store(submit)) {
         esk_limit_refuse(ESK_LIMIT_DISK_SPACE);
         eski_submit_fail(submit, ESK_ERR_NO_SPACE);
@@ -263,7 +263,7 @@ static void enter_shard(struct esk_submit *submit) {
 }
 
 static bool group_has_room(const struct esk_partition *partition, const struct esk_submit *submit) {
-    const struct esk_shard *shard = partition->shard;
+    const struct esk_log_shard *shard = partition->shard;
     uint64_t journal_max = shard->options.journal.held_bytes_max / 4;
     uint64_t memory_max = shard->options.tail_bytes_max / 2;
     uint64_t shard_max = journal_max < memory_max ? journal_max : memory_max;
@@ -288,7 +288,7 @@ void eski_submit_queue_kick(struct esk_partition *partition) {
 }
 
 void esk_partition_submit(struct esk_partition *partition, struct esk_submit *submit) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
     submit->partition = partition;
     submit->refuse_deadline_ns = 0;
@@ -297,7 +297,7 @@ void esk_partition_submit(struct esk_partition *partition, struct esk_submit *su
     struct eski_replica *replica = partition->replica;
     if (eski_is_leading(partition)) {
         if (partition->settings.mirror_phase != ESK_MIRROR_NONE &&
-            submit->kind != ESK_ENTRY_COPIED_BATCH && eski_submit_refuse_mirrored(submit)) {
+            submit->kind != ESK_ENTRY_MIRRORED_BATCH && eski_submit_refuse_mirrored(submit)) {
             return;
         }
         eski_downtime_prepare_write(partition);

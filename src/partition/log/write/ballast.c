@@ -6,7 +6,7 @@
 #include "storage/space/disk_full.h"
 
 static void grow_done(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, admission.grow_mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, admission.grow_mail);
     shard->admission.growing = false;
     bool is_short =
         shard->admission.grow_err == ESK_ERR_NO_SPACE || shard->admission.grow_err == ESK_ERR_LIMIT;
@@ -22,7 +22,7 @@ static void grow_done(struct esk_mail *mail) {
 }
 
 static void grow_run(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, admission.grow_mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, admission.grow_mail);
     const struct esk_storage *storage = shard->options.storage;
     shard->admission.grow_err =
         shard->admission.shrinking
@@ -33,7 +33,7 @@ static void grow_run(struct esk_mail *mail) {
     esk_post(&shard->loop->executor, mail);
 }
 
-void eski_ballast_change(struct esk_shard *shard, bool shrink, uint64_t bytes) {
+void eski_ballast_change(struct esk_log_shard *shard, bool shrink, uint64_t bytes) {
     if (shard->admission.growing || shard->closing) {
         return;
     }
@@ -44,14 +44,14 @@ void eski_ballast_change(struct esk_shard *shard, bool shrink, uint64_t bytes) {
     esk_post(shard->writer, &shard->admission.grow_mail);
 }
 
-void eski_ballast_begin(struct esk_shard *shard) {
+void eski_ballast_begin(struct esk_log_shard *shard) {
     if (!shard->admission.ballast_begun) {
         shard->admission.ballast_begun = true;
         eski_ballast_change(shard, false, 0);
     }
 }
 
-void eski_ballast_shrink_if_idle(struct esk_shard *shard) {
+void eski_ballast_shrink_if_idle(struct esk_log_shard *shard) {
     if (shard->admission.ballast_begun &&
         shard->admission.admitted == shard->admission.admitted_before) {
         eski_ballast_change(shard, true, 0);

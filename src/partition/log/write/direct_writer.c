@@ -153,7 +153,7 @@ static void enqueue(struct esk_partition *partition) {
 static void range_done(struct esk_mail *mail) {
     struct eski_tail_flush *flush = eski_tail_flush_of_mail(mail);
     struct esk_partition *partition = flush->partition;
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     uint64_t reference_index = flush->reference_index;
     ESK_ASSERT(partition->direct_write.out);
     partition->direct_write.out = false;
@@ -180,7 +180,7 @@ static void range_done(struct esk_mail *mail) {
 }
 
 static void start_range(struct esk_partition *partition, const struct eski_pending_entry *last) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     if (shard->direct_writer.workers == NULL) {
         shard->direct_writer.workers =
             esk_worker_create(shard->platform, "direct writer", ESKI_RANGES_OUT_MAX);
@@ -272,7 +272,7 @@ static void write_held_entries(struct esk_partition *partition) {
 }
 
 static void serve_queue(struct esk_mail *mail) {
-    struct esk_shard *shard = ESK_CONTAINER(mail, struct esk_shard, direct_writer.mail);
+    struct esk_log_shard *shard = ESK_CONTAINER(mail, struct esk_log_shard, direct_writer.mail);
     struct esk_link *link;
     shard->direct_writer.posted = false;
     while (!shard->failed && shard->direct_writer.out < ESKI_RANGES_OUT_MAX &&

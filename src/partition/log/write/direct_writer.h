@@ -15,7 +15,7 @@
 #define ESKI_STAGES_MAX (ESKI_RANGES_OUT_MAX + 1)
 
 struct esk_partition;
-struct esk_shard;
+struct esk_log_shard;
 struct eski_pending_entry;
 
 /* The direct write state of a partition. */

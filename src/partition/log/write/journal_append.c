@@ -17,7 +17,7 @@ void eski_pending_answer(struct eski_pending_entry *pending, enum esk_err err) {
     }
 }
 
-static void watch_for_stall(struct esk_shard *shard) {
+static void watch_for_stall(struct esk_log_shard *shard) {
     if (!shard->admission.stall_armed) {
         shard->admission.stall_armed = true;
         esk_timer_start(shard->loop, &shard->admission.stall_timer,
@@ -49,13 +49,13 @@ static void notify_late(struct esk_partition *partition) {
     eski_awaits_end(partition, ESK_ERR_AGAIN);
 }
 
-bool eski_journal_is_stalled(const struct esk_shard *shard) {
+bool eski_journal_is_stalled(const struct esk_log_shard *shard) {
     return shard->admission.was_stalled &&
            shard->admission.persisted == shard->admission.persisted_before;
 }
 
 void eski_stall_check(struct esk_timer *timer) {
-    struct esk_shard *shard = ESK_CONTAINER(timer, struct esk_shard, admission.stall_timer);
+    struct esk_log_shard *shard = ESK_CONTAINER(timer, struct esk_log_shard, admission.stall_timer);
     enum esk_err err;
     bool stalled = shard->admission.persisted == shard->admission.persisted_before &&
                    !shard->failed && !esk_journal_has_room(shard->journal, &err) &&

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes transaction markers. A marker takes the same path as a Kafka producer's batch, so markers
  * and batches are validated in a single order. */
-#include "partition/copy.h"
 #include "partition/log/log.h"
 #include "partition/log/raft/raft.h"
+#include "partition/mirrored.h"
 #include "partition/transactions.h"
 
 void esk_partition_write_marker(struct esk_partition *partition, const struct esk_marker *marker,
@@ -17,7 +17,7 @@ void esk_partition_write_marker(struct esk_partition *partition, const struct es
         return;
     }
     struct esk_block *batch = esk_marker_batch(marker, esk_wall_ms(partition->shard->platform));
-    if (esk_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
+    if (esk_log_shard_has_level(partition->shard, ESK_LEVEL_REPAIR)) {
         esk_marker_batch_set_serial(batch, marker->serial);
     }
     *submit = (struct esk_submit){

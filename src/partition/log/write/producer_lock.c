@@ -154,20 +154,21 @@ void eski_sequences_end(struct esk_partition *partition) {
 
 /* --- Listing and forgetting a shard's producers --- */
 
-size_t esk_shard_producer_views(const struct esk_shard *shard, uint64_t producer_id, size_t from,
-                                struct esk_producer_view *views, size_t most) {
+size_t esk_log_shard_producer_views(const struct esk_log_shard *shard, uint64_t producer_id,
+                                    size_t from, struct esk_producer_view *views, size_t most) {
     eski_assert_in_loop(shard);
     return eski_producer_views(&shard->producers, producer_id, from, views, most);
 }
 
-bool esk_shard_forget_producer(struct esk_shard *shard, uint64_t producer_id, size_t *budget) {
+bool esk_log_shard_forget_producer(struct esk_log_shard *shard, uint64_t producer_id,
+                                   size_t *budget) {
     eski_assert_in_loop(shard);
     return eski_producer_forget(&shard->producers, producer_id, budget);
 }
 
-void esk_shard_forget_unknown_producers(struct esk_shard *shard,
-                                        bool (*keeps)(void *context, uint64_t producer_id),
-                                        void *context) {
+void esk_log_shard_forget_unknown_producers(struct esk_log_shard *shard,
+                                            bool (*keeps)(void *context, uint64_t producer_id),
+                                            void *context) {
     eski_producers_forget_unknown(&shard->producers, keeps, context);
 }
 
@@ -182,8 +183,8 @@ void esk_partition_producer_states(const struct esk_partition *partition, size_t
     }
 }
 
-void esk_shard_producer_states(const struct esk_shard *shard, size_t most,
-                               struct esk_buffer *views) {
+void esk_log_shard_producer_states(const struct esk_log_shard *shard, size_t most,
+                                   struct esk_buffer *views) {
     eski_assert_in_loop(shard);
     for (size_t list = 0; list < ESKI_STATE_LISTS; list++) {
         const struct esk_link *head = &shard->producers.states[list];
@@ -195,7 +196,7 @@ void esk_shard_producer_states(const struct esk_shard *shard, size_t most,
     }
 }
 
-struct esk_limit_usage esk_shard_producer_state_usage(struct esk_shard *shard) {
+struct esk_limit_usage esk_log_shard_producer_state_usage(struct esk_log_shard *shard) {
     eski_assert_in_loop(shard);
     return eski_producer_state_usage(&shard->producers);
 }

@@ -9,7 +9,7 @@
 #include "base/mutation.h"
 #include "model/offset_range.h"
 #include "model/record_batch.h"
-#include "partition/copy.h"
+#include "partition/mirrored.h"
 
 static void notify_submitter(struct esk_mail *mail) {
     struct esk_submit *submit = ESK_CONTAINER(mail, struct esk_submit, mail);
@@ -183,8 +183,8 @@ void eski_submit_now(struct esk_submit *submit) {
         submit_keep_empty_values(partition);
     }
     uint8_t kind = trailer_bytes > 0 ? ESK_ENTRY_IDEMPOTENT_BATCH : submit->kind;
-    if (kind == ESK_ENTRY_COPIED_BATCH) {
-        trailer_bytes = ESK_COPY_TRAILER_BYTES;
+    if (kind == ESK_ENTRY_MIRRORED_BATCH) {
+        trailer_bytes = ESK_MIRRORED_TRAILER_BYTES;
         roll_if_wide(partition, submit);
     }
     if (batch) {
@@ -241,7 +241,7 @@ void eski_submit_log_start(struct esk_partition *partition, uint64_t offset,
 
 void esk_partition_trim(struct esk_partition *partition, uint64_t offset,
                         struct esk_submit *submit) {
-    struct esk_shard *shard = partition->shard;
+    struct esk_log_shard *shard = partition->shard;
     eski_assert_in_loop(shard);
     ESK_ASSERT(partition->machine == NULL);
     *submit = (struct esk_submit){.partition = partition, .done = submit->done};

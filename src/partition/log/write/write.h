@@ -15,7 +15,7 @@ void eski_pending_answer(struct eski_pending_entry *pending, enum esk_err err);
 void eski_stall_check(struct esk_timer *timer);
 /* Returns whether entries in the journal's queue have waited for disk space for STALL_NS (2 s)
  * without progress. */
-bool eski_journal_is_stalled(const struct esk_shard *shard);
+bool eski_journal_is_stalled(const struct esk_log_shard *shard);
 
 /* --- submit.c: turning submits into entries --- */
 
@@ -51,21 +51,21 @@ void eski_condition_refuse(struct esk_submit *submit);
 
 /* --- admission.c: submits that wait for space --- */
 
-void eski_waiting_kick(struct esk_shard *shard);
+void eski_waiting_kick(struct esk_log_shard *shard);
 /* Polls for disk space after a write was refused on a full disk, until space is available. */
 void eski_room_poll(struct esk_timer *timer);
 /* Fails the waiting submits of partitions that were removed or no longer lead. */
-void eski_waiting_drop_refused(struct esk_shard *shard);
+void eski_waiting_drop_refused(struct esk_log_shard *shard);
 
 /* --- ballast.c: resizing the ballast --- */
 
 /* Shrinks the ballast, or grows it so that `bytes` more fit. Does nothing during another change. */
-void eski_ballast_change(struct esk_shard *shard, bool shrink, uint64_t bytes);
+void eski_ballast_change(struct esk_log_shard *shard, bool shrink, uint64_t bytes);
 /* Creates the ballast. Called when records become durable, so the first response does not wait. */
-void eski_ballast_begin(struct esk_shard *shard);
+void eski_ballast_begin(struct esk_log_shard *shard);
 /* Shrinks the ballast if nothing was admitted since the last call. Called once per retention
  * pass. */
-void eski_ballast_shrink_if_idle(struct esk_shard *shard);
+void eski_ballast_shrink_if_idle(struct esk_log_shard *shard);
 
 /* --- producer_lock.c: producer locks, and duplicates that wait for their originals --- */
 

@@ -6,11 +6,11 @@
  * append, so a batch that is refused also stops those after it.
  *
  * Segments stay free of gaps, because empty batches (fillers) cover the unused offsets. */
-#include "partition/copy.h"
+#include "partition/mirrored.h"
 
 #include "model/record_batch.h"
 #include "partition/log/log.h"
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,7 +21,7 @@
 #define GAP_OFFSETS_MAX (UINT64_C(1) << 44)
 
 struct job {
-    struct esk_copy_write *write;
+    struct esk_mirrored_write *write;
     struct esk_partition *partition;
     uint32_t resignations; /* Identifies the period of leadership. */
     size_t next_batch;
@@ -36,18 +36,19 @@ struct job_entry {
     struct job *job;
 };
 
-const struct esk_copy_state *esk_partition_copy_state(const struct esk_partition *partition) {
+const struct esk_mirrored_state *
+esk_partition_mirrored_state(const struct esk_partition *partition) {
     return partition->producers.copy != NULL ? &partition->producers.copy->state : NULL;
 }
 
 /* The log decides where it can, because this node's catalogue may be older or newer. */
 bool esk_partition_is_mirrored(const struct esk_partition *partition) {
-    const struct esk_copy_state *state = esk_partition_copy_state(partition);
-    return state != NULL ? state->stage != ESK_COPY_ENDED
+    const struct esk_mirrored_state *state = esk_partition_mirrored_state(partition);
+    return state != NULL ? state->stage != ESK_MIRRORED_ENDED
                          : partition->settings.mirror_phase == ESK_MIRROR_FOLLOWING;
 }
 
-int64_t esk_partition_copy_time_ms(const struct esk_partition *partition) {
+int64_t esk_partition_mirrored_time_ms(const struct esk_partition *partition) {
     int64_t own_ms = esk_partition_time_ms(partition);
     int64_t wall_ms = esk_wall_ms(partition->shard->platform);
     return own_ms > wall_ms ? own_ms : wall_ms;
@@ -55,16 +56,16 @@ int64_t esk_partition_copy_time_ms(const struct esk_partition *partition) {
 
 static bool must_end(const struct esk_partition *partition) {
     return partition->settings.mirror_phase != ESK_MIRROR_FOLLOWING ||
-           partition->producers.copy->state.stage == ESK_COPY_ENDING;
+           partition->producers.copy->state.stage == ESK_MIRRORED_ENDING;
 }
 
 /* A log that was rebuilt from its files or from tiered storage may lack aborted transactions. */
 static bool has_lost_position(const struct esk_partition *partition) {
-    const struct esk_copy_state *state = &partition->producers.copy->state;
-    return state->stage == ESK_COPY_FOLLOWING && state->end_offset != partition->next_offset;
+    const struct esk_mirrored_state *state = &partition->producers.copy->state;
+    return state->stage == ESK_MIRRORED_FOLLOWING && state->end_offset != partition->next_offset;
 }
 
-bool esk_partition_copy_is_due(const struct esk_partition *partition) {
+bool esk_partition_mirrored_is_due(const struct esk_partition *partition) {
     return esk_partition_is_mirrored(partition) &&
            (partition->producers.copy == NULL || must_end(partition) ||
             has_lost_position(partition));
@@ -94,28 +95,28 @@ static struct esk_submit *begin_entry(struct job *job) {
     return &entry->submit;
 }
 
-static void submit_state(struct job *job, const struct esk_copy_state *state) {
-    eski_submit_internal(job->partition, ESK_ENTRY_COPY_STATE, eski_copy_state_payload(state),
-                         begin_entry(job));
+static void submit_state(struct job *job, const struct esk_mirrored_state *state) {
+    eski_submit_internal(job->partition, ESK_ENTRY_MIRRORED_STATE,
+                         eski_mirrored_state_payload(state), begin_entry(job));
 }
 
 static void submit_failure(struct job *job, const char *reason) {
-    struct esk_copy_state state = job->partition->producers.copy->state;
-    state.stage = ESK_COPY_FAILED;
+    struct esk_mirrored_state state = job->partition->producers.copy->state;
+    state.stage = ESK_MIRRORED_FAILED;
     state.end_offset = job->partition->next_offset;
     snprintf(state.failure, sizeof(state.failure), "%.*s", (int)sizeof(state.failure) - 1, reason);
     submit_state(job, &state);
 }
 
-static uint64_t base_of(struct esk_copied_batch batch) {
+static uint64_t base_of(struct esk_mirrored_batch batch) {
     return esk_load_u64(batch.block->data + ESK_BATCH_AT_BASE_OFFSET);
 }
 
-static void submit_batch(struct job *job, struct esk_copied_batch batch, int64_t complete_ms) {
-    ESK_ASSERT(batch.block->size <= ESK_COPIED_BATCH_BYTES_MAX);
+static void submit_batch(struct job *job, struct esk_mirrored_batch batch, int64_t complete_ms) {
+    ESK_ASSERT(batch.block->size <= ESK_MIRRORED_BATCH_BYTES_MAX);
     struct esk_submit *submit = begin_entry(job);
-    eski_copy_trailer_write(batch, complete_ms);
-    submit->kind = ESK_ENTRY_COPIED_BATCH;
+    eski_mirrored_trailer_write(batch, complete_ms);
+    submit->kind = ESK_ENTRY_MIRRORED_BATCH;
     submit->block = batch.block;
     submit->record_count = esk_load_u32(batch.block->data + ESK_BATCH_AT_LAST_DELTA) + 1;
     submit->is_conditional = true;
@@ -127,12 +128,13 @@ static void submit_batch(struct job *job, struct esk_copied_batch batch, int64_t
 static void submit_fillers(struct job *job, uint64_t end_offset) {
     while (job->offset < end_offset) {
         uint64_t count = end_offset - job->offset;
-        struct esk_block *block = esk_block_create(ESK_BATCH_HEADER_BYTES + ESK_COPY_TRAILER_BYTES);
+        struct esk_block *block =
+            esk_block_create(ESK_BATCH_HEADER_BYTES + ESK_MIRRORED_TRAILER_BYTES);
         block->size = ESK_BATCH_HEADER_BYTES;
         esk_batch_write_empty(block->data,
                               count < ESK_BATCH_OFFSETS_MAX ? count : ESK_BATCH_OFFSETS_MAX);
         esk_batch_patch(block->data, (int64_t)job->offset, -1);
-        submit_batch(job, (struct esk_copied_batch){block, ESK_COPY_PLAIN},
+        submit_batch(job, (struct esk_mirrored_batch){block, ESK_MIRRORED_PLAIN},
                      job->partition->producers.copy->state.complete_ms);
     }
 }
@@ -142,8 +144,8 @@ static void submit_fillers(struct job *job, uint64_t end_offset) {
 static void step_end(struct job *job) {
     struct esk_partition *partition = job->partition;
     const struct esk_participants *aborting = &partition->producers.copy->aborting;
-    struct esk_copy_state state = partition->producers.copy->state;
-    if (state.stage != ESK_COPY_ENDING) {
+    struct esk_mirrored_state state = partition->producers.copy->state;
+    if (state.stage != ESK_MIRRORED_ENDING) {
         bool has_gap = partition->settings.mirror_phase == ESK_MIRROR_FAILED_OVER;
         state.resume_offset = job->offset + aborting->by_id.count + (has_gap ? ESK_RESTORE_GAP : 0);
     } else {
@@ -151,9 +153,9 @@ static void step_end(struct job *job) {
             const struct esk_marker marker = {.producer_id = row->producer_id, .epoch = row->epoch};
             struct esk_block *block =
                 esk_marker_batch(&marker, esk_wall_ms(partition->shard->platform));
-            block = esk_block_grow(block, block->capacity + ESK_COPY_TRAILER_BYTES);
+            block = esk_block_grow(block, block->capacity + ESK_MIRRORED_TRAILER_BYTES);
             esk_batch_patch(block->data, (int64_t)job->offset, -1);
-            submit_batch(job, (struct esk_copied_batch){block, ESK_COPY_ABORT_MARKER}, 0);
+            submit_batch(job, (struct esk_mirrored_batch){block, ESK_MIRRORED_ABORT_MARKER}, 0);
         }
         submit_fillers(job, state.resume_offset);
     }
@@ -161,7 +163,7 @@ static void step_end(struct job *job) {
         if (job->offset - eski_active_segment(partition)->base_offset > ESK_BATCH_OFFSETS_MAX) {
             eski_submit_roll(partition, NULL); /* The segment holds only the gap. */
         }
-        state.stage = state.resume_offset > job->offset ? ESK_COPY_ENDING : ESK_COPY_ENDED;
+        state.stage = state.resume_offset > job->offset ? ESK_MIRRORED_ENDING : ESK_MIRRORED_ENDED;
         submit_state(job, &state);
     }
 }
@@ -170,7 +172,7 @@ static void step_end(struct job *job) {
 
 /* Returns the offset at which the write continues. */
 static uint64_t next_offset(const struct job *job) {
-    const struct esk_copy_write *write = job->write;
+    const struct esk_mirrored_write *write = job->write;
     if (job->next_batch < write->batch_count) {
         return base_of(write->batches[job->next_batch]);
     }
@@ -189,7 +191,7 @@ static bool is_gap_too_wide(const struct job *job) {
 
 /* Begins at the source's log start, or continues there after it has overtaken the copy. */
 static void submit_start(struct job *job) {
-    struct esk_copy_state state = job->partition->producers.copy->state;
+    struct esk_mirrored_state state = job->partition->producers.copy->state;
     if (state.has_started) {
         state.skipped_offset = job->offset;
         state.skipped_end_offset = job->write->source_start_offset;
@@ -199,7 +201,7 @@ static void submit_start(struct job *job) {
     }
     state.has_started = true;
     state.end_offset = job->offset == 0 ? first_offset(job) : job->offset;
-    state.last = (struct esk_copy_last_batch){0};
+    state.last = (struct esk_mirrored_last_batch){0};
     submit_state(job, &state);
 }
 
@@ -207,7 +209,7 @@ static void submit_start(struct job *job) {
  * drop the producer's later records, or wait at the last stable offset forever. */
 static bool lacks_marker(const struct job *job) {
     const struct esk_participants *aborting = &job->partition->producers.copy->aborting;
-    const struct esk_copy_write *write = job->write;
+    const struct esk_mirrored_write *write = job->write;
     struct esk_u64_map ended;
     bool lacks = aborting->by_id.count > 0 && job->offset == write->source_end_offset;
     esk_u64_map_init(&ended);
@@ -218,10 +220,10 @@ static bool lacks_marker(const struct job *job) {
         ESK_ASSERT(esk_batch_parse_stored(block->data, block->size, &header) == NULL);
         uint64_t id = (uint64_t)header.producer_id;
         if ((header.attributes & ESK_BATCH_TRANSACTIONAL) && header.record_count > 0 &&
-            write->batches[i].role != ESK_COPY_ABORTED &&
+            write->batches[i].role != ESK_MIRRORED_ABORTED &&
             esk_participants_find_open(aborting, id) != NULL &&
             esk_u64_map_put(&ended, id, block) == NULL) {
-            lacks = write->batches[i].role != ESK_COPY_ABORT_MARKER;
+            lacks = write->batches[i].role != ESK_MIRRORED_ABORT_MARKER;
         }
     }
     esk_u64_map_fini(&ended);
@@ -229,27 +231,27 @@ static bool lacks_marker(const struct job *job) {
 }
 
 static void submit_batches(struct job *job) {
-    struct esk_copy_write *write = job->write;
+    struct esk_mirrored_write *write = job->write;
     int64_t complete_ms = job->partition->producers.copy->state.complete_ms;
     while (job->waiting < STEP_BATCHES_MAX && !is_gap_too_wide(job)) {
         submit_fillers(job, next_offset(job));
         if (job->next_batch == write->batch_count) {
             return;
         }
-        struct esk_copied_batch batch = write->batches[job->next_batch++];
+        struct esk_mirrored_batch batch = write->batches[job->next_batch++];
         submit_batch(job, batch,
                      job->next_batch == write->batch_count ? write->complete_ms : complete_ms);
     }
 }
 
 static void step_follow(struct job *job) {
-    const struct esk_copy_write *write = job->write;
-    struct esk_copy_state state = job->partition->producers.copy->state;
+    const struct esk_mirrored_write *write = job->write;
+    struct esk_mirrored_state state = job->partition->producers.copy->state;
     uint64_t start = first_offset(job);
     bool must_start = state.has_started
                           ? start > job->offset && start > state.skipped_end_offset
                           : start > 0 || write->source_start_offset == 0 || write->batch_count > 0;
-    char text[ESK_COPY_FAILURE_BYTES];
+    char text[ESK_MIRRORED_FAILURE_BYTES];
     if (must_start && (job->offset == 0 || !is_gap_too_wide(job))) {
         submit_start(job);
     } else if (is_gap_too_wide(job)) {
@@ -272,18 +274,18 @@ static void step_follow(struct job *job) {
 
 static void step(struct job *job) {
     struct esk_partition *partition = job->partition;
-    const struct esk_copy_state *state = esk_partition_copy_state(partition);
+    const struct esk_mirrored_state *state = esk_partition_mirrored_state(partition);
     ESK_ASSERT(partition->submit.offset == partition->next_offset);
     job->offset = partition->next_offset;
     if (state == NULL) {
-        submit_state(
-            job, &(struct esk_copy_state){.stage = ESK_COPY_FOLLOWING,
-                                          .complete_ms = esk_partition_copy_time_ms(partition)});
+        submit_state(job, &(struct esk_mirrored_state){
+                              .stage = ESK_MIRRORED_FOLLOWING,
+                              .complete_ms = esk_partition_mirrored_time_ms(partition)});
     } else if (has_lost_position(partition)) {
         submit_failure(job, "a recovery has lost the position of the copy");
     } else if (must_end(partition)) {
         step_end(job);
-    } else if (state->stage == ESK_COPY_FOLLOWING) {
+    } else if (state->stage == ESK_MIRRORED_FOLLOWING) {
         if (job->write->is_from_source) {
             step_follow(job);
         }
@@ -296,7 +298,7 @@ static void step(struct job *job) {
 static void continue_job(struct esk_mail *mail) {
     struct job *job = ESK_CONTAINER(mail, struct job, mail);
     struct esk_partition *partition = job->partition;
-    struct esk_copy_write *write = job->write;
+    struct esk_mirrored_write *write = job->write;
     /* A client's batch is in flight only if the promotion came before the copy's first entry. */
     bool may_write = eski_partition_takes_entries(partition) && !partition->shard->stopping &&
                      !partition->shard->failed &&
@@ -317,7 +319,8 @@ static void continue_job(struct esk_mail *mail) {
     write->done(write, err);
 }
 
-void esk_partition_copy(struct esk_partition *partition, struct esk_copy_write *write) {
+void esk_partition_write_mirrored(struct esk_partition *partition,
+                                  struct esk_mirrored_write *write) {
     eski_assert_in_loop(partition->shard);
     struct job *job = esk_alloc(sizeof(*job));
     *job = (struct job){.write = write,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies and encodes the state of a copy. docs/internals/mirrored-records.md describes the bytes,
  * and tests/golden has examples. */
-#include "partition/producers/copy.h"
+#include "partition/producers/mirrored_state.h"
 
 #include "base/assert.h"
 #include "model/record_batch.h"
@@ -10,7 +10,7 @@
 
 #define VERSION 1
 
-static struct eski_copy *obtain_copy(struct eski_producers *producers) {
+static struct eski_mirrored *obtain_copy(struct eski_producers *producers) {
     if (producers->copy == NULL) {
         producers->copy = esk_alloc_zeroed(1, sizeof(*producers->copy));
         esk_participants_init(&producers->copy->aborting);
@@ -18,14 +18,14 @@ static struct eski_copy *obtain_copy(struct eski_producers *producers) {
     return producers->copy;
 }
 
-void eski_copy_destroy(struct eski_copy *copy) {
+void eski_mirrored_destroy(struct eski_mirrored *copy) {
     if (copy != NULL) {
         esk_participants_fini(&copy->aborting);
         free(copy);
     }
 }
 
-uint64_t eski_copy_stable_offset(const struct eski_copy *copy, uint64_t end_offset) {
+uint64_t eski_mirrored_stable_offset(const struct eski_mirrored *copy, uint64_t end_offset) {
     const struct esk_participant *oldest = (void *)esk_list_first(&copy->aborting.open);
     return oldest != NULL && oldest->first_offset < end_offset ? oldest->first_offset : end_offset;
 }
@@ -43,8 +43,8 @@ static enum esk_err check_read(const struct esk_reader *reader, uint8_t version,
 
 /* --- Copied batches --- */
 
-void eski_copy_trailer_write(struct esk_copied_batch batch, int64_t complete_ms) {
-    ESK_ASSERT(batch.block->capacity - batch.block->size >= ESK_COPY_TRAILER_BYTES);
+void eski_mirrored_trailer_write(struct esk_mirrored_batch batch, int64_t complete_ms) {
+    ESK_ASSERT(batch.block->capacity - batch.block->size >= ESK_MIRRORED_TRAILER_BYTES);
     uint8_t *at = batch.block->data + batch.block->size;
     at[0] = VERSION;
     at[1] = (uint8_t)batch.role;
@@ -54,29 +54,30 @@ void eski_copy_trailer_write(struct esk_copied_batch batch, int64_t complete_ms)
 
 static void apply_role(struct eski_producers *producers, const struct esk_batch_header *header,
                        uint8_t role) {
-    struct eski_copy *copy = producers->copy;
+    struct eski_mirrored *copy = producers->copy;
     uint64_t id = (uint64_t)header->producer_id, offset = (uint64_t)header->base_offset;
     const struct esk_participant *open = esk_participants_find_open(&copy->aborting, id);
     producers->transactions.index = copy->index;
-    if (role == ESK_COPY_ABORTED && open == NULL) {
+    if (role == ESK_MIRRORED_ABORTED && open == NULL) {
         const struct esk_participant row = {.producer_id = id,
                                             .is_open = true,
                                             .epoch = header->producer_epoch,
                                             .first_offset = offset};
         esk_participants_put(&copy->aborting, &row);
-    } else if (role == ESK_COPY_ABORT_MARKER && open != NULL) {
+    } else if (role == ESK_MIRRORED_ABORT_MARKER && open != NULL) {
         struct esk_aborted_range range = {
             .producer_id = id, .first_offset = open->first_offset, .marker_offset = offset};
         esk_participants_remove(&copy->aborting, id);
-        range.stable_offset = eski_copy_stable_offset(copy, offset + 1);
+        range.stable_offset = eski_mirrored_stable_offset(copy, offset + 1);
         esk_aborted_add(&producers->transactions.aborted, &range);
         eski_producers_count_aborted(producers);
     }
 }
 
-enum esk_err eski_copy_apply_batch(struct eski_producers *producers, const struct esk_entry *entry,
-                                   size_t batch_bytes, struct esk_error *error) {
-    struct eski_copy *copy = producers->copy;
+enum esk_err eski_mirrored_apply_batch(struct eski_producers *producers,
+                                       const struct esk_entry *entry, size_t batch_bytes,
+                                       struct esk_error *error) {
+    struct eski_mirrored *copy = producers->copy;
     struct esk_reader reader = esk_reader(entry->payload);
     struct esk_batch_header header = {0};
     const struct esk_slice batch = esk_read_bytes(&reader, batch_bytes);
@@ -84,7 +85,7 @@ enum esk_err eski_copy_apply_batch(struct eski_producers *producers, const struc
     uint8_t role = esk_read_u8(&reader);
     int32_t source_epoch = esk_read_i32(&reader);
     int64_t complete_ms = esk_read_i64(&reader);
-    reader.failed |= role > ESK_COPY_ABORT_MARKER || batch.size < ESK_BATCH_HEADER_BYTES ||
+    reader.failed |= role > ESK_MIRRORED_ABORT_MARKER || batch.size < ESK_BATCH_HEADER_BYTES ||
                      esk_batch_parse_stored(batch.data, UINT32_MAX, &header) != NULL;
     enum esk_err err = check_read(&reader, version, error);
     if (err != ESK_OK || copy == NULL || entry->index <= copy->index) {
@@ -95,7 +96,7 @@ enum esk_err eski_copy_apply_batch(struct eski_producers *producers, const struc
     if (header.attributes & (ESK_BATCH_TRANSACTIONAL | ESK_BATCH_CONTROL)) {
         apply_role(producers, &header, role);
     }
-    if (copy->state.stage != ESK_COPY_FOLLOWING) {
+    if (copy->state.stage != ESK_MIRRORED_FOLLOWING) {
         return ESK_OK;
     }
     uint64_t base_offset = (uint64_t)header.base_offset;
@@ -103,15 +104,15 @@ enum esk_err eski_copy_apply_batch(struct eski_producers *producers, const struc
     copy->state.complete_ms = complete_ms;
     if (header.record_count > 0) {
         copy->state.last =
-            (struct esk_copy_last_batch){base_offset, copy->state.end_offset, header.crc,
-                                         (uint32_t)header.record_count, source_epoch};
+            (struct esk_mirrored_last_batch){base_offset, copy->state.end_offset, header.crc,
+                                             (uint32_t)header.record_count, source_epoch};
     }
     return ESK_OK;
 }
 
 /* --- The state as an entry --- */
 
-static void write_state(const struct esk_copy_state *state, struct esk_buffer *buffer) {
+static void write_state(const struct esk_mirrored_state *state, struct esk_buffer *buffer) {
     esk_buffer_u8(buffer, VERSION);
     esk_buffer_u8(buffer, (uint8_t)state->stage);
     esk_buffer_u8(buffer, state->has_started);
@@ -130,10 +131,10 @@ static void write_state(const struct esk_copy_state *state, struct esk_buffer *b
 }
 
 /* Returns the version. */
-static uint8_t read_state(struct esk_reader *reader, struct esk_copy_state *state) {
+static uint8_t read_state(struct esk_reader *reader, struct esk_mirrored_state *state) {
     _Static_assert(sizeof(state->failure) == UINT8_MAX + 1, "one byte holds the text's size");
     uint8_t version = esk_read_u8(reader);
-    *state = (struct esk_copy_state){.stage = (enum esk_copy_stage)esk_read_u8(reader)};
+    *state = (struct esk_mirrored_state){.stage = (enum esk_mirrored_stage)esk_read_u8(reader)};
     state->has_started = esk_read_u8(reader) != 0;
     state->end_offset = esk_read_u64(reader);
     state->resume_offset = esk_read_u64(reader);
@@ -149,12 +150,12 @@ static uint8_t read_state(struct esk_reader *reader, struct esk_copy_state *stat
     if (failure.size > 0) {
         memcpy(state->failure, failure.data, failure.size);
     }
-    reader->failed |= state->stage < ESK_COPY_FOLLOWING || state->stage > ESK_COPY_ENDED ||
+    reader->failed |= state->stage < ESK_MIRRORED_FOLLOWING || state->stage > ESK_MIRRORED_ENDED ||
                       state->end_offset > INT64_MAX || state->resume_offset > INT64_MAX;
     return version;
 }
 
-struct esk_block *eski_copy_state_payload(const struct esk_copy_state *state) {
+struct esk_block *eski_mirrored_state_payload(const struct esk_mirrored_state *state) {
     struct esk_buffer buffer = {0};
     write_state(state, &buffer);
     struct esk_block *block = esk_block_copy(esk_buffer_slice(&buffer));
@@ -162,16 +163,17 @@ struct esk_block *eski_copy_state_payload(const struct esk_copy_state *state) {
     return block;
 }
 
-enum esk_err eski_copy_apply_state(struct eski_producers *producers, const struct esk_entry *entry,
-                                   uint64_t *end_offset, struct esk_error *error) {
+enum esk_err eski_mirrored_apply_state(struct eski_producers *producers,
+                                       const struct esk_entry *entry, uint64_t *end_offset,
+                                       struct esk_error *error) {
     struct esk_reader reader = esk_reader(entry->payload);
-    struct esk_copy_state state;
+    struct esk_mirrored_state state;
     enum esk_err err = check_read(&reader, read_state(&reader, &state), error);
     *end_offset = state.end_offset;
     if (err != ESK_OK || entry->index <= obtain_copy(producers)->index) {
         return err;
     }
-    struct eski_copy *copy = producers->copy;
+    struct eski_mirrored *copy = producers->copy;
     /* The markers may be among the skipped offsets, and the records are below the log start. */
     if (state.skipped_end_offset != copy->state.skipped_end_offset) {
         esk_participants_fini(&copy->aborting);
@@ -186,7 +188,7 @@ enum esk_err eski_copy_apply_state(struct eski_producers *producers, const struc
 
 /* --- The state in a snapshot --- */
 
-void eski_copy_encode(const struct eski_copy *copy, struct esk_buffer *buffer) {
+void eski_mirrored_encode(const struct eski_mirrored *copy, struct esk_buffer *buffer) {
     size_t start = buffer->size;
     if (copy == NULL) {
         return;
@@ -203,9 +205,9 @@ void eski_copy_encode(const struct eski_copy *copy, struct esk_buffer *buffer) {
     esk_store_u32(buffer->data + start, (uint32_t)(buffer->size - start - 4));
 }
 
-enum esk_err eski_copy_decode(struct eski_producers *producers, struct esk_slice part,
-                              struct esk_error *error) {
-    struct eski_copy *copy = obtain_copy(producers);
+enum esk_err eski_mirrored_decode(struct eski_producers *producers, struct esk_slice part,
+                                  struct esk_error *error) {
+    struct eski_mirrored *copy = obtain_copy(producers);
     struct esk_reader reader = esk_reader(part);
     (void)esk_read_u8(&reader);
     uint8_t version = read_state(&reader, &copy->state);

@@ -2,7 +2,7 @@
 /* Concurrent GET requests with libcurl. They use no proxy and follow no redirect, so the
  * credentials go only to the address that the mirror names. A request that gets status 429 is
  * repeated after a pause. */
-#include "broker/mirror/copies/registry.h"
+#include "broker/mirror/metadata/registry.h"
 
 #include "platform/curl.h"
 

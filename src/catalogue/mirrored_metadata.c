@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Copied ACLs and schemas are stored like local ones, and are also marked with their mirror.
  * Several mirrors can hold one ACL, which stays until the last of them removes it. */
-#include "catalogue/mirror_copies.h"
+#include "catalogue/mirrored_metadata.h"
 
 #include <stdlib.h>
 
@@ -97,7 +97,7 @@ static enum esk_err apply_schema(struct esk_schemas *schemas,
                                  const struct esk_catalogue_mirror_schema *entry,
                                  struct esk_error *error) {
     struct esk_schema *schema = find_version(schemas, entry);
-    if (entry->version == 0 || entry->state > ESK_COPIED_REMOVED ||
+    if (entry->version == 0 || entry->state > ESK_MIRRORED_REMOVED ||
         (schema == NULL) != (entry->text.size > 0)) {
         return esk_fail(error, ESK_ERR_CORRUPT, "the catalogue entry has an invalid copied schema");
     }
@@ -118,17 +118,17 @@ static enum esk_err apply_schema(struct esk_schemas *schemas,
     }
     esk_schemas_drop_cache(schemas);
     schema->mirror_id = entry->mirror;
-    set_deleted(schema, entry->state != ESK_COPIED_LIVE);
+    set_deleted(schema, entry->state != ESK_MIRRORED_LIVE);
     const struct esk_catalogue_change removal = {
         .kind = ESK_CATALOGUE_SCHEMA_DELETED,
         .schema_deleted = {.subject = entry->subject, .version = entry->version, .permanent = 1}};
-    return entry->state == ESK_COPIED_REMOVED ? esk_schemas_apply(schemas, &removal, error)
-                                              : ESK_OK;
+    return entry->state == ESK_MIRRORED_REMOVED ? esk_schemas_apply(schemas, &removal, error)
+                                                : ESK_OK;
 }
 
-enum esk_err esk_mirror_copies_apply(struct esk_catalogue *catalogue,
-                                     const struct esk_catalogue_change *change,
-                                     struct esk_error *error) {
+enum esk_err esk_mirrored_metadata_apply(struct esk_catalogue *catalogue,
+                                         const struct esk_catalogue_change *change,
+                                         struct esk_error *error) {
     switch (change->kind) {
     case ESK_CATALOGUE_MIRROR_ACLS:
         return apply_acls(catalogue, &change->mirror_acls, error);
@@ -198,9 +198,9 @@ static void write_acls(const struct writer *writer, const struct esk_mirror *mir
     free(sorted);
 }
 
-void esk_mirror_copies_snapshot(const struct esk_catalogue *catalogue,
-                                void (*emit)(void *context, struct esk_slice payload),
-                                void *context) {
+void esk_mirrored_metadata_snapshot(const struct esk_catalogue *catalogue,
+                                    void (*emit)(void *context, struct esk_slice payload),
+                                    void *context) {
     const struct writer writer = {emit, context};
     for (size_t i = 0; i < catalogue->mirrors.count; i++) {
         write_acls(&writer, &catalogue->mirrors.all[i]);
@@ -214,7 +214,8 @@ void esk_mirror_copies_snapshot(const struct esk_catalogue *catalogue,
             .mirror_schema = {.mirror = schema->mirror_id,
                               .subject = esk_slice_text(schema->subject->name),
                               .version = schema->version,
-                              .state = schema->is_deleted ? ESK_COPIED_DELETED : ESK_COPIED_LIVE}};
+                              .state =
+                                  schema->is_deleted ? ESK_MIRRORED_DELETED : ESK_MIRRORED_LIVE}};
         if (esk_mirrors_find_id(&catalogue->mirrors, schema->mirror_id) != NULL) {
             write_change(&writer, &change);
         }

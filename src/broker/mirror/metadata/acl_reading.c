@@ -3,7 +3,7 @@
  * any ALLOW that it might restrict. An Esker source also lists the grants of its API keys. As ACLs,
  * they would cover more topics, outlive their keys and apply to tokens and certificates with the
  * same name, so they are never copied. */
-#include "broker/mirror/copies/acls_private.h"
+#include "broker/mirror/metadata/acls_private.h"
 
 #include "broker/access/mirrored_acls.h"
 

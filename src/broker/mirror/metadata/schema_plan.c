@@ -3,7 +3,7 @@
  * For the same reason, no plan makes an id unreadable. A version that the source has removed is
  * only soft-deleted, and moves to a retained subject (see ESK_RETAINED_SUFFIX) if the source uses
  * its number again. A local version that equals the source's becomes the mirror's copy. */
-#include "broker/mirror/copies/schema_plan_private.h"
+#include "broker/mirror/metadata/schema_plan_private.h"
 
 #include <stdlib.h>
 
@@ -179,7 +179,7 @@ static enum esk_err create(struct eski_schema_plan *plan, struct esk_catalogue_m
     if (is_retained) {
         copy.subject = retained_name(copy.subject, &plan->subject);
         copy.version = copy.id;
-        copy.state = ESK_COPIED_DELETED;
+        copy.state = ESK_MIRRORED_DELETED;
     }
     if (copy.text.size == 0) {
         return esk_fail(error, ESK_ERR_CONFLICT, "the source lists it, but gives no text" REMEDY);
@@ -216,7 +216,7 @@ static enum esk_err copy_version(struct eski_schema_plan *plan,
     }
     return create(plan,
                   (struct esk_catalogue_mirror_schema){
-                      .state = version->is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED,
+                      .state = version->is_live ? ESK_MIRRORED_LIVE : ESK_MIRRORED_DELETED,
                       .version = version->number,
                       .id = version->id,
                       .type = (uint8_t)version->type,
@@ -240,7 +240,7 @@ static enum esk_err leave_out(struct eski_schema_plan *plan,
 /* --- Changing versions --- */
 
 static enum esk_err set_state(const struct eski_schema_plan *plan, const struct esk_schema *local,
-                              enum esk_copied_schema state, struct esk_catalogue_change *entry) {
+                              enum esk_mirrored_schema state, struct esk_catalogue_change *entry) {
     *entry = (struct esk_catalogue_change){.kind = ESK_CATALOGUE_MIRROR_SCHEMA,
                                            .mirror_schema = {.mirror = plan->mirror_id,
                                                              .state = (uint8_t)state,
@@ -271,7 +271,7 @@ static enum esk_err displace(struct eski_schema_plan *plan, const struct esk_sch
     const struct esk_schema *retained =
         find_local(plan, retained_name(subject_of(schema), &plan->subject), schema->id);
     if (retained != NULL && retained->id == schema->id) {
-        return set_state(plan, schema, ESK_COPIED_REMOVED, entry);
+        return set_state(plan, schema, ESK_MIRRORED_REMOVED, entry);
     }
     for (const struct esk_schema *target; (target = retain_links(plan, schema->links)) != NULL;) {
         schema = target;
@@ -312,7 +312,7 @@ static enum esk_err plan_copy(struct eski_schema_plan *plan, const struct esk_sc
     return local->is_deleted != version->is_live || is_frozen(plan, version->subject) ||
                    is_needed(plan, local)
                ? ESK_OK
-               : set_state(plan, local, version->is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED,
+               : set_state(plan, local, version->is_live ? ESK_MIRRORED_LIVE : ESK_MIRRORED_DELETED,
                            entry);
 }
 
@@ -338,7 +338,8 @@ enum esk_err eski_schema_plan_version(struct eski_schema_plan *plan,
         bool is_live = is_frozen(plan, version->subject) ? !local->is_deleted : version->is_live;
         return esk_mirrors_find_id(&plan->catalogue->mirrors, local->mirror_id) != NULL
                    ? ESK_OK
-                   : set_state(plan, local, is_live ? ESK_COPIED_LIVE : ESK_COPIED_DELETED, entry);
+                   : set_state(plan, local, is_live ? ESK_MIRRORED_LIVE : ESK_MIRRORED_DELETED,
+                               entry);
     }
     if (has_local_version(plan, version->subject) || is_purged(plan, version->subject->name)) {
         return leave_out(plan, version, entry, error);

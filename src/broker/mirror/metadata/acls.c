@@ -2,12 +2,12 @@
 /* Copies the source's ACLs. The step reads them all, and then writes the differences, one catalogue
  * entry after another. Changes that take rights away come first, so that no user has a right in
  * between that neither the old nor the new ACLs give. A failed read changes nothing. */
-#include "broker/mirror/copies/copies.h"
+#include "broker/mirror/metadata/steps.h"
 
 #include "broker/access/mirrored_acls.h"
 #include "broker/metadata/changes.h"
 #include "broker/mirror/control/patterns.h"
-#include "broker/mirror/copies/acls_private.h"
+#include "broker/mirror/metadata/acls_private.h"
 #include "broker/topics/mirrored.h"
 #include "observe/limits.h"
 
@@ -306,7 +306,7 @@ static void cancel(struct esk_mirror_step *step) {
     }
 }
 
-void esk_mirror_copy_acls(struct esk_mirror_step *step) {
+void esk_mirror_sync_acls(struct esk_mirror_step *step) {
     if (mirror_of(step) == NULL) {
         step->done(step, ESK_OK);
         return;

@@ -6,7 +6,7 @@
  * - A prefixed or wildcard ACL that matches a promoted topic is not added. Each other topic that it
  *   matches gets a literal ACL instead.
  * - Before such an ACL is removed, each promoted topic that it matches gets a literal ACL. */
-#include "broker/mirror/copies/acls_private.h"
+#include "broker/mirror/metadata/acls_private.h"
 
 #include "broker/mirror/control/patterns.h"
 #include "catalogue/acls.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares what was read from a source's registry with the catalogue. A plan fills *entry
  * with the next change, or leaves it zeroed if none is needed. */
-#ifndef ESK_BROKER_MIRROR_COPIES_SCHEMA_PLAN_PRIVATE_H
-#define ESK_BROKER_MIRROR_COPIES_SCHEMA_PLAN_PRIVATE_H
+#ifndef ESK_BROKER_MIRROR_METADATA_SCHEMA_PLAN_PRIVATE_H
+#define ESK_BROKER_MIRROR_METADATA_SCHEMA_PLAN_PRIVATE_H
 
-#include "broker/mirror/copies/registry.h"
-#include "catalogue/mirror_copies.h"
+#include "broker/mirror/metadata/registry.h"
+#include "catalogue/mirrored_metadata.h"
 
 struct eski_schema_plan {
     const struct esk_catalogue *catalogue;

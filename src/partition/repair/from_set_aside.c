@@ -8,7 +8,7 @@
 #include "partition/repair/repair_private.h"
 
 #include "model/record_batch.h"
-#include "storage/lost_copies.h"
+#include "storage/set_aside.h"
 
 #include <stdlib.h>
 
@@ -49,13 +49,13 @@ static bool match_batches(void *context, struct esk_slice copy) {
     return proven > 0;
 }
 
-enum esk_err eski_match_lost_copies(struct eski_repair_attempt *attempt) {
-    esk_lost_copies_read(attempt->io->file, attempt->io->position, match_batches, attempt);
+enum esk_err eski_match_set_aside(struct eski_repair_attempt *attempt) {
+    esk_set_aside_read(attempt->io->file, attempt->io->position, match_batches, attempt);
     return ESK_OK;
 }
 
-void eski_mention_lost_copies(struct eski_repair_attempt *attempt) {
-    char *pattern = esk_lost_copies_pattern(attempt->storage, attempt->file.group_id);
+void eski_mention_set_aside(struct eski_repair_attempt *attempt) {
+    char *pattern = esk_set_aside_pattern(attempt->storage, attempt->file.group_id);
     if (pattern != NULL) {
         const struct esk_error cause = attempt->error;
         esk_fail(&attempt->error, cause.code,

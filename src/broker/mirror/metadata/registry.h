@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a source's schema registry through Confluent's HTTP API. All functions block, so a worker
  * runs them. They send only GET requests, and do not trust the responses. */
-#ifndef ESK_BROKER_MIRROR_COPIES_REGISTRY_H
-#define ESK_BROKER_MIRROR_COPIES_REGISTRY_H
+#ifndef ESK_BROKER_MIRROR_METADATA_REGISTRY_H
+#define ESK_BROKER_MIRROR_METADATA_REGISTRY_H
 
 #include "broker/source/credentials.h"
 #include "catalogue/schemas.h"

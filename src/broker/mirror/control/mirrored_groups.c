@@ -24,7 +24,7 @@ static void list_group(void *context, const struct esk_consumer_group_state *gro
     struct listing *listing = context;
     for (size_t i = 0; i < group->commits.count && listing->names.size < NAMES_BYTES_MAX; i++) {
         const struct esk_committed *commit = &group->commits.items[i];
-        if (commit->retention_ms != ESK_COMMIT_COPIED) {
+        if (commit->retention_ms != ESK_COMMIT_MIRRORED) {
             continue;
         }
         const struct esk_topic *topic =
@@ -106,7 +106,7 @@ static void end_search(struct esk_rpc_round *calls) {
     eski_round_release(round_of(calls));
 }
 
-void eski_round_find_copied_groups(struct eski_round *round) {
+void eski_round_find_mirrored_groups(struct eski_round *round) {
     if (round->group_patterns.included_count == 0 || round->mirror.following_count == 0) {
         return;
     }

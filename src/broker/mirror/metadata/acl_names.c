@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the names that an ACL matches. In a sorted array, the names with one prefix are adjacent.
  */
-#include "broker/mirror/copies/acl_names.h"
+#include "broker/mirror/metadata/acl_names.h"
 
 #include <stdlib.h>
 

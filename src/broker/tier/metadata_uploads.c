@@ -40,8 +40,8 @@ static enum esk_err put_if_changed(struct esk_tier *tier, struct esk_remote_path
     uint64_t new_hash = esk_hash64(bytes->data, bytes->size);
     enum esk_err err = new_hash == *hash
                            ? ESK_OK
-                           : esk_tier_put_copy(tier, path, (uint64_t)esk_tier_stamp_ms(tier),
-                                               esk_buffer_slice(bytes), error);
+                           : esk_tier_put_manifest(tier, path, (uint64_t)esk_tier_stamp_ms(tier),
+                                                   esk_buffer_slice(bytes), error);
     *hash = err == ESK_OK ? new_hash : 0;
     esk_buffer_fini(bytes);
     return err;

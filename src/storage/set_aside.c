@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Searches <data-dir>/lost for a Raft group's folders and segment files. */
-#include "storage/lost_copies.h"
+#include "storage/set_aside.h"
 
 #include "model/limits.h"
 #include "model/record_batch.h"
@@ -14,7 +14,7 @@ struct search {
     struct esk_platform *platform;
     char *lost, *prefix;
     bool has_folder, is_done;
-    /* The remaining members are set only by esk_lost_copies_read. */
+    /* The remaining members are set only by esk_set_aside_read. */
     const char *file_name;
     uint64_t position;
     bool (*visit)(void *context, struct esk_slice bytes);
@@ -55,7 +55,7 @@ static enum esk_err visit_folder(void *context, const char *name, bool is_folder
     return ESK_OK;
 }
 
-/* Searches lost/, and returns the same pattern as esk_lost_copies_pattern. A folder that cannot be
+/* Searches lost/, and returns the same pattern as esk_set_aside_pattern. A folder that cannot be
  * listed counts as empty. */
 static char *run_search(struct search *search, const struct esk_storage *storage,
                         uint64_t group_id) {
@@ -72,8 +72,8 @@ static char *run_search(struct search *search, const struct esk_storage *storage
     return pattern;
 }
 
-void esk_lost_copies_read(const struct esk_segment *segment, uint64_t position,
-                          bool (*visit)(void *context, struct esk_slice bytes), void *context) {
+void esk_set_aside_read(const struct esk_segment *segment, uint64_t position,
+                        bool (*visit)(void *context, struct esk_slice bytes), void *context) {
     struct search search = {.file_name = strrchr(segment->path, '/') + 1,
                             .position = position,
                             .visit = visit,
@@ -81,6 +81,6 @@ void esk_lost_copies_read(const struct esk_segment *segment, uint64_t position,
     free(run_search(&search, segment->storage, segment->group_id));
 }
 
-char *esk_lost_copies_pattern(const struct esk_storage *storage, uint64_t group_id) {
+char *esk_set_aside_pattern(const struct esk_storage *storage, uint64_t group_id) {
     return run_search(&(struct search){0}, storage, group_id);
 }

@@ -3,11 +3,11 @@
  * changes nothing. The step then writes each difference as one catalogue entry. References make
  * versions wait for each other, so it repeats its pass until nothing changes, and a last pass
  * reports what is left. */
-#include "broker/mirror/copies/copies.h"
+#include "broker/mirror/metadata/steps.h"
 
 #include "broker/core/broker_private.h"
 #include "broker/metadata/changes.h"
-#include "broker/mirror/copies/schema_plan_private.h"
+#include "broker/mirror/metadata/schema_plan_private.h"
 
 #include <stdlib.h>
 
@@ -251,7 +251,7 @@ static void cancel(struct esk_mirror_step *step) {
     atomic_store(&((struct copy *)step->state)->is_cancelled, true);
 }
 
-void esk_mirror_copy_schemas(struct esk_mirror_step *step) {
+void esk_mirror_sync_schemas(struct esk_mirror_step *step) {
     const struct esk_mirror *mirror = mirror_of(step);
     if (mirror == NULL || step->shard->broker->options.dialer == NULL) {
         step->done(step, ESK_OK);

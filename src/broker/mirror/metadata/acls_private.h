@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The step that copies ACLs: acl_reading.c chooses those that keep their meaning here,
  * acl_freezing.c keeps them away from promoted topics, and acls.c writes the differences. */
-#ifndef ESK_BROKER_MIRROR_COPIES_ACLS_PRIVATE_H
-#define ESK_BROKER_MIRROR_COPIES_ACLS_PRIVATE_H
+#ifndef ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H
+#define ESK_BROKER_MIRROR_METADATA_ACLS_PRIVATE_H
 
 #include "broker/core/broker_private.h"
-#include "broker/mirror/copies/acl_names.h"
+#include "broker/mirror/metadata/acl_names.h"
 #include "broker/mirror/step.h"
 #include "broker/source/source.h"
-#include "catalogue/mirror_copies.h"
+#include "catalogue/mirrored_metadata.h"
 
 enum eski_acl_source {
     ESKI_SOURCE_KAFKA,

@@ -5,8 +5,8 @@
  * link and the follower's disk, in which clients' writes wait too. The shortest such time is taken
  * for that of empty queues. The window grows while requests take little longer than that, and
  * shrinks when they do, as in TCP Vegas. The functions are pure. */
-#ifndef ESK_PARTITION_LOG_RAFT_COPY_WINDOW_H
-#define ESK_PARTITION_LOG_RAFT_COPY_WINDOW_H
+#ifndef ESK_PARTITION_LOG_RAFT_CATCH_UP_WINDOW_H
+#define ESK_PARTITION_LOG_RAFT_CATCH_UP_WINDOW_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,7 +14,7 @@
 #define ESKI_WINDOW_CHUNKS_MAX 32
 
 /* Initially zeroed. */
-struct eski_copy_window {
+struct eski_catch_up_window {
     uint32_t users;   /* The installations that share the window. */
     uint32_t chunks;  /* The window's size. */
     uint64_t base_ns; /* The time of a request that meets empty queues. */
@@ -24,11 +24,11 @@ struct eski_copy_window {
 };
 
 /* Adds a user, which later decrements `users`. Forgets measurements that are too old. */
-void eski_copy_window_join(struct eski_copy_window *window, uint64_t now_ns);
+void eski_catch_up_window_join(struct eski_catch_up_window *window, uint64_t now_ns);
 /* Records that a request's bytes are written. is_paced is false if no client's latency needs to be
  * protected. Returns how long the user must pause, because even the smallest window is too large.
  */
-uint64_t eski_copy_window_record(struct eski_copy_window *window, uint64_t requested_ns,
-                                 uint64_t now_ns, bool is_paced);
+uint64_t eski_catch_up_window_record(struct eski_catch_up_window *window, uint64_t requested_ns,
+                                     uint64_t now_ns, bool is_paced);
 
 #endif

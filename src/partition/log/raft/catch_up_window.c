@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* See copy_window.h. */
-#include "partition/log/raft/copy_window.h"
+/* See catch_up_window.h. */
+#include "partition/log/raft/catch_up_window.h"
 
 #include "base/time_units.h"
 
@@ -15,15 +15,15 @@
  * fraction of it to base_ns, so that clients or a changed route cannot starve the copy. */
 #define DRIFT_SHARE 8
 
-void eski_copy_window_join(struct eski_copy_window *window, uint64_t now_ns) {
+void eski_catch_up_window_join(struct eski_catch_up_window *window, uint64_t now_ns) {
     if (window->users == 0 && (window->chunks == 0 || now_ns > window->round_begun_ns + VALID_NS)) {
-        *window = (struct eski_copy_window){
+        *window = (struct eski_catch_up_window){
             .chunks = FIRST_CHUNKS, .base_ns = UINT64_MAX, .round_begun_ns = now_ns};
     }
     window->users++;
 }
 
-static uint64_t end_round(struct eski_copy_window *window, bool is_paced) {
+static uint64_t end_round(struct eski_catch_up_window *window, bool is_paced) {
     uint64_t queue_ns = window->round_fastest_ns - window->base_ns;
     uint64_t least_ns = is_paced ? PACED_QUEUE_NS : UNPACED_QUEUE_NS;
     uint64_t target_ns = window->base_ns / 2 > least_ns ? window->base_ns / 2 : least_ns;
@@ -42,8 +42,8 @@ static uint64_t end_round(struct eski_copy_window *window, bool is_paced) {
     return 0;
 }
 
-uint64_t eski_copy_window_record(struct eski_copy_window *window, uint64_t requested_ns,
-                                 uint64_t now_ns, bool is_paced) {
+uint64_t eski_catch_up_window_record(struct eski_catch_up_window *window, uint64_t requested_ns,
+                                     uint64_t now_ns, bool is_paced) {
     uint64_t taken_ns = now_ns - requested_ns;
     window->base_ns = taken_ns < window->base_ns ? taken_ns : window->base_ns;
     if (requested_ns <= window->round_begun_ns) {

@@ -3,9 +3,9 @@
 #include "support/partition/replicas_fixture.h"
 
 #include "model/record_batch.h"
-#include "partition/copy.h"
 #include "partition/log/log.h"
-#include "partition/producers/copy.h"
+#include "partition/mirrored.h"
+#include "partition/producers/mirrored_state.h"
 #include "partition/transactions.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #define PRODUCERS 3
 
 static struct {
-    struct esk_copied_batch batches[BATCHES];
+    struct esk_mirrored_batch batches[BATCHES];
     struct esk_batch_header headers[BATCHES];
     uint64_t start_offset, end_offset;
 } source;
@@ -51,15 +51,15 @@ static void make_source(void) {
     uint64_t offset = source.start_offset = starts[below(3)];
     for (size_t i = 0; i < BATCHES; i++) {
         uint32_t id = below(PRODUCERS), count = i == 0 ? 3 : below(4);
-        struct esk_copied_batch *batch = &source.batches[i];
+        struct esk_mirrored_batch *batch = &source.batches[i];
         if (is_aborting[id] && below(3) == 0) {
             batch->block = esk_marker_batch(&(struct esk_marker){.producer_id = id}, 1);
-            batch->role = ESK_COPY_ABORT_MARKER;
+            batch->role = ESK_MIRRORED_ABORT_MARKER;
             is_aborting[id] = false;
         } else {
             is_aborting[id] |= count > 0 && below(4) == 0;
             batch->block = sparse_batch(id, count);
-            batch->role = is_aborting[id] && count > 0 ? ESK_COPY_ABORTED : ESK_COPY_PLAIN;
+            batch->role = is_aborting[id] && count > 0 ? ESK_MIRRORED_ABORTED : ESK_MIRRORED_PLAIN;
         }
         esk_batch_patch(batch->block->data, (int64_t)offset, 7000);
         assert_null(esk_batch_parse_stored(batch->block->data, UINT32_MAX, &source.headers[i]));
@@ -70,33 +70,33 @@ static void make_source(void) {
 }
 
 struct fetch {
-    struct esk_copy_write write;
-    struct esk_copied_batch batches[8];
+    struct esk_mirrored_write write;
+    struct esk_mirrored_batch batches[8];
 };
 
-static void on_written(struct esk_copy_write *write, enum esk_err err) {
+static void on_written(struct esk_mirrored_write *write, enum esk_err err) {
     (void)err;
     write->done = NULL;
 }
 
 static void begin_fetch(struct fetch *fetch, struct esk_partition *partition) {
-    struct esk_copy_write *write = &fetch->write;
-    *write = (struct esk_copy_write){.is_from_source = true,
-                                     .batches = fetch->batches,
-                                     .source_start_offset = source.start_offset,
-                                     .source_end_offset = source.end_offset + 1,
-                                     .done = on_written};
+    struct esk_mirrored_write *write = &fetch->write;
+    *write = (struct esk_mirrored_write){.is_from_source = true,
+                                         .batches = fetch->batches,
+                                         .source_start_offset = source.start_offset,
+                                         .source_end_offset = source.end_offset + 1,
+                                         .done = on_written};
     for (size_t i = 0, most = 1 + below(8); i < BATCHES && write->batch_count < most; i++) {
         uint64_t end = esk_batch_end_offset(&source.headers[i]);
         if (end > partition->next_offset && end > source.start_offset) {
             const struct esk_block *block = source.batches[i].block;
-            fetch->batches[write->batch_count++] = (struct esk_copied_batch){
+            fetch->batches[write->batch_count++] = (struct esk_mirrored_batch){
                 esk_block_grow(esk_block_copy(esk_slice(block->data, block->size)),
-                               block->size + ESK_COPY_TRAILER_BYTES),
+                               block->size + ESK_MIRRORED_TRAILER_BYTES),
                 source.batches[i].role};
         }
     }
-    esk_partition_copy(partition, write);
+    esk_partition_write_mirrored(partition, write);
 }
 
 static void heal(void) {
@@ -150,7 +150,7 @@ static bool is_shown(const struct esk_batch_header *header, bool committed_only)
 
 static size_t next_shown(size_t i, bool committed_only) {
     while (i < BATCHES && (!is_shown(&source.headers[i], committed_only) ||
-                           (committed_only && source.batches[i].role == ESK_COPY_ABORTED))) {
+                           (committed_only && source.batches[i].role == ESK_MIRRORED_ABORTED))) {
         i++;
     }
     return i;
@@ -199,7 +199,7 @@ static void expect_failed_over(struct esk_partition *partition) {
     struct esk_partition_stats stats;
     esk_partition_stats(partition, &stats);
     assert_false(esk_partition_is_mirrored(partition));
-    assert_int_equal(esk_partition_copy_state(partition)->end_offset, source.end_offset);
+    assert_int_equal(esk_partition_mirrored_state(partition)->end_offset, source.end_offset);
     assert_int_equal(stats.start_offset, source.start_offset);
     assert_int_equal(stats.stable_offset, stats.high_watermark);
     assert_in_range(stats.high_watermark - source.end_offset - ESK_RESTORE_GAP, 1, 1 + PRODUCERS);
@@ -282,19 +282,19 @@ static void the_entries_and_the_snapshot_have_their_golden_bytes(void **state) {
     eski_producers_init(&loaded, &index, 2);
     struct esk_entry entry = {.index = 4,
                               .payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
-    assert_int_equal(eski_copy_apply_state(&applied, &entry, &end_offset, NULL), ESK_OK);
+    assert_int_equal(eski_mirrored_apply_state(&applied, &entry, &end_offset, NULL), ESK_OK);
     entry =
         (struct esk_entry){.index = 5, .payload = esk_read_bytes(&reader, esk_read_u32(&reader))};
-    assert_int_equal(
-        eski_copy_apply_batch(&applied, &entry, entry.payload.size - ESK_COPY_TRAILER_BYTES, NULL),
-        ESK_OK);
-    eski_copy_encode(applied.copy, &snapshot);
+    assert_int_equal(eski_mirrored_apply_batch(
+                         &applied, &entry, entry.payload.size - ESK_MIRRORED_TRAILER_BYTES, NULL),
+                     ESK_OK);
+    eski_mirrored_encode(applied.copy, &snapshot);
     assert_int_equal(snapshot.size, esk_reader_left(&reader));
     assert_memory_equal(snapshot.data, reader.at, snapshot.size);
     assert_int_equal(eski_windows_decode(&loaded, esk_buffer_slice(&snapshot), NULL), ESK_OK);
     assert_int_equal(loaded.copy->state.end_offset, 102);
     assert_int_equal(loaded.copy->state.last.source_epoch, 6);
-    assert_int_equal(eski_copy_stable_offset(loaded.copy, 102), 100);
+    assert_int_equal(eski_mirrored_stable_offset(loaded.copy, 102), 100);
     esk_buffer_fini(&snapshot);
     eski_producers_fini(&applied);
     eski_producers_fini(&loaded);

@@ -6,7 +6,7 @@
  *
  * Confluent's registry and Apicurio cut their lists without notice, so a list is read until a page
  * brings nothing new. That also ends the list of a registry that ignores `offset`. */
-#include "broker/mirror/copies/registry.h"
+#include "broker/mirror/metadata/registry.h"
 
 #include "broker/source/source.h"
 #include "wire/json/document.h"

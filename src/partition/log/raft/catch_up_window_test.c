@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs a window against a model of a link with one queue. */
-#include "partition/log/raft/copy_window.h"
+#include "partition/log/raft/catch_up_window.h"
 
 #include "base/time_units.h"
 
@@ -14,7 +14,7 @@
 #define CHUNK_NS (2 * ESK_NS_PER_MS) /* 256 KiB at 1 Gbit/s. */
 
 struct copy {
-    struct eski_copy_window window;
+    struct eski_catch_up_window window;
     uint64_t now_ns;
     uint64_t rate_percent; /* Of the link's rate. */
     uint64_t queue_ms;     /* The longest wait in the link's queue. */
@@ -23,7 +23,7 @@ struct copy {
 static void run(struct copy *copy, uint64_t round_trip_ms, bool is_paced) {
     static uint64_t requested_ns[CHUNKS], written_ns[CHUNKS];
     uint64_t begun_ns = copy->now_ns, free_ns = 0;
-    eski_copy_window_join(&copy->window, copy->now_ns);
+    eski_catch_up_window_join(&copy->window, copy->now_ns);
     for (size_t written = 0, requested = 0; written < CHUNKS; written++) {
         for (; requested < CHUNKS && requested - written < copy->window.chunks; requested++) {
             free_ns = free_ns > copy->now_ns ? free_ns : copy->now_ns;
@@ -34,8 +34,8 @@ static void run(struct copy *copy, uint64_t round_trip_ms, bool is_paced) {
             written_ns[requested] = free_ns + round_trip_ms * ESK_NS_PER_MS;
         }
         copy->now_ns = written_ns[written];
-        copy->now_ns +=
-            eski_copy_window_record(&copy->window, requested_ns[written], copy->now_ns, is_paced);
+        copy->now_ns += eski_catch_up_window_record(&copy->window, requested_ns[written],
+                                                    copy->now_ns, is_paced);
     }
     copy->window.users--;
     copy->rate_percent = CHUNKS * CHUNK_NS * 100 / (copy->now_ns - begun_ns);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A set of names, in which those that an ACL matches are found by binary search. */
-#ifndef ESK_BROKER_MIRROR_COPIES_ACL_NAMES_H
-#define ESK_BROKER_MIRROR_COPIES_ACL_NAMES_H
+#ifndef ESK_BROKER_MIRROR_METADATA_ACL_NAMES_H
+#define ESK_BROKER_MIRROR_METADATA_ACL_NAMES_H
 
 #include "security/acl.h"
 

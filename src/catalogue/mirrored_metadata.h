@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which ACLs and schema versions a mirror has copied. A mirror removes only those, and they become
  * local when the mirror is deleted. */
-#ifndef ESK_CATALOGUE_MIRROR_COPIES_H
-#define ESK_CATALOGUE_MIRROR_COPIES_H
+#ifndef ESK_CATALOGUE_MIRRORED_METADATA_H
+#define ESK_CATALOGUE_MIRRORED_METADATA_H
 
 #include "catalogue/catalogue.h"
 
 /* The `state` of a mirror_schema entry. */
-enum esk_copied_schema { ESK_COPIED_LIVE, ESK_COPIED_DELETED, ESK_COPIED_REMOVED };
+enum esk_mirrored_schema { ESK_MIRRORED_LIVE, ESK_MIRRORED_DELETED, ESK_MIRRORED_REMOVED };
 
 /* A copied id stays readable. If its version cannot keep its place, it becomes a soft-deleted
  * version of the subject with this suffix, and the id is also its number. */
@@ -37,12 +37,12 @@ uint32_t esk_catalogue_next_schema_id(const struct esk_catalogue *catalogue);
 
 /* Applies mirror_acls and mirror_schema. Also applies acls_added and acls_removed, after which no
  * mirror holds those ACLs. */
-enum esk_err esk_mirror_copies_apply(struct esk_catalogue *catalogue,
-                                     const struct esk_catalogue_change *change,
-                                     struct esk_error *error);
+enum esk_err esk_mirrored_metadata_apply(struct esk_catalogue *catalogue,
+                                         const struct esk_catalogue_change *change,
+                                         struct esk_error *error);
 /* Emits the entries that mark the copies. They must follow those of the ACLs and the schemas. */
-void esk_mirror_copies_snapshot(const struct esk_catalogue *catalogue,
-                                void (*emit)(void *context, struct esk_slice payload),
-                                void *context);
+void esk_mirrored_metadata_snapshot(const struct esk_catalogue *catalogue,
+                                    void (*emit)(void *context, struct esk_slice payload),
+                                    void *context);
 
 #endif
